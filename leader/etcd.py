@@ -1,4 +1,6 @@
-"""etcd: the Raft store used by Kubernetes. Any member accepts an operation and forwards it.
+"""Adapter for etcd, the Raft-based key-value store that Kubernetes uses.
+
+Any member accepts an operation and forwards it to the leader.
 
 Guarantees: https://etcd.io/docs/v3.5/learning/api_guarantees/
 """
@@ -12,7 +14,14 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from google.protobuf.message import Message
 
 from leader.v1 import etcd_pb2
-from replication.engines.engine import Engine, Held, Host, Package, Synced, seconds
+from replication.engines.engine import (
+    Engine,
+    Host,
+    Package,
+    StoredValue,
+    SyncPolicy,
+    format_seconds,
+)
 from replication.engines.transaction import Transaction
 from replication.errors import Conflict, InvalidRequest, Unreachable
 from replication.promises import Election, Promises
@@ -23,15 +32,20 @@ if TYPE_CHECKING:
     import grpc
 
 CLIENT_PORT, PEER_PORT = 2379, 2380
-FRAME_HEADER_BYTES, ANSWERS = 9, (0, 1)  # HTTP/2: header size; frame types DATA and HEADERS
-NOT_SENT = "failed to connect to all addresses"  # gRPC's message when there was no connection
+FRAME_HEADER_BYTES, RESPONSE_FRAME_TYPES = (
+    9,
+    (0, 1),
+)  # HTTP/2: header size; frame types DATA and HEADERS
+NOT_SENT_MESSAGE = (
+    "failed to connect to all addresses"  # gRPC's message when there was no connection
+)
 # Errors for an oversized request: from etcd above --max-request-bytes, from its gRPC far above it.
-TOO_LARGE = ("etcdserver: request is too large", "grpc: received message larger than max")
+TOO_LARGE_MESSAGES = ("etcdserver: request is too large", "grpc: received message larger than max")
 
 
 @dataclass(frozen=True, slots=True)
 class EtcdSettings:
-    """The timing of elections, with the defaults of etcd."""
+    """Election timing settings of an etcd cluster. The defaults are etcd's own."""
 
     heartbeat_ns: int = setting(100 * MILLISECOND_NS, "interval between the leader's heartbeats")
     election_timeout_ns: int = setting(
@@ -66,9 +80,9 @@ class Etcd(Engine):
     }
     failover = "The members elect a new leader."
     ports = CLIENT_PORT, PEER_PORT
-    doors = (CLIENT_PORT,)
+    client_ports = (CLIENT_PORT,)
     accepts = "user", "password_from", "tls"
-    lapses = "Any lease that was not renewed during that time has expired."
+    expiry_note = "Any lease that was not renewed during that time has expired."
 
     def __init__(self, settings: EtcdSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
@@ -77,9 +91,9 @@ class Etcd(Engine):
         self._tokens: dict[str, str] = {}  # auth tokens by node
 
     @classmethod
-    def synced(cls, settings: EtcdSettings) -> Synced:
+    def synced(cls, settings: EtcdSettings) -> SyncPolicy:
         page = "https://etcd.io/docs/v3.5/learning/api_guarantees/"
-        return Synced(0, "not configurable", page)
+        return SyncPolicy(0, "not configurable", page)
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
         peers = {
@@ -102,8 +116,8 @@ class Etcd(Engine):
         return [["etcd", *(f"--{name}={value}" for name, value in flags.items())]]
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
-        yield "heartbeat-interval", seconds(self.settings.heartbeat_ns), "0.1 s"
-        yield "election-timeout", seconds(self.settings.election_timeout_ns), "1 s"
+        yield "heartbeat-interval", format_seconds(self.settings.heartbeat_ns), "0.1 s"
+        yield "election-timeout", format_seconds(self.settings.election_timeout_ns), "1 s"
 
     async def connect(self, host: Host) -> None:
         # Open a new channel: the old one would wait out its reconnect backoff.
@@ -115,7 +129,7 @@ class Etcd(Engine):
             ("grpc.max_receive_message_length", -1),  # unlimited, as in etcd's own client
         ]
         target = f"{host.binds}:{host.port(CLIENT_PORT)}"
-        self._channels[host.node] = self._channel(target, options)
+        self._channels[host.node] = self._open_channel(target, options)
         if self.site is not None and self.site.user:
             await self._log_in(host, self.site.user, self.site.password)
         await self.status(host)
@@ -136,7 +150,7 @@ class Etcd(Engine):
             raise ConnectionError(error.details()) from None
         self._tokens[host.node] = response.token
 
-    def _channel(self, target: str, options: Any) -> "grpc.aio.Channel":
+    def _open_channel(self, target: str, options: Any) -> "grpc.aio.Channel":
         import grpc
 
         if self.site is None or self.site.tls is None:
@@ -148,13 +162,15 @@ class Etcd(Engine):
         for channel in self._channels.values():
             await channel.close()
 
-    async def _call(self, host: Host, method: str, request: Message, answer: type[Any]) -> Any:
+    async def _call(
+        self, host: Host, method: str, request: Message, response_type: type[Any]
+    ) -> Any:
         import grpc
 
         call = self._channels[host.node].unary_unary(
             f"/etcdserverpb.{method}",
             request_serializer=type(request).SerializeToString,
-            response_deserializer=answer.FromString,
+            response_deserializer=response_type.FromString,
         )
         token = self._tokens.get(host.node)
         try:
@@ -163,34 +179,39 @@ class Etcd(Engine):
             # etcd also returns UNAVAILABLE for operations that may have taken effect, so only the
             # message shows that a request was not sent.
             details = error.details() or ""
-            if NOT_SENT in details:
+            if NOT_SENT_MESSAGE in details:
                 raise Unreachable(host.node) from ConnectionError(details)
-            if details.startswith(TOO_LARGE):
+            if details.startswith(TOO_LARGE_MESSAGES):
                 raise InvalidRequest(details) from None
             raise
 
-    async def forget(self, host: Host, prefix: str) -> None:
-        request = etcd_pb2.EtcdDeleteRangeRequest(key=prefix.encode(), range_end=_end(prefix))
+    async def delete_prefix(self, host: Host, prefix: str) -> None:
+        request = etcd_pb2.EtcdDeleteRangeRequest(
+            key=prefix.encode(), range_end=_prefix_range_end(prefix)
+        )
         await self._call(host, "KV/DeleteRange", request, etcd_pb2.EtcdDeleteRangeResponse)
 
-    def how_to_forget(self, prefix: str) -> str:
+    def delete_prefix_command(self, prefix: str) -> str:
         return f"etcdctl del --prefix {shlex.quote(prefix)}"
 
     @classmethod
     def url(cls, place: str, name: str) -> str:
         return f"http://{place}"
 
-    async def renew(self, host: Host, script: str) -> str:
+    async def reset_database(self, host: Host, script: str) -> str:
         everything = etcd_pb2.EtcdDeleteRangeRequest(key=b"\0", range_end=b"\0")
         await self._call(host, "KV/DeleteRange", everything, etcd_pb2.EtcdDeleteRangeResponse)
         return ""
 
     @staticmethod
     def is_answer(said: bytes) -> bool:
-        """Return whether the bytes are HTTP/1 or have a HEADERS or DATA frame (RFC 9113 §6)."""
+        """Return whether the bytes that a node sent contain a response to a request.
+
+        A response is HTTP/1, or has an HTTP/2 HEADERS or DATA frame (RFC 9113 §6).
+        """
         offset = 0
         while offset + FRAME_HEADER_BYTES <= len(said) and not said.startswith(b"HTTP/1"):
-            if said[offset + 3] in ANSWERS:
+            if said[offset + 3] in RESPONSE_FRAME_TYPES:
                 return True
             offset += FRAME_HEADER_BYTES + int.from_bytes(said[offset : offset + 3])
         return said.startswith(b"HTTP/1")
@@ -209,21 +230,21 @@ class Etcd(Engine):
             leader=self._names.get(response.leader, ""),
         )
 
-    async def _range(self, host: Host, **fields: Any) -> dict[str, Held]:
+    async def _read_range(self, host: Host, **fields: Any) -> dict[str, StoredValue]:
         request = etcd_pb2.EtcdRangeRequest(**fields)
         response = await self._call(host, "KV/Range", request, etcd_pb2.EtcdRangeResponse)
-        return {pair.key.decode(): Held(pair.value.decode()) for pair in response.kvs}
+        return {pair.key.decode(): StoredValue(pair.value.decode()) for pair in response.kvs}
 
-    async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
-        return await self._range(
-            host, key=prefix.encode(), range_end=_end(prefix), serializable=True
+    async def contents(self, host: Host, prefix: str) -> Mapping[str, StoredValue]:
+        return await self._read_range(
+            host, key=prefix.encode(), range_end=_prefix_range_end(prefix), serializable=True
         )
 
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
-    ) -> Held | None:
+    ) -> StoredValue | None:
         local = level == storage_pb2.CONSISTENCY_LOCAL
-        return (await self._range(host, key=key.encode(), serializable=local)).get(key)
+        return (await self._read_range(host, key=key.encode(), serializable=local)).get(key)
 
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
@@ -231,14 +252,14 @@ class Etcd(Engine):
         request = etcd_pb2.EtcdPutRequest(key=key.encode(), value=text.encode())
         await self._call(host, "KV/Put", request, etcd_pb2.EtcdPutResponse)
 
-    async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
+    async def transact(self, host: Host, asked: Transaction) -> Sequence[StoredValue | None]:
         request = etcd_pb2.EtcdTransactionRequest()
         for key, expected in asked.checks.items():
             compare = request.compare.add(key=key.encode(), version=0)
             if expected is not None:
                 compare.target, compare.value = etcd_pb2.ETCD_TARGET_VALUE, expected.encode()
         for key in asked.reads:
-            get = etcd_pb2.EtcdRangeRequest(key=key.encode(), serializable=asked.local)
+            get = etcd_pb2.EtcdRangeRequest(key=key.encode(), serializable=asked.allows_stale_reads)
             request.success.add(range=get)
         for key, text in asked.writes.items():
             put = etcd_pb2.EtcdPutRequest(key=key.encode(), value=text.encode())
@@ -247,11 +268,11 @@ class Etcd(Engine):
         if not response.succeeded:
             raise Conflict("a key has a different value")
         results = [result.range.kvs for result in response.responses[: len(asked.reads)]]
-        return [Held(pairs[0].value.decode()) if pairs else None for pairs in results]
+        return [StoredValue(pairs[0].value.decode()) if pairs else None for pairs in results]
 
 
-def _end(prefix: str) -> bytes:
-    """Return the first key after all that begin with ``prefix``."""
+def _prefix_range_end(prefix: str) -> bytes:
+    """Return the exclusive end of the range of keys that begin with ``prefix``."""
     start = prefix.encode()
     return start[:-1] + bytes([start[-1] + 1])
 

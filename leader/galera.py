@@ -12,20 +12,20 @@ from typing import Any, TypeVar
 
 from replication.engines.engine import (
     CommandFailed,
-    Connections,
+    ConnectionPool,
     Engine,
-    Held,
     Host,
     Package,
-    Synced,
-    not_root,
-    seconds,
+    StoredValue,
+    SyncPolicy,
+    format_seconds,
+    non_root_prefix,
 )
-from replication.engines.open_transactions import Decide, Found, OpenTransactions
-from replication.engines.transaction import KEPT, Isolation, Transaction
+from replication.engines.open_transactions import ComputeWrites, OpenTransactions, ReadResults
+from replication.engines.transaction import ISOLATION_DESCRIPTIONS, Isolation, Transaction
 from replication.errors import Conflict, InvalidRequest, QuorumUnreachable
 from replication.promises import Promises
-from replication.protocol import Backend, Family, setting, setting_duration
+from replication.protocol import Backend, Family, format_exact_duration, setting
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 _T = TypeVar("_T")
@@ -33,25 +33,33 @@ _T = TypeVar("_T")
 PORT = 3306
 GROUP_PORT, CATCH_UP_PORT = 4567, 4568  # group communication; incremental state transfer (IST)
 SECOND_NS = 1_000_000_000
-SECOND, NOT_PREPARED = (1213, 1205, 1020), 1047  # error codes: write conflicts; node not ready
+CONFLICT_CODES, NOT_READY_CODE = (
+    (1213, 1205, 1020),
+    1047,
+)  # error codes: write conflicts; node not ready
 CONNECTIONS = 150  # per node; the server's default limit is one higher
-TOO_LARGE = 1406, 1153  # error codes: too large for the column; for max_allowed_packet
-SHIPPED = Isolation.REPEATABLE_READ
+TOO_LARGE_CODES = 1406, 1153  # error codes: too large for the column; for max_allowed_packet
+DEFAULT_ISOLATION = Isolation.REPEATABLE_READ
 # According to the documentation, the second of two transactions that change the same row is aborted
 # if they run on different nodes but not if they run on the same node, and serializable holds only
 # within one node: https://galeracluster.com/library/documentation/isolation-levels.html. Lost
 # updates also occur across nodes, if the second transaction reads before the first one is
 # replicated and writes afterwards: https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2
-KEEPS = {
+GUARANTEED_ISOLATION = {
     Isolation.READ_COMMITTED: "read-committed",
     Isolation.REPEATABLE_READ: "read-atomic",
     Isolation.SERIALIZABLE: "read-atomic",
 }
 UPSERT = "INSERT INTO lab.store VALUES (%s, %s) ON DUPLICATE KEY UPDATE held = VALUES(held)"
 PROVIDER = "usr/lib/galera/libgalera_smm.so"
-LOOK_S, ANSWER_S = 0.1, 1.0  # poll interval and timeout while a starting node looks for peers
-SYNCED_S = {0: 1, 1: 0, 2: 1}  # by innodb_flush_log_at_trx_commit
-FLUSHED = "https://mariadb.com/docs/server/ref/mdb/system-variables/innodb_flush_log_at_trx_commit"
+PEER_POLL_S, PEER_TIMEOUT_S = (
+    0.1,
+    1.0,
+)  # poll interval and timeout while a starting node looks for peers
+SYNC_DELAY_S = {0: 1, 1: 0, 2: 1}  # by innodb_flush_log_at_trx_commit
+FLUSH_DOCS_URL = (
+    "https://mariadb.com/docs/server/ref/mdb/system-variables/innodb_flush_log_at_trx_commit"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,22 +80,24 @@ class GaleraSettings:
         "when a write is synced to disk: 1 before it is acknowledged, 0 and 2 every second "
         "(innodb_flush_log_at_trx_commit)",
     )
-    isolation: Isolation = setting(SHIPPED, "transaction isolation level (transaction_isolation)")
+    isolation: Isolation = setting(
+        DEFAULT_ISOLATION, "transaction isolation level (transaction_isolation)"
+    )
 
     def problems(self, members: int) -> Iterable[str]:
         """Yield a message for each invalid setting."""
         if self.silence_ns < SECOND_NS // 2:
-            yield "silence is too short, expected at least 500ms"
+            yield "silence (the failure timeout) is too short, expected at least 500ms"
         if self.retries < 0:
             yield f"retries is {self.retries}, expected 0 or more"
-        if self.synced not in SYNCED_S:
+        if self.synced not in SYNC_DELAY_S:
             yield f"synced is {self.synced}, expected 0, 1 or 2"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings shown in column headers."""
+        """Return short labels for the main settings, for the column headers of a report."""
         return [
             "sync reads" if self.sync_reads else "no sync wait",
-            f"suspect timeout {setting_duration(self.silence_ns)}",
+            f"suspect timeout {format_exact_duration(self.silence_ns)}",
         ]
 
 
@@ -106,64 +116,75 @@ class Galera(Engine):
     )
     failover = "Every node accepts writes, so there is no failover."
     ports = GROUP_PORT, CATCH_UP_PORT
-    doors = (PORT,)
+    client_ports = (PORT,)
     accepts = "user", "password_from", "tls", "tls.verify"
-    together = False  # the first node bootstraps the cluster; the others get a state transfer
+    starts_in_parallel = (
+        False  # the first node bootstraps the cluster; the others get a state transfer
+    )
 
     def __init__(self, settings: GaleraSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
-        self._connections = Connections(
-            self._open,
+        self._connections = ConnectionPool(
+            self._open_connection,
             lambda connection: connection.closed,
             lambda connection: connection.close(),
-            most=CONNECTIONS,
+            max_per_node=CONNECTIONS,
         )
-        self._transactions = OpenTransactions(self._perform)
-        self.level = settings.isolation.told(SHIPPED)
-        self._founder = next(iter(hosts))  # the node that bootstraps at its next start; "" if none
-        self._given, self._renewals = "", 0  # an application's database, and the count so far
+        self._transactions = OpenTransactions(self._run_transaction)
+        self.level = settings.isolation.describe(DEFAULT_ISOLATION)
+        self._bootstrap_node = next(
+            iter(hosts)
+        )  # the node that bootstraps at its next start; "" if none
+        self._application_database, self._reset_count = (
+            "",
+            0,
+        )  # an application's database, and the count so far
         # Recovered replication position of each node that is about to restart.
         self._positions: dict[str, str] = {}
 
     @classmethod
-    def synced(cls, settings: GaleraSettings) -> Synced:
+    def synced(cls, settings: GaleraSettings) -> SyncPolicy:
         how = f"innodb_flush_log_at_trx_commit {settings.synced}"
-        return Synced(SYNCED_S[settings.synced], how, FLUSHED)
+        return SyncPolicy(SYNC_DELAY_S[settings.synced], how, FLUSH_DOCS_URL)
 
-    async def _open(self, host: Host) -> Any:
+    async def _open_connection(self, host: Host) -> Any:
         import aiomysql
 
-        login = {"user": "root"} | (self.site.login() if self.site else {})
+        login = {"user": "root"} | (self.site.login_arguments() if self.site else {})
         return await aiomysql.connect(
             host=host.binds, port=host.port(PORT), autocommit=True, **login
         )
 
     async def prepare(self, host: Host) -> None:
         data = host.folder / "data"
-        if self._founder == host.node and not data.exists():
+        if self._bootstrap_node == host.node and not data.exists():
             options = (
                 "--auth-root-authentication-method=normal",
                 "--skip-test-db",
                 "--skip-name-resolve",
             )
             paths = (f"--basedir={host.root}/usr", f"--datadir={data}")
-            await host.run(*not_root(), "mariadb-install-db", "--no-defaults", *paths, *options)
+            await host.run(
+                *non_root_prefix(), "mariadb-install-db", "--no-defaults", *paths, *options
+            )
             return
-        position = await self._position(host)
+        position = await self._recover_position(host)
         if position is None:  # start empty and get a full state transfer
             await asyncio.to_thread(shutil.rmtree, data, ignore_errors=True)
             data.mkdir()
         self._positions[host.node] = position or ""
-        await self._find_others(host)
+        await self._wait_for_cluster_or_bootstrap(host)
 
-    async def _position(self, host: Host) -> str | None:
-        """Return the node's recovered replication position; None if it has no usable data.
+    async def _recover_position(self, host: Host) -> str | None:
+        """Run crash recovery on a stopped node and return its last replication position.
 
-        A state transfer that has just arrived is not synced, so a power loss may corrupt it.
+        Returns "" if recovery reports no position, and None if the node has no usable data. Data
+        can be unusable after a power loss, because a state transfer that has just arrived is not
+        synced to disk.
         """
         if not (host.folder / "data" / "ibdata1").exists():
             return None
-        recover = (*self._server(host), "--wsrep-recover")
+        recover = (*self._server_command(host), "--wsrep-recover")
         try:
             output = await host.run("sh", "-c", 'exec "$@" 2>&1', "", *recover)
         except CommandFailed:
@@ -171,7 +192,7 @@ class Galera(Engine):
         positions = re.findall(r"Recovered position: (\S+)", output)
         return positions[-1] if positions else ""
 
-    async def _find_others(self, host: Host) -> None:
+    async def _wait_for_cluster_or_bootstrap(self, host: Host) -> None:
         """Wait until there is a cluster to join, or this node is chosen to bootstrap it.
 
         After a full outage, an operator bootstraps from the most advanced node and marks it as safe
@@ -179,29 +200,35 @@ class Galera(Engine):
         understanding-quorum-monitoring-and-recovery).
         """
         others = [member for member in self.hosts.values() if member is not host]
-        while not any(await asyncio.gather(*map(self._answers, others))):
-            if self._positions.keys() == self.hosts.keys() and self._newest() == host.node:
+        while not any(await asyncio.gather(*map(self._is_responding, others))):
+            if (
+                self._positions.keys() == self.hosts.keys()
+                and self._most_advanced_node() == host.node
+            ):
                 state = host.folder / "data" / "grastate.dat"
                 if state.exists():
                     text = state.read_text()
                     state.write_text(text.replace("safe_to_bootstrap: 0", "safe_to_bootstrap: 1"))
-                self._founder = host.node
+                self._bootstrap_node = host.node
                 return
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(PEER_POLL_S)
 
-    async def _answers(self, host: Host) -> bool:
+    async def _is_responding(self, host: Host) -> bool:
         try:
-            async with asyncio.timeout(ANSWER_S):
+            async with asyncio.timeout(PEER_TIMEOUT_S):
                 await self.status(host)
         except Exception:  # any driver error
             return False
         return True
 
-    def _newest(self) -> str:
-        """Return the most advanced node. Requires the positions of all nodes."""
+    def _most_advanced_node(self) -> str:
+        """Return the node with the highest recovered replication position.
+
+        The positions of all nodes must have been recovered first.
+        """
         return max(self.hosts, key=lambda node: int(self._positions[node].partition(":")[2] or -1))
 
-    def _server(self, host: Host) -> list[str]:
+    def _server_command(self, host: Host) -> list[str]:
         silence_s = self.settings.silence_ns / SECOND_NS
         provider = {
             "gcache.size": "16M",
@@ -245,21 +272,21 @@ class Galera(Engine):
             "innodb-flush-log-at-trx-commit": self.settings.synced,
         }
         arguments = [f"--{name}={value}" for name, value in flags.items()]
-        return [*not_root(), "mariadbd", "--no-defaults", "--skip-grant-tables", *arguments]
+        return [*non_root_prefix(), "mariadbd", "--no-defaults", "--skip-grant-tables", *arguments]
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
-        yield "evs.suspect_timeout", seconds(self.settings.silence_ns), "5 s"
-        yield "evs.inactive_timeout", seconds(5 * self.settings.silence_ns), "15 s"
+        yield "evs.suspect_timeout", format_seconds(self.settings.silence_ns), "5 s"
+        yield "evs.inactive_timeout", format_seconds(5 * self.settings.silence_ns), "15 s"
         yield "wsrep_retry_autocommit", self.settings.retries, 1
         yield "wsrep_sync_wait", int(self.settings.sync_reads), 0
         yield "innodb_flush_log_at_trx_commit", self.settings.synced, 1
         yield "innodb_buffer_pool_size", "16 MB", "128 MB"
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
-        options = ["--wsrep-new-cluster"] if self._founder == host.node else []
+        options = ["--wsrep-new-cluster"] if self._bootstrap_node == host.node else []
         if position := self._positions.get(host.node):
             options.append(f"--wsrep-start-position={position}")
-        return [[*self._server(host), *options]]
+        return [[*self._server_command(host), *options]]
 
     async def connect(self, host: Host) -> None:
         self._connections.close(host.node)
@@ -267,8 +294,8 @@ class Galera(Engine):
         if not status.serving:
             raise ConnectionError(f"{host.node} has not joined the cluster yet")
         self._positions.pop(host.node, None)
-        if self._founder == host.node:
-            self._founder = ""
+        if self._bootstrap_node == host.node:
+            self._bootstrap_node = ""
 
     def schema(self) -> Sequence[str]:
         table = "lab.store (name VARBINARY(2048) PRIMARY KEY, held MEDIUMTEXT COLLATE utf8mb4_bin)"
@@ -276,33 +303,41 @@ class Galera(Engine):
 
     async def form(self) -> None:
         for query in self.schema():
-            await self._ask(next(iter(self.hosts.values())), query)
+            await self._query(next(iter(self.hosts.values())), query)
 
-    async def forget(self, host: Host, prefix: str) -> None:
+    async def delete_prefix(self, host: Host, prefix: str) -> None:
         query = "DELETE FROM lab.store WHERE LEFT(name, %s) = %s"
-        await self._ask(host, query, len(prefix.encode()), prefix)
+        await self._query(host, query, len(prefix.encode()), prefix)
 
-    def how_to_forget(self, prefix: str) -> str:
+    def delete_prefix_command(self, prefix: str) -> str:
         text = prefix.replace("\\", "\\\\").replace("'", "''")
         return f"DELETE FROM lab.store WHERE LEFT(name, {len(prefix.encode())}) = '{text}'"
 
     async def close(self) -> None:
         self._connections.close()
 
-    async def _ask(self, host: Host, query: str, *values: object) -> tuple[list[Any], int]:
+    async def _query(self, host: Host, query: str, *values: object) -> tuple[list[Any], int]:
         """Execute a query on a node; return the rows and the number of affected rows."""
-        return await self._use(host, lambda connection: _execute(connection, query, *values))
+        return await self._with_connection(
+            host, lambda connection: _execute(connection, query, *values)
+        )
 
-    async def _use(self, host: Host, work: Callable[[Any], Coroutine[Any, Any, _T]]) -> _T:
-        """Run ``work`` on a pooled connection, and translate errors whose outcome is known."""
+    async def _with_connection(
+        self, host: Host, work: Callable[[Any], Coroutine[Any, Any, _T]]
+    ) -> _T:
+        """Run ``work`` on a pooled connection to ``host`` and return its result.
+
+        A write conflict is raised as Conflict, and "node not ready" as QuorumUnreachable. Other
+        driver errors propagate, because their outcome is unknown.
+        """
         from pymysql import MySQLError
 
         try:
             return await self._connections.use(host, work)
         except MySQLError as error:
-            if error.args[0] in SECOND:
+            if error.args[0] in CONFLICT_CODES:
                 raise Conflict("a concurrent write to the key committed first") from None
-            if error.args[0] == NOT_PREPARED:
+            if error.args[0] == NOT_READY_CODE:
                 raise QuorumUnreachable(len(self.hosts) // 2 + 1, 0) from None
             raise
 
@@ -310,68 +345,73 @@ class Galera(Engine):
     def url(cls, place: str, name: str) -> str:
         return f"mysql://root@{place}/{name}"
 
-    async def renew(self, host: Host, script: str) -> str:
-        if self._given:
-            await self._ask(host, f"DROP DATABASE IF EXISTS {self._given}")
-        self._renewals += 1
-        self._given = f"test{self._renewals}"
-        await self._ask(host, f"CREATE DATABASE {self._given}")
-        return self._given
+    async def reset_database(self, host: Host, script: str) -> str:
+        if self._application_database:
+            await self._query(host, f"DROP DATABASE IF EXISTS {self._application_database}")
+        self._reset_count += 1
+        self._application_database = f"test{self._reset_count}"
+        await self._query(host, f"CREATE DATABASE {self._application_database}")
+        return self._application_database
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
-        ready, _ = await self._ask(host, "SHOW STATUS LIKE 'wsrep_ready'")
+        ready, _ = await self._query(host, "SHOW STATUS LIKE 'wsrep_ready'")
         return control_pb2.NodeStatus(
             role=event_pb2.ROLE_REPLICA, serving=bool(ready) and ready[0][1] == "ON"
         )
 
-    async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
+    async def contents(self, host: Host, prefix: str) -> Mapping[str, StoredValue]:
         query = "SELECT name, held FROM lab.store WHERE LEFT(name, %s) = %s"
-        rows, _ = await self._ask(host, query, len(prefix.encode()), prefix)
-        return {name.decode(): Held(text) for name, text in rows}
+        rows, _ = await self._query(host, query, len(prefix.encode()), prefix)
+        return {name.decode(): StoredValue(text) for name, text in rows}
 
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
-    ) -> Held | None:
-        rows, _ = await self._ask(host, "SELECT held FROM lab.store WHERE name = %s", key)
-        return Held(rows[0][0]) if rows else None
+    ) -> StoredValue | None:
+        rows, _ = await self._query(host, "SELECT held FROM lab.store WHERE name = %s", key)
+        return StoredValue(rows[0][0]) if rows else None
 
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
     ) -> None:
-        await self._ask(host, "REPLACE INTO lab.store VALUES (%s, %s)", key, text)
+        await self._query(host, "REPLACE INTO lab.store VALUES (%s, %s)", key, text)
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
         from pymysql import IntegrityError
 
         if old is None:
             try:
-                await self._ask(host, "INSERT INTO lab.store VALUES (%s, %s)", key, new)
+                await self._query(host, "INSERT INTO lab.store VALUES (%s, %s)", key, new)
             except IntegrityError:  # the key exists
                 return False
             return True
         query = "UPDATE lab.store SET held = %s WHERE name = %s AND held = %s"
-        return bool((await self._ask(host, query, new, key, old))[1])
+        return bool((await self._query(host, query, new, key, old))[1])
 
-    async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
+    async def transact(self, host: Host, asked: Transaction) -> Sequence[StoredValue | None]:
         return await self._transactions.transact(host, asked)
 
-    async def _perform(self, host: Host, asked: Transaction, decide: Decide) -> Found:
-        """Read and write in one transaction, as an application does."""
+    async def _run_transaction(
+        self, host: Host, transaction: Transaction, compute_writes: ComputeWrites
+    ) -> ReadResults:
+        """Run one SQL transaction that reads keys and then writes; return the values read.
 
-        async def perform(connection: Any) -> Found:
+        ``compute_writes`` receives the values read and returns the values to write.
+        """
+
+        async def perform(connection: Any) -> ReadResults:
             level, placeholders = (
-                self.settings.isolation.words,
-                ", ".join(["''", *["%s"] * len(asked.reads)]),
+                self.settings.isolation.sql_name,
+                ", ".join(["''", *["%s"] * len(transaction.reads)]),
             )
             await _execute(connection, f"SET TRANSACTION ISOLATION LEVEL {level}")
             await connection.begin()
             try:
                 query = f"SELECT name, held FROM lab.store WHERE name IN ({placeholders})"
-                rows, _ = await _execute(connection, query, *asked.reads)
-                values = {name.decode(): Held(text) for name, text in rows}
-                results = [values.get(key) for key in asked.reads]
+                rows, _ = await _execute(connection, query, *transaction.reads)
+                values = {name.decode(): StoredValue(text) for name, text in rows}
+                results = [values.get(key) for key in transaction.reads]
                 # Write in key order to avoid deadlocks.
-                for key, text in sorted((await decide(results)).items()):
+                for key, text in sorted((await compute_writes(results)).items()):
                     await _execute(connection, UPSERT, key, text)
                 await connection.commit()
             except BaseException:
@@ -380,7 +420,7 @@ class Galera(Engine):
                 raise
             return results
 
-        return await self._use(host, perform)
+        return await self._with_connection(host, perform)
 
 
 async def _execute(connection: Any, query: str, *values: object) -> tuple[list[Any], int]:
@@ -391,7 +431,7 @@ async def _execute(connection: Any, query: str, *values: object) -> tuple[list[A
         try:
             changed = await cursor.execute(query, values)
         except MySQLError as error:
-            if error.args[0] not in TOO_LARGE:
+            if error.args[0] not in TOO_LARGE_CODES:
                 raise
             connection.close()  # the server may have closed it already
             raise InvalidRequest(error.args[1]) from None
@@ -406,11 +446,11 @@ def promises(settings: GaleraSettings, members: int) -> Promises:
     """Return Galera's guarantees with these settings."""
     fresh = "" if settings.sync_reads else " Reads may be stale."
     second = "retried, and aborted if it conflicts again" if settings.retries else "aborted"
-    isolation = KEEPS[settings.isolation]
+    isolation = GUARANTEED_ISOLATION[settings.isolation]
     return Promises(
         f"Every node accepts writes. Of two concurrent writes to a key, the second is {second}. "
         f"An acknowledged write survives the loss of any minority of the nodes.{fresh} "
-        f"{KEPT[isolation]}",
+        f"{ISOLATION_DESCRIPTIONS[isolation]}",
         one_order=True,
         durable=True,
         synced=settings.synced == 1,

@@ -1,4 +1,6 @@
-"""PostgreSQL with Patroni: the primary leads as long as it renews its leader key in etcd.
+"""Adapter for PostgreSQL with failover by Patroni.
+
+A node stays the primary as long as it renews its leader key in etcd.
 
 Guarantees: https://patroni.readthedocs.io/en/latest/replication_modes.html
 """
@@ -9,12 +11,12 @@ from dataclasses import dataclass, replace
 
 from leader.etcd import CLIENT_PORT, Etcd, EtcdSettings
 from leader.postgresql import SECOND_NS, Postgresql, PostgresqlSettings
-from leader.postgresql_server import CONNECTIONS, PORT, Server
-from leader.postgresql_transactions import ISOLATION, KEEPS, SHIPPED
-from replication.engines.engine import Host, Synced, not_root, seconds
-from replication.engines.transaction import KEPT, Isolation
+from leader.postgresql_server import CONNECTIONS, PORT, PostgresqlServer
+from leader.postgresql_transactions import DEFAULT_ISOLATION, GUARANTEED_ISOLATION, ISOLATION_HELP
+from replication.engines.engine import Host, SyncPolicy, format_seconds, non_root_prefix
+from replication.engines.transaction import ISOLATION_DESCRIPTIONS, Isolation
 from replication.promises import Promises
-from replication.protocol import Backend, Family, setting, setting_duration
+from replication.protocol import Backend, Family, format_exact_duration, setting
 from replication.v1 import storage_pb2
 
 API_PORT = 8008
@@ -24,13 +26,16 @@ USERS = {role: {"username": "lab"} for role in ("superuser", "replication", "rew
 
 @dataclass(frozen=True, slots=True)
 class PatroniSettings:
-    """Patroni's settings, with its own defaults except that replication is synchronous."""
+    """Settings of a Patroni cluster.
+
+    The defaults are Patroni's own, except that replication is synchronous.
+    """
 
     sync: bool = setting(True, "whether a standby must confirm a write before it is acknowledged")
     ttl_ns: int = setting(
         30 * SECOND_NS, "lifetime of the leader key; when it expires, a standby is promoted"
     )
-    isolation: Isolation = setting(SHIPPED, ISOLATION)
+    isolation: Isolation = setting(DEFAULT_ISOLATION, ISOLATION_HELP)
 
     def problems(self, members: int) -> Iterable[str]:
         """Yield a message for each setting that Patroni would reject."""
@@ -38,11 +43,11 @@ class PatroniSettings:
             yield "ttl is too short, expected at least 20s"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings shown in column headers."""
-        return ["sync" if self.sync else "async", f"ttl {setting_duration(self.ttl_ns)}"]
+        """Return short labels for the main settings, for the column headers of a report."""
+        return ["sync" if self.sync else "async", f"ttl {format_exact_duration(self.ttl_ns)}"]
 
 
-class Patroni(Server):
+class Patroni(PostgresqlServer):
     """Patroni adapter: each node runs PostgreSQL, Patroni and an etcd member."""
 
     package = replace(
@@ -65,11 +70,11 @@ class Patroni(Server):
         self._etcd = Etcd(EtcdSettings(), hosts)
 
     @classmethod
-    def replaced_ns(cls, settings: PatroniSettings) -> int:
+    def failover_time_ns(cls, settings: PatroniSettings) -> int:
         return settings.ttl_ns + PROMOTION_NS
 
     @classmethod
-    def synced(cls, settings: PatroniSettings) -> Synced:
+    def synced(cls, settings: PatroniSettings) -> SyncPolicy:
         return Postgresql.synced(PostgresqlSettings())
 
     async def prepare(self, host: Host) -> None:
@@ -112,10 +117,10 @@ class Patroni(Server):
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
         yield "synchronous_mode", "on" if self.settings.sync else "off", "off"
-        yield "ttl", seconds(self.settings.ttl_ns), "30 s"
+        yield "ttl", format_seconds(self.settings.ttl_ns), "30 s"
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
-        return [[*not_root(), "patroni", "patroni.yml"], *self._etcd.commands(host)]
+        return [[*non_root_prefix(), "patroni", "patroni.yml"], *self._etcd.commands(host)]
 
 
 def promises(settings: PatroniSettings, members: int) -> Promises:
@@ -125,9 +130,9 @@ def promises(settings: PatroniSettings, members: int) -> Promises:
         if settings.sync
         else "A failover loses acknowledged writes that had not reached the new primary."
     )
-    isolation = KEEPS[settings.isolation]
+    isolation = GUARANTEED_ISOLATION[settings.isolation]
     return Promises(
-        f"{durability} {KEPT[isolation]}",
+        f"{durability} {ISOLATION_DESCRIPTIONS[isolation]}",
         one_order=True,
         durable=settings.sync,
         converges=True,

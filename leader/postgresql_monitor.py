@@ -13,17 +13,17 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-TOLD = re.compile('parameter "primary_conninfo" changed|starting PostgreSQL')
+RECONFIGURED_PATTERN = re.compile('parameter "primary_conninfo" changed|starting PostgreSQL')
 # Log messages of a standby that is ahead of the point where its primary was promoted, or that needs
 # WAL which the primary has already removed.
-LEFT_BEHIND = re.compile(
+CANNOT_FOLLOW_PATTERN = re.compile(
     "before current recovery point|is not in this server's history|is behind recovery timeline"
     "|has already been removed"
 )
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class ReplicationState:
     """The replication state that a node reported."""
 
     at_s: float  # time of the report, on the event loop's clock
@@ -36,66 +36,92 @@ class Seen:
     end: int | None = None  # WAL position in bytes; None until it has replayed its local WAL
 
 
-class Monitor:
+class FailoverMonitor:
     """Decides when to fail over, and which standby to promote."""
 
-    def __init__(self, primary: str, members: int, copies: int, patience_s: float) -> None:
-        """``copies`` is how many standbys a write waits for."""
+    def __init__(self, primary: str, members: int, copies: int, timeout_s: float) -> None:
+        """Create a monitor for a cluster of ``members`` nodes, led by ``primary``.
+
+        ``copies`` is the number of standbys that must confirm a write. A failover begins when
+        enough standbys have had no contact with the primary for ``timeout_s``.
+        """
         self.primary = primary
         majority = max(1, min(members // 2 + 1, members - 1))
         # Fewer than ``copies`` standbys are left out, so every confirmed write is on one of these.
-        self._enough = max(majority, members - copies) if copies else majority
-        self._patience_s = patience_s
-        self._followed: set[str] = set()  # standbys that have streamed from this primary
-        self._lost_s: float | None = None  # since when enough of them have not been streaming
+        self._standbys_required = max(majority, members - copies) if copies else majority
+        self._timeout_s = timeout_s
+        self._known_standbys: set[str] = set()  # standbys that have streamed from this primary
+        self._lost_since_s: float | None = None  # since when enough of them have not been streaming
 
-    def look(self, seen: Mapping[str, Seen]) -> None:
+    def record_streaming_standbys(self, states: Mapping[str, ReplicationState]) -> None:
         """Record which standbys stream from the primary.
 
         Called on every status poll, since the primary may crash before the monitor's next round.
         """
-        primary = seen.get(self.primary)
-        for node, state in seen.items():
-            if self._streams(state) and primary is not None and primary.timeline == state.timeline:
-                self._followed.add(node)
+        primary = states.get(self.primary)
+        for node, state in states.items():
+            if (
+                self._streams_from_primary(state)
+                and primary is not None
+                and primary.timeline == state.timeline
+            ):
+                self._known_standbys.add(node)
 
-    def _streams(self, seen: Seen) -> bool:
-        return seen.streams and seen.follows == self.primary
+    def _streams_from_primary(self, state: ReplicationState) -> bool:
+        return state.streams and state.follows == self.primary
 
-    def lost(self, now_s: float, seen: Mapping[str, Seen]) -> set[str]:
-        """Return the standbys that lost the primary if a failover is due, else an empty set.
+    def standbys_due_for_failover(
+        self, now_s: float, states: Mapping[str, ReplicationState]
+    ) -> set[str]:
+        """Return the standbys that have lost contact with the primary, if a failover is due.
+
+        Returns an empty set while no failover is due. ``states`` is each node's latest state.
 
         A standby that still streams is on the primary's side of a partition and does not count.
         """
-        self.look(seen)
-        lost = {node for node in self._followed & seen.keys() if not self._streams(seen[node])}
-        if len(lost) < self._enough:
-            self._lost_s = None
-        elif self._lost_s is None:
-            self._lost_s = now_s
-        due = self._lost_s is not None and now_s - self._lost_s >= self._patience_s
+        self.record_streaming_standbys(states)
+        lost = {
+            node
+            for node in self._known_standbys & states.keys()
+            if not self._streams_from_primary(states[node])
+        }
+        if len(lost) < self._standbys_required:
+            self._lost_since_s = None
+        elif self._lost_since_s is None:
+            self._lost_since_s = now_s
+        due = self._lost_since_s is not None and now_s - self._lost_since_s >= self._timeout_s
         return lost if due else set()
 
-    def heir(self, seen: Mapping[str, Seen]) -> str | None:
-        """Return the standby to promote once enough standbys are detached; None until then."""
+    def choose_standby_to_promote(self, states: Mapping[str, ReplicationState]) -> str | None:
+        """Return the standby to promote: the detached standby with the longest WAL.
+
+        Returns None until enough standbys have been detached from the old primary.
+        """
         positions = {
             node: state.end
-            for node, state in seen.items()
-            if node in self._followed
+            for node, state in states.items()
+            if node in self._known_standbys
             and not (state.source or state.receives)
             and state.end is not None
         }
-        return max(positions, key=positions.__getitem__) if len(positions) >= self._enough else None
+        return (
+            max(positions, key=positions.__getitem__)
+            if len(positions) >= self._standbys_required
+            else None
+        )
 
-    def replace(self, primary: str) -> None:
+    def set_primary(self, primary: str) -> None:
         """Switch to a new primary and reset the failure detection."""
-        self.primary, self._followed, self._lost_s = primary, set(), None
+        self.primary, self._known_standbys, self._lost_since_s = primary, set(), None
 
-    def forget(self, node: str) -> None:
-        """Treat a node as new: it has lost the writes that it confirmed."""
-        self._followed.discard(node)
+    def forget_standby(self, node: str) -> None:
+        """Stop counting a node as a standby, because its data is about to be replaced.
+
+        The node counts again once it streams from the primary.
+        """
+        self._known_standbys.discard(node)
 
 
-def is_left_behind(said: str) -> bool:
+def cannot_follow_primary(log_tail: str) -> bool:
     """Whether the tail of a standby's server log shows that it can never follow its primary."""
-    return bool(LEFT_BEHIND.search(TOLD.split(said)[-1]))
+    return bool(CANNOT_FOLLOW_PATTERN.search(RECONFIGURED_PATTERN.split(log_tail)[-1]))

@@ -7,14 +7,14 @@ default, allows lost updates: two transactions read the same balance and both ov
 from collections.abc import Callable
 from typing import Any
 
-from replication.engines.engine import Connections, Held, Host
-from replication.engines.open_transactions import Decide, Found, OpenTransactions
+from replication.engines.engine import ConnectionPool, Host, StoredValue
+from replication.engines.open_transactions import ComputeWrites, OpenTransactions, ReadResults
 from replication.engines.transaction import Isolation, Transaction
 from replication.errors import Conflict, InvalidRequest, NotLeader
 
-ISOLATION = "transaction isolation level (default_transaction_isolation)"
-SHIPPED = Isolation.READ_COMMITTED
-KEEPS = {
+ISOLATION_HELP = "transaction isolation level (default_transaction_isolation)"
+DEFAULT_ISOLATION = Isolation.READ_COMMITTED
+GUARANTEED_ISOLATION = {
     Isolation.READ_COMMITTED: "read-committed",
     Isolation.REPEATABLE_READ: "snapshot-isolation",
     Isolation.SERIALIZABLE: "serializable",
@@ -28,26 +28,32 @@ ON CONFLICT (key) DO UPDATE SET held = excluded.held
 """
 
 
-def transactions(
+def create_transaction_runner(
     level: Isolation,
-    writes: Connections,
-    others: Connections,
-    elsewhere: Callable[[Host], NotLeader],
+    write_pool: ConnectionPool,
+    read_pool: ConnectionPool,
+    not_leader_error: Callable[[Host], NotLeader],
 ) -> OpenTransactions:
-    """Return a cluster's transaction runner; ``elsewhere`` builds a standby's redirect error."""
+    """Return an object that runs interactive transactions at the isolation ``level``.
 
-    async def perform(host: Host, asked: Transaction, decide: Decide) -> Found:
+    ``not_leader_error`` builds the error to raise when a request that needs the primary reaches a
+    standby.
+    """
+
+    async def perform(host: Host, asked: Transaction, decide: ComputeWrites) -> ReadResults:
         import asyncpg
 
-        async def run(connection: Any) -> Found:
+        async def run(connection: Any) -> ReadResults:
             # The driver's transaction object would still count as open after a standby rejects it.
-            await connection.execute(f"BEGIN ISOLATION LEVEL {level.words}")
+            await connection.execute(f"BEGIN ISOLATION LEVEL {level.sql_name}")
             try:
                 standby, *columns = await connection.fetchrow(READ, asked.reads)
-                if standby and not asked.local:
-                    raise elsewhere(host)
+                if standby and not asked.allows_stale_reads:
+                    raise not_leader_error(host)
                 values = dict(zip(*(column or () for column in columns), strict=True))
-                results = [Held(values[key]) if key in values else None for key in asked.reads]
+                results = [
+                    StoredValue(values[key]) if key in values else None for key in asked.reads
+                ]
                 if texts := await decide(results):
                     # Write in key order to avoid deadlocks.
                     await connection.execute(WRITE, *zip(*sorted(texts.items()), strict=True))
@@ -59,10 +65,12 @@ def transactions(
             return results
 
         try:
-            return await (writes if asked.writes or asked.client else others).use(host, run)
+            return await (write_pool if asked.writes or asked.client else read_pool).use(host, run)
         except (asyncpg.SerializationError, asyncpg.DeadlockDetectedError) as error:
             raise Conflict(str(error)) from None
         except asyncpg.FeatureNotSupportedError as error:  # standbys don't support serializable
-            raise (InvalidRequest(str(error)) if asked.local else elsewhere(host)) from None
+            raise (
+                InvalidRequest(str(error)) if asked.allows_stale_reads else not_leader_error(host)
+            ) from None
 
     return OpenTransactions(perform)

@@ -12,13 +12,13 @@ from typing import Any, ClassVar
 from leader.redis_server import (
     PORT,
     SENTINEL_PORT,
-    Server,
+    RedisServer,
     ServerSettings,
     Sync,
-    lines,
-    place,
+    format_config,
+    server_address,
 )
-from replication.engines.engine import Host, seconds
+from replication.engines.engine import Host, format_seconds
 from replication.errors import NotLeader
 from replication.promises import Promises
 from replication.protocol import MILLISECOND_NS, Backend, Family, setting
@@ -26,13 +26,13 @@ from replication.v1 import control_pb2, event_pb2
 
 TAG, SLOT = "{all}", 3894  # CLUSTER KEYSLOT {all}
 MEMBERS_MIN = 6  # for Redis Cluster: three masters, since only they vote, and one replica each
-FOLLOWS_POLL_S = 0.05
+REPLICA_POLL_S = 0.05
 PING_S = 1.0  # interval at which a Sentinel pings the master
 # A Sentinel connects to a master at most once per PING_S, even to a newly promoted one, and checks
 # ten times a second. Until it connects, the new master counts as unresponsive while the votes
 # against the old one still apply (sentinel.c: sentinelReconnectInstance, sentinelResetMaster).
-UNHEARD_NS = 1100 * MILLISECOND_NS
-HASTY = (
+SENTINEL_RECONNECT_NS = 1100 * MILLISECOND_NS
+SHORT_TIMEOUT_WARNING = (
     "With such a short timeout, they may also replace the new master and lose the writes that it "
     "has accepted."
 )
@@ -40,7 +40,7 @@ HASTY = (
 
 @dataclass(frozen=True, slots=True)
 class RedisSettings(ServerSettings):
-    """Server settings for Sentinel, including how a restarted master rejoins."""
+    """Settings of Redis with Sentinel, including how a restarted master rejoins."""
 
     down_after_ns: int = setting(
         1500 * MILLISECOND_NS,
@@ -68,12 +68,15 @@ class RedisClusterSettings(ServerSettings):
             )
 
 
-class Redis(Server):
-    """A server and a Sentinel on each node. Clients ask that node's Sentinel for the master."""
+class Redis(RedisServer):
+    """Adapter for Redis with Sentinel: each node runs a Redis server and a Sentinel.
+
+    A client that contacts a node asks that node's Sentinel which node is the master.
+    """
 
     product = "Redis"
-    doors = PORT, SENTINEL_PORT
-    accepts = (*Server.accepts, "sentinels")
+    client_ports = PORT, SENTINEL_PORT
+    accepts = (*RedisServer.accepts, "sentinels")
     failover = "The Sentinels promote a replica."
 
     def __init__(self, settings: RedisSettings, hosts: Mapping[str, Host]) -> None:
@@ -82,14 +85,14 @@ class Redis(Server):
         # An attached cluster may have no Sentinels, and then has no failover.
         self._has_sentinels = self.site is None or self.site.sentinels != {}
         self._name = "all"  # the master's name in the Sentinel configuration
-        if settings.down_after_ns <= UNHEARD_NS:
-            self.failover = f"{self.failover} {HASTY}"
+        if settings.down_after_ns <= SENTINEL_RECONNECT_NS:
+            self.failover = f"{self.failover} {SHORT_TIMEOUT_WARNING}"
 
     def _configuration(self, host: Host) -> dict[str, object]:
-        master = self._master(host)
-        return {} if host is master else {"replicaof": place(master)}
+        master = self._current_master(host)
+        return {} if host is master else {"replicaof": server_address(master)}
 
-    def _master(self, starting: Host) -> Host:
+    def _current_master(self, starting: Host) -> Host:
         """Return the master according to the other nodes' Sentinels.
 
         Within an epoch, prefer a node whose own Sentinel names it as master, because the Sentinel
@@ -115,18 +118,19 @@ class Redis(Server):
                 "protected-mode": "no",
                 "sentinel announce-ip": host.address,
             }
-            file.write_text(lines(options))
+            file.write_text(format_config(options))
             if self._masters:  # not the first start: the node has lost its sentinel.conf
                 with file.open("a") as stream:
-                    stream.write(f"sentinel monitor all {self._monitored(host)}\n")
+                    stream.write(f"sentinel monitor all {self._sentinel_monitor_arguments(host)}\n")
                     stream.writelines(
-                        f"sentinel {name} all {value}\n" for name, value in self._times().items()
+                        f"sentinel {name} all {value}\n"
+                        for name, value in self._sentinel_timeouts().items()
                     )
 
-    def _monitored(self, host: Host) -> str:
-        return f"{place(self._master(host))} {len(self.hosts) // 2 + 1}"
+    def _sentinel_monitor_arguments(self, host: Host) -> str:
+        return f"{server_address(self._current_master(host))} {len(self.hosts) // 2 + 1}"
 
-    def _times(self) -> dict[str, int]:
+    def _sentinel_timeouts(self) -> dict[str, int]:
         down_after_ms = self.settings.down_after_ns // MILLISECOND_NS
         return {
             "down-after-milliseconds": down_after_ms,
@@ -134,7 +138,9 @@ class Redis(Server):
         }
 
     async def form(self) -> None:
-        """Start Sentinel monitoring once all replicas are connected; discovery runs every 10 s.
+        """Wait until all replicas are connected, then make the Sentinels monitor the master.
+
+        The wait matters because a Sentinel looks for new replicas only every 10 s.
 
         The Sentinels are staggered: if they detect a failure at the same moment, each votes for
         itself, and the split vote delays the failover for a long time.
@@ -144,27 +150,27 @@ class Redis(Server):
             _, _, replicas = await master.execute_command("ROLE")
             if len(replicas) == len(self.hosts) - 1:
                 break
-            await asyncio.sleep(FOLLOWS_POLL_S)
+            await asyncio.sleep(REPLICA_POLL_S)
         for node, host in self.hosts.items():
             sentinel = self._clients[node, SENTINEL_PORT]
             await sentinel.execute_command(
-                "SENTINEL", "MONITOR", "all", *self._monitored(host).split()
+                "SENTINEL", "MONITOR", "all", *self._sentinel_monitor_arguments(host).split()
             )
-            for name, value in self._times().items():
+            for name, value in self._sentinel_timeouts().items():
                 await sentinel.execute_command("SENTINEL", "SET", "all", name, value)
             await asyncio.sleep(min(PING_S, self.settings.down_after_ns / 1e9) / len(self.hosts))
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
-        yield "down-after-milliseconds", seconds(self.settings.down_after_ns), "30 s"
+        yield "down-after-milliseconds", format_seconds(self.settings.down_after_ns), "30 s"
         yield from super().changed()
         yield "REPLICAOF for a former master", "at startup" if self.settings.rejoins else "", ""
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
-        master = self._master(host)
+        master = self._current_master(host)
         follows = self.settings.rejoins and self._masters and host is not master
         server = ["redis-server", "redis.conf"]
         if follows:
-            server += ["--replicaof", *place(master).split()]
+            server += ["--replicaof", *server_address(master).split()]
         return [server, ["redis-server", "sentinel.conf", "--sentinel"]]
 
     async def connect(self, host: Host) -> None:
@@ -175,7 +181,7 @@ class Redis(Server):
             return
         sentinel = self._connect(host, SENTINEL_PORT)
         if self.site is not None:
-            await self._find(host, sentinel)
+            await self._find_master_name(host, sentinel)
         if not self._masters and self.site is None:
             await sentinel.ping()
             return
@@ -187,8 +193,12 @@ class Redis(Server):
                 f"the Sentinel on {host.node} has not learned the current master yet"
             )
 
-    async def _find(self, host: Host, sentinel: Any) -> None:
-        """Look up the name of this cluster's master; one Sentinel may monitor several."""
+    async def _find_master_name(self, host: Host, sentinel: Any) -> None:
+        """Find and store the name under which a Sentinel monitors this cluster's master.
+
+        One Sentinel may monitor several clusters. Raises ConnectionError if the Sentinel does not
+        respond or monitors none of this cluster's nodes.
+        """
         endpoint = f"{host.address}:{host.port(SENTINEL_PORT)}"
         try:
             masters = await sentinel.sentinel_masters()
@@ -208,7 +218,7 @@ class Redis(Server):
             )
         self._name = names[0]
 
-    async def _alone(self, host: Host) -> control_pb2.NodeStatus:
+    async def _status_without_sentinel(self, host: Host) -> control_pb2.NodeStatus:
         """Return a server's own view of its role, for a cluster without Sentinels."""
         role = await self._clients[host.node, PORT].execute_command("ROLE")
         is_master = role[0] == "master"
@@ -222,7 +232,7 @@ class Redis(Server):
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
         if not self._has_sentinels:
-            return await self._alone(host)
+            return await self._status_without_sentinel(host)
         sentinel = self._clients[host.node, SENTINEL_PORT]
         master = await sentinel.sentinel_master(self._name)
         # Query as clients do: while replicas are reconfigured, only this returns the new master.
@@ -242,14 +252,14 @@ class Redis(Server):
             leader=leader,
         )
 
-    async def _ask(self, host: Host, *command: object) -> Any:
+    async def _run_command(self, host: Host, *command: object) -> Any:
         master, term = self._masters.get(host.node, ("", 0))
         if master != host.node:
             raise NotLeader(master, term)
-        return await super()._ask(host, *command)
+        return await super()._run_command(host, *command)
 
 
-class RedisCluster(Server):
+class RedisCluster(RedisServer):
     """Redis Cluster adapter: sharded masters with one replica each; masters vote on failover.
 
     All keys share one hash tag, as the keys of one customer would. So one master takes all writes,
@@ -260,15 +270,15 @@ class RedisCluster(Server):
         "wipe": "the other nodes do not recognize a node that restarts without its files"
     }
     failover = "The masters elect a replica as the new master."
-    doors = (PORT,)
-    _to_read = ("READONLY",)
+    client_ports = (PORT,)
+    _replica_read_command = ("READONLY",)
 
     def __init__(self, settings: RedisClusterSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
         self._shard = list(hosts)  # the nodes that hold the workload's keys
         self._term = 0  # the epoch in which ``_shard`` was observed
 
-    def _key(self, key: str) -> str:
+    def _redis_key(self, key: str) -> str:
         return TAG + key
 
     def _configuration(self, host: Host) -> dict[str, object]:
@@ -280,7 +290,7 @@ class RedisCluster(Server):
         }
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
-        yield "cluster-node-timeout", seconds(self.settings.down_after_ns), "15 s"
+        yield "cluster-node-timeout", format_seconds(self.settings.down_after_ns), "15 s"
         yield from super().changed()
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
@@ -288,7 +298,8 @@ class RedisCluster(Server):
 
     async def form(self) -> None:
         addresses = [
-            f"{host.address}:{host.port(PORT)}" for host in in_order(list(self.hosts.values()))
+            f"{host.address}:{host.port(PORT)}"
+            for host in cluster_creation_order(list(self.hosts.values()))
         ]
         create = ("redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "1")
         await next(iter(self.hosts.values())).run(*create, "--cluster-yes")
@@ -304,13 +315,15 @@ class RedisCluster(Server):
         for address, node in nodes.items():
             if any(int(slots[0]) <= SLOT <= int(slots[-1]) for slots in node["slots"]):
                 leader, master_id, term = (
-                    self._node_at(address),
+                    self._node_at_address(address),
                     node["node_id"],
                     int(node["epoch"]),
                 )
         if leader and term >= self._term:  # a partitioned node reports a stale master
             replicas = [
-                self._node_at(peer) for peer in nodes if nodes[peer]["master_id"] == master_id
+                self._node_at_address(peer)
+                for peer in nodes
+                if nodes[peer]["master_id"] == master_id
             ]
             self._term, self._shard = term, [leader, *replicas]
         is_master = leader == host.node
@@ -321,12 +334,14 @@ class RedisCluster(Server):
             leader=leader,
         )
 
-    def _node_at(self, address: str) -> str:
+    def _node_at_address(self, address: str) -> str:
         return self._nodes.get(address.partition("@")[0].replace(":", " "), "")
 
 
-def in_order(hosts: Sequence[Host]) -> list[Host]:
-    """Return the nodes in the order for ``redis-cli``: the masters, half of the nodes, first.
+def cluster_creation_order(hosts: Sequence[Host]) -> list[Host]:
+    """Order the nodes for ``redis-cli --cluster create``: masters first, then replicas.
+
+    Half of the nodes become masters.
 
     Only masters vote. A partition that isolates the first node, which holds the workload's keys,
     and a minority of the next nodes must leave a majority of the masters connected to the first

@@ -1,4 +1,4 @@
-"""Configuration and client side of a Redis server, shared by Sentinel and Redis Cluster."""
+"""Configuration and commands for Redis servers, shared by the two Redis adapters."""
 
 import asyncio
 import contextlib
@@ -9,21 +9,21 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any, ClassVar
 
-from replication.engines.engine import Engine, Held, Host, Package, Synced
+from replication.engines.engine import Engine, Host, Package, StoredValue, SyncPolicy
 from replication.engines.transaction import Transaction
 from replication.errors import Conflict, NotLeader
-from replication.protocol import MILLISECOND_NS, setting, setting_duration
+from replication.protocol import MILLISECOND_NS, format_exact_duration, setting
 from replication.v1 import storage_pb2
 
 PORT, SENTINEL_PORT = 6379, 26379
 BUS_PORT = 16379  # node-to-node bus of Redis Cluster
-FORGOTTEN_AT_ONCE = 1000  # keys per DEL command
-RENEWED_MS = 1000  # how long to wait for replicas to apply a FLUSHALL
+DELETE_BATCH_SIZE = 1000  # keys per DEL command
+FLUSH_WAIT_MS = 1000  # how long to wait for replicas to apply a FLUSHALL
 # Multi-key compare-and-set. Scripts run atomically:
 # https://redis.io/docs/latest/develop/programmability/eval-intro/
 # Writes the remaining keys if the first ARGV[1] keys have the expected values. An expected value is
 # "" for a missing key, and otherwise has the prefix "=".
-SWAP = """
+COMPARE_AND_SET_SCRIPT = """
 local checks = tonumber(ARGV[1])
 for i = 1, checks do
   local old = ARGV[i + 1]
@@ -53,13 +53,13 @@ class Sync(StrEnum):
     NO = "no"
 
 
-SYNCED_S = {Sync.ALWAYS: 0, Sync.EVERYSEC: 1, Sync.NO: 30}
-PERSISTENCE = "https://redis.io/docs/latest/operate/oss_and_stack/management/persistence/"
+SYNC_DELAY_S = {Sync.ALWAYS: 0, Sync.EVERYSEC: 1, Sync.NO: 30}
+PERSISTENCE_DOCS_URL = "https://redis.io/docs/latest/operate/oss_and_stack/management/persistence/"
 
 
 @dataclass(frozen=True, slots=True)
 class ServerSettings:
-    """Failure detection timeout, replicas that a write waits for, and fsync policy."""
+    """Settings of a Redis server: failure detection, write confirmation and fsync policy."""
 
     down_after_ns: int = setting(
         1000 * MILLISECOND_NS, "time without a response before a master is considered down"
@@ -75,35 +75,39 @@ class ServerSettings:
             yield f"copies is {self.copies}, expected 0 to {members - 1}"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings shown in column headers."""
+        """Return short labels for the main settings, for the column headers of a report."""
         return [
             f"WAIT {self.copies}" if self.copies else "async",
             f"fsync {self.synced}",
-            f"failover after {setting_duration(self.down_after_ns)}",
+            f"failover after {format_exact_duration(self.down_after_ns)}",
         ]
 
 
-class Server(Engine):
+class RedisServer(Engine):
     """Base of the Redis adapters: configuration, connections and workload operations."""
 
     package = PACKAGE
     accepts: ClassVar[Collection[str]] = ("user", "password_from", "database", "tls", "tls.verify")
     ports = PORT, SENTINEL_PORT, BUS_PORT
-    _to_read: tuple[str, ...] = ()  # command that a replica needs before it serves reads
+    _replica_read_command: tuple[
+        str, ...
+    ] = ()  # command that a replica needs before it serves reads
 
     def __init__(self, settings: ServerSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
         self._clients: dict[tuple[str, int], Any] = {}
-        self._replaced: list[Any] = []  # old clients, whose last operations may still be in flight
-        self._nodes = {place(host): node for node, host in hosts.items()}
+        self._old_clients: list[
+            Any
+        ] = []  # old clients, whose last operations may still be in flight
+        self._nodes = {server_address(host): node for node, host in hosts.items()}
 
     @classmethod
-    def synced(cls, settings: ServerSettings) -> Synced:
+    def synced(cls, settings: ServerSettings) -> SyncPolicy:
         how = f"appendfsync {settings.synced}"
-        return Synced(SYNCED_S[settings.synced], how, PERSISTENCE)
+        return SyncPolicy(SYNC_DELAY_S[settings.synced], how, PERSISTENCE_DOCS_URL)
 
     async def prepare(self, host: Host) -> None:
-        """Write redis.conf only once: Redis rewrites the file itself afterwards."""
+        """Write the node's redis.conf unless it exists, since Redis updates that file itself."""
         file = host.folder / "redis.conf"
         if not file.exists():
             common = {
@@ -116,7 +120,7 @@ class Server(Engine):
                 "repl-diskless-sync-delay": 0,
                 "replica-announce-ip": host.address,
             }
-            file.write_text(lines(common | self._configuration(host)))
+            file.write_text(format_config(common | self._configuration(host)))
 
     def _configuration(self, host: Host) -> dict[str, object]:
         raise NotImplementedError
@@ -132,17 +136,20 @@ class Server(Engine):
         from redis.backoff import NoBackoff
 
         no_retry = Retry(NoBackoff(), 0)  # a retry by the driver could apply a write twice
-        login = self._login() if port == PORT else {}
+        login = self._login_options() if port == PORT else {}
         client = Redis(
             host=host.binds, port=host.port(port), decode_responses=True, retry=no_retry, **login
         )
         if (host.node, port) in self._clients:
-            self._replaced.append(self._clients[host.node, port])
+            self._old_clients.append(self._clients[host.node, port])
         self._clients[host.node, port] = client
         return client
 
-    def _login(self) -> dict[str, Any]:
-        """Return the credentials and TLS options for an attached cluster."""
+    def _login_options(self) -> dict[str, Any]:
+        """Return the driver's login and TLS options for an attached cluster.
+
+        The result is empty for a cluster that the run started itself.
+        """
         if self.site is None:
             return {}
         credentials = {
@@ -161,10 +168,13 @@ class Server(Engine):
     async def connect(self, host: Host) -> None:
         await self._connect(host, PORT).ping()
         if self.site is not None:
-            await self._resolve()
+            await self._index_nodes_by_ip()
 
-    async def _resolve(self) -> None:
-        """Also index the nodes by IP address, which is how servers refer to one another."""
+    async def _index_nodes_by_ip(self) -> None:
+        """Resolve each node's host name, so that nodes can also be looked up by IP address.
+
+        Redis servers refer to one another by IP address.
+        """
         loop = asyncio.get_running_loop()
         for host in self.hosts.values():
             with contextlib.suppress(OSError):
@@ -172,17 +182,17 @@ class Server(Engine):
                     self._nodes.setdefault(f"{sockaddr[0]} {host.port(PORT)}", host.node)
 
     async def close(self) -> None:
-        for client in (*self._clients.values(), *self._replaced):
+        for client in (*self._clients.values(), *self._old_clients):
             await client.aclose()
 
-    def _key(self, key: str) -> str:
+    def _redis_key(self, key: str) -> str:
         return key
 
     @classmethod
     def url(cls, place: str, name: str) -> str:
         return f"redis://{place}/0"
 
-    async def renew(self, host: Host, script: str) -> str:
+    async def reset_database(self, host: Host, script: str) -> str:
         """Delete all keys on all masters."""
         for member in self.hosts.values():
             client = self._clients[member.node, PORT]
@@ -190,58 +200,62 @@ class Server(Engine):
             if role[0] == "master":
                 pipeline = client.pipeline(transaction=False)
                 pipeline.flushall()
-                await pipeline.wait(len(role[2]), RENEWED_MS).execute()
+                await pipeline.wait(len(role[2]), FLUSH_WAIT_MS).execute()
         return ""
 
-    async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
-        client, start = self._clients[host.node, PORT], self._key(prefix)
-        pattern = _escaped(start) + "*"
+    async def contents(self, host: Host, prefix: str) -> Mapping[str, StoredValue]:
+        client, start = self._clients[host.node, PORT], self._redis_key(prefix)
+        pattern = _escape_glob(start) + "*"
         keys = [key async for key in client.scan_iter(match=pattern, count=1000)]
         if not keys:
             return {}
         pipeline = client.pipeline(transaction=False)
-        if self._to_read:
-            pipeline.execute_command(*self._to_read)
+        if self._replica_read_command:
+            pipeline.execute_command(*self._replica_read_command)
         texts = (await pipeline.mget(keys).execute())[-1]
         return {
-            prefix + key.removeprefix(start): Held(text)
+            prefix + key.removeprefix(start): StoredValue(text)
             for key, text in zip(keys, texts, strict=True)
             if text is not None
         }
 
-    async def forget(self, host: Host, prefix: str) -> None:
-        keys = [self._key(key) for key in await self.contents(host, prefix)]
-        for first in range(0, len(keys), FORGOTTEN_AT_ONCE):
-            await self._ask(host, "DEL", *keys[first : first + FORGOTTEN_AT_ONCE])
+    async def delete_prefix(self, host: Host, prefix: str) -> None:
+        keys = [self._redis_key(key) for key in await self.contents(host, prefix)]
+        for first in range(0, len(keys), DELETE_BATCH_SIZE):
+            await self._run_command(host, "DEL", *keys[first : first + DELETE_BATCH_SIZE])
 
-    def how_to_forget(self, prefix: str) -> str:
-        pattern = shlex.quote(_escaped(self._key(prefix)) + "*")
+    def delete_prefix_command(self, prefix: str) -> str:
+        pattern = shlex.quote(_escape_glob(self._redis_key(prefix)) + "*")
         return f"redis-cli --scan --pattern {pattern} | xargs redis-cli del"
 
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
-    ) -> Held | None:
-        text = await self._ask(host, "GET", self._key(key))
-        return None if text is None else Held(text)
+    ) -> StoredValue | None:
+        text = await self._run_command(host, "GET", self._redis_key(key))
+        return None if text is None else StoredValue(text)
 
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
     ) -> None:
-        await self._ask(host, "SET", self._key(key), text)
+        await self._run_command(host, "SET", self._redis_key(key), text)
 
-    async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
+    async def transact(self, host: Host, asked: Transaction) -> Sequence[StoredValue | None]:
         if asked.reads:
-            texts = await self._ask(host, "MGET", *map(self._key, asked.reads))
-            return [None if text is None else Held(text) for text in texts]
-        keys = [self._key(key) for key in (*asked.checks, *asked.writes)]
+            texts = await self._run_command(host, "MGET", *map(self._redis_key, asked.reads))
+            return [None if text is None else StoredValue(text) for text in texts]
+        keys = [self._redis_key(key) for key in (*asked.checks, *asked.writes)]
         expected = ["" if text is None else f"={text}" for text in asked.checks.values()]
         arguments = (len(keys), *keys, len(expected), *expected, *asked.writes.values())
-        if not await self._ask(host, "EVAL", SWAP, *arguments):
+        if not await self._run_command(host, "EVAL", COMPARE_AND_SET_SCRIPT, *arguments):
             raise Conflict("a key has a different value")
         return ()
 
-    async def _ask(self, host: Host, *command: object) -> Any:
-        """Run a command on a master; after a write, WAIT for the configured replica count."""
+    async def _run_command(self, host: Host, *command: object) -> Any:
+        """Run a Redis command on a master and return the reply.
+
+        After a write, WAIT blocks until the configured number of replicas have confirmed it. Raises
+        NotLeader if the node is not the master for the key.
+        """
         from redis.exceptions import ClusterDownError, MovedError, ReadOnlyError
 
         client = self._clients[host.node, PORT]
@@ -258,14 +272,14 @@ class Server(Engine):
         return result
 
 
-def place(host: Host) -> str:
+def server_address(host: Host) -> str:
     return f"{host.address} {host.port(PORT)}"
 
 
-def _escaped(text: str) -> str:
+def _escape_glob(text: str) -> str:
     """Return a glob pattern that matches exactly this text."""
     return re.sub(r"([*?[\]\\])", r"\\\1", text)
 
 
-def lines(configuration: Mapping[str, object]) -> str:
+def format_config(configuration: Mapping[str, object]) -> str:
     return "".join(f"{name} {value}\n" for name, value in configuration.items())

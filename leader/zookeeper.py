@@ -11,19 +11,27 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, unquote
 
-from replication.engines.engine import LOGBACK, Engine, Held, Host, Package, called_back, seconds
+from replication.engines.engine import (
+    LOGBACK_CONFIG,
+    Engine,
+    Host,
+    Package,
+    StoredValue,
+    await_callback,
+    format_seconds,
+)
 from replication.engines.transaction import Transaction
 from replication.errors import Conflict, InvalidRequest, Unreachable
 from replication.promises import Promises
-from replication.protocol import Backend, Family, setting, setting_duration
+from replication.protocol import Backend, Family, format_exact_duration, setting
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 CLIENT_PORT, PEER_PORT, ELECTION_PORT = 2181, 2888, 3888
 REQUEST_BYTES_MAX = 0xFFFFF  # jute.maxbuffer; a member disconnects a client that sends more
 FRAME_BYTES = 47  # size of a create request, excluding its path and data
 TICK_MS = 100
-OWN_NODE = "zookeeper"  # znode reserved for ZooKeeper's own metadata
-PONG = b"\xff\xff\xff\xfe"  # xid of a ping response
+RESERVED_ZNODE = "zookeeper"  # znode reserved for ZooKeeper's own metadata
+PING_XID = b"\xff\xff\xff\xfe"  # xid of a ping response
 SESSION_S = 10.0
 CONNECT_S = 15.0  # the driver's default timeout
 POLL_S = 0.01
@@ -31,7 +39,7 @@ POLL_S = 0.01
 
 @dataclass(frozen=True, slots=True)
 class ZookeeperSettings:
-    """The failure detection timeout between members."""
+    """Settings of a ZooKeeper cluster: the timeout for detecting a failed member."""
 
     silence_ns: int = setting(
         1000 * 1_000_000,
@@ -41,11 +49,11 @@ class ZookeeperSettings:
     def problems(self, members: int) -> Iterable[str]:
         """Yield a message for each setting that ZooKeeper can't run with."""
         if self.silence_ns < 5 * TICK_MS * 1_000_000:
-            yield f"silence is too short, expected at least {5 * TICK_MS}ms"
+            yield f"silence (the failure timeout) is too short, expected at least {5 * TICK_MS}ms"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings shown in column headers."""
-        return [f"failure timeout {setting_duration(self.silence_ns)}"]
+        """Return short labels for the main settings, for the column headers of a report."""
+        return [f"failure timeout {format_exact_duration(self.silence_ns)}"]
 
 
 class Zookeeper(Engine):
@@ -69,8 +77,10 @@ class Zookeeper(Engine):
     )
     failover = "The members elect a new leader."
     ports = PEER_PORT, ELECTION_PORT
-    doors = (CLIENT_PORT,)
-    lapses = "Sessions with a shorter timeout have expired, and their ephemeral znodes are deleted."
+    client_ports = (CLIENT_PORT,)
+    expiry_note = (
+        "Sessions with a shorter timeout have expired, and their ephemeral znodes are deleted."
+    )
 
     def __init__(self, settings: ZookeeperSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
@@ -100,12 +110,12 @@ class Zookeeper(Engine):
         (host.folder / "hosts").write_text("".join(entries))
         lines = [f"{name}={value}\n" for name, value in configuration.items()]
         (host.folder / "zoo.cfg").write_text("".join(lines))
-        (host.folder / "logback.xml").write_text(LOGBACK)
+        (host.folder / "logback.xml").write_text(LOGBACK_CONFIG)
         (host.folder / "data").mkdir(exist_ok=True)
         (host.folder / "data" / "myid").write_text(str(list(self.hosts).index(host.node) + 1))
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
-        yield "tickTime times syncLimit", seconds(self.settings.silence_ns), "10 s"
+        yield "tickTime times syncLimit", format_seconds(self.settings.silence_ns), "10 s"
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
         # -UsePerfData: the JVM's performance data file would stay in /tmp after a kill.
@@ -126,7 +136,7 @@ class Zookeeper(Engine):
         await self.status(host)
         old = self._clients.pop(host.node, None)
         if old is not None:
-            await asyncio.to_thread(_stop, old)
+            await asyncio.to_thread(_stop_client, old)
         # Reconnect automatically: members drop all clients whenever they have no leader.
         retry = {"max_tries": -1, "delay": 0.05, "backoff": 1}
         client = KazooClient(
@@ -138,56 +148,61 @@ class Zookeeper(Engine):
             while not client.connected:  # noqa: ASYNC110
                 await asyncio.sleep(POLL_S)
 
-    async def forget(self, host: Host, prefix: str) -> None:
+    async def delete_prefix(self, host: Host, prefix: str) -> None:
         from kazoo.exceptions import NoNodeError
 
         for key in await self.contents(host, prefix):
             with contextlib.suppress(NoNodeError):
-                await self._ask(host, "delete", _path(key))
+                await self._call_client_method(host, "delete", _znode_path(key))
 
-    def how_to_forget(self, prefix: str) -> str:
+    def delete_prefix_command(self, prefix: str) -> str:
         children = "$(zkCli.sh ls / | tail -1 | tr -d '[],')"
         delete = f"case $znode in {quote(prefix, safe='')}*) zkCli.sh deleteall /$znode;; esac"
         return f"for znode in {children}; do {delete}; done"
 
     async def close(self) -> None:
         for client in self._clients.values():
-            await asyncio.to_thread(_stop, client)
+            await asyncio.to_thread(_stop_client, client)
 
-    async def _ask(self, host: Host, name: str, *arguments: object) -> Any:
-        """Call a client method on a member; raise Unreachable if it is not connected."""
-        return await self._do(host, lambda client: getattr(client, f"{name}_async")(*arguments))
+    async def _call_client_method(self, host: Host, name: str, *arguments: object) -> Any:
+        """Call the Kazoo client's method ``name`` on a member and return the result.
 
-    async def _do(self, host: Host, ask: Callable[[Any], Any]) -> Any:
-        """Call ``ask`` with a member's client and await the asynchronous result it returns."""
+        Raises Unreachable if the client is not connected to that member.
+        """
+        return await self._call_client(
+            host, lambda client: getattr(client, f"{name}_async")(*arguments)
+        )
+
+    async def _call_client(self, host: Host, send_request: Callable[[Any], Any]) -> Any:
+        """Call ``send_request`` with a member's client and await its asynchronous result."""
         client = self._clients[host.node]
         if not client.connected:
             raise Unreachable(host.node)
 
         def begin(done: Callable[[Any], None], failed: Callable[[BaseException], None]) -> None:
-            ask(client).rawlink(
+            send_request(client).rawlink(
                 lambda result: (
                     done(result.value) if result.exception is None else failed(result.exception)
                 )
             )
 
-        return await called_back(begin)
+        return await await_callback(begin)
 
     @classmethod
     def url(cls, place: str, name: str) -> str:
         return place
 
-    async def renew(self, host: Host, script: str) -> str:
+    async def reset_database(self, host: Host, script: str) -> str:
         client = self._clients[host.node]
-        for name in await self._ask(host, "get_children", "/"):
-            if name != OWN_NODE:
+        for name in await self._call_client_method(host, "get_children", "/"):
+            if name != RESERVED_ZNODE:
                 await asyncio.to_thread(client.delete, f"/{name}", recursive=True)
         return ""
 
     @staticmethod
     def is_answer(said: bytes) -> bool:
         """Return whether the bytes are a response to a request, not to a ping."""
-        return said[4:8] != PONG
+        return said[4:8] != PING_XID
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
         reader, writer = await asyncio.open_connection(host.binds, host.port(CLIENT_PORT))
@@ -204,25 +219,30 @@ class Zookeeper(Engine):
             term=int(zxid[1], 16) >> 32 if zxid else 0,
         )
 
-    async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
-        names = await self._ask(host, "get_children", "/")
+    async def contents(self, host: Host, prefix: str) -> Mapping[str, StoredValue]:
+        names = await self._call_client_method(host, "get_children", "/")
         keys = [key for key in map(unquote, names) if key.startswith(prefix)]
         znodes = await asyncio.gather(*(self._get(host, key) for key in keys))
-        return {key: Held(znode[0]) for key, znode in zip(keys, znodes, strict=True) if znode}
+        return {
+            key: StoredValue(znode[0]) for key, znode in zip(keys, znodes, strict=True) if znode
+        }
 
     async def _get(self, host: Host, key: str) -> tuple[str, int] | None:
         """Return the value and version of a key; None if it does not exist."""
         from kazoo.exceptions import NoNodeError
 
         try:
-            text, state = await self._ask(host, "get", _path(key))
+            text, state = await self._call_client_method(host, "get", _znode_path(key))
         except NoNodeError:
             return None
         return text.decode(), state.version
 
-    def _want_small(self, key: str, text: str) -> None:
-        """Reject a request above the default size limit; an attached cluster may allow more."""
-        size = FRAME_BYTES + len(_path(key)) + len(text.encode())
+    def _check_request_size(self, key: str, text: str) -> None:
+        """Raise InvalidRequest if writing ``text`` would exceed ZooKeeper's size limit.
+
+        Attached clusters are not checked, since they may be configured with a higher limit.
+        """
+        size = FRAME_BYTES + len(_znode_path(key)) + len(text.encode())
         if self.site is None and size > REQUEST_BYTES_MAX:
             message = (
                 f"the request has {size} bytes, but jute.maxbuffer allows only {REQUEST_BYTES_MAX}"
@@ -231,47 +251,53 @@ class Zookeeper(Engine):
 
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
-    ) -> Held | None:
+    ) -> StoredValue | None:
         znode = await self._get(host, key)
-        return Held(znode[0]) if znode else None
+        return StoredValue(znode[0]) if znode else None
 
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
     ) -> None:
         from kazoo.exceptions import NodeExistsError, NoNodeError
 
-        self._want_small(key, text)
+        self._check_request_size(key, text)
         try:
-            await self._ask(host, "set", _path(key), text.encode())
+            await self._call_client_method(host, "set", _znode_path(key), text.encode())
         except NoNodeError:
             try:
-                await self._ask(host, "create", _path(key), text.encode())
+                await self._call_client_method(host, "create", _znode_path(key), text.encode())
             except NodeExistsError:  # another client created it first
-                await self._ask(host, "set", _path(key), text.encode())
+                await self._call_client_method(host, "set", _znode_path(key), text.encode())
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
         from kazoo.exceptions import BadVersionError, NodeExistsError
 
-        self._want_small(key, new)
+        self._check_request_size(key, new)
         znode = await self._get(host, key)
         if (znode and znode[0]) != old:
             return False
         try:
             if znode is None:
-                await self._ask(host, "create", _path(key), new.encode())
+                await self._call_client_method(host, "create", _znode_path(key), new.encode())
             else:
-                await self._ask(host, "set", _path(key), new.encode(), znode[1])
+                await self._call_client_method(
+                    host, "set", _znode_path(key), new.encode(), znode[1]
+                )
         except (BadVersionError, NodeExistsError):
             return False
         return True
 
-    async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
-        """Read each key separately, or write all keys atomically if none has changed."""
+    async def transact(self, host: Host, asked: Transaction) -> Sequence[StoredValue | None]:
+        """Execute a transaction that either reads or writes; return the values read.
+
+        Keys are read one by one, not atomically. Writes are applied atomically, and raise Conflict
+        if a check fails or a key changes in the meantime.
+        """
         keys = asked.reads or list(dict.fromkeys((*asked.checks, *asked.writes)))
         fetched = await asyncio.gather(*(self._get(host, key) for key in keys))
         znodes = dict(zip(keys, fetched, strict=True))
         if asked.reads:
-            return [None if znode is None else Held(znode[0]) for znode in znodes.values()]
+            return [None if znode is None else StoredValue(znode[0]) for znode in znodes.values()]
         texts = {key: None if znode is None else znode[0] for key, znode in znodes.items()}
         if any(texts[key] != old for key, old in asked.checks.items()):
             raise Conflict("a key has a different value")
@@ -281,28 +307,28 @@ class Zookeeper(Engine):
             for key, znode in znodes.items():
                 text = asked.writes.get(key)
                 if znode is None and text is not None:
-                    multi.create(_path(key), text.encode())
+                    multi.create(_znode_path(key), text.encode())
                 elif znode is not None and text is not None:
-                    multi.set_data(_path(key), text.encode(), znode[1])
+                    multi.set_data(_znode_path(key), text.encode(), znode[1])
                 elif znode is not None:
-                    multi.check(_path(key), znode[1])
+                    multi.check(_znode_path(key), znode[1])
                 else:  # the only way to check that the znode still does not exist
-                    multi.create(_path(key))
-                    multi.delete(_path(key))
+                    multi.create(_znode_path(key))
+                    multi.delete(_znode_path(key))
             return multi.commit_async()
 
-        self._want_small("".join(asked.writes), "".join(asked.writes.values()))
-        results = await self._do(host, commit)
+        self._check_request_size("".join(asked.writes), "".join(asked.writes.values()))
+        results = await self._call_client(host, commit)
         if any(isinstance(result, Exception) for result in results):
-            raise Conflict("a key has changed")
+            raise Conflict("another client changed a key during the transaction")
         return ()
 
 
-def _path(key: str) -> str:
+def _znode_path(key: str) -> str:
     return "/" + quote(key, safe="")
 
 
-def _stop(client: Any) -> None:
+def _stop_client(client: Any) -> None:
     client.stop()
     client.close()
 

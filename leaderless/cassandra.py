@@ -10,7 +10,15 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any, ClassVar
 
-from replication.engines.engine import LOGBACK, Engine, Held, Host, Package, Synced, called_back
+from replication.engines.engine import (
+    LOGBACK_CONFIG,
+    Engine,
+    Host,
+    Package,
+    StoredValue,
+    SyncPolicy,
+    await_callback,
+)
 from replication.engines.transaction import Transaction
 from replication.errors import Indefinite, InvalidRequest, QuorumUnreachable, Unreachable
 from replication.promises import Promises
@@ -20,7 +28,10 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 VERSION = "5.0.8"
 PORT, PEER_PORT = 9042, 7000
 HEAP = "256m"
-WARM_UP, TOGETHER = 300, 10  # warm-up writes per node (a new JVM is slow), and their concurrency
+WARM_UP_WRITES, WARM_UP_CONCURRENCY = (
+    300,
+    10,
+)  # warm-up writes per node (a new JVM is slow), and their concurrency
 CONNECT_S = 10.0
 TABLE = "lab.store"
 INSERT = f"INSERT INTO {TABLE} (key, held) VALUES (?, ?)"
@@ -48,7 +59,7 @@ class Sync(StrEnum):
     BATCH = "batch"
 
 
-STORAGE = "https://cassandra.apache.org/doc/5.0/cassandra/architecture/storage-engine.html"
+STORAGE_DOCS_URL = "https://cassandra.apache.org/doc/5.0/cassandra/architecture/storage-engine.html"
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,17 +76,20 @@ class CassandraSettings:
         if not 1 <= self.n <= members:
             yield f"n is {self.n}, expected 1 to {members}, the number of nodes"
         for name, count in (("r", self.r), ("w", self.w)):
-            offered = sorted(size for size in _levels(self.n) if size <= self.n)
+            offered = sorted(size for size in _levels_by_replica_count(self.n) if size <= self.n)
             if count not in offered:
                 yield f"{name} is {count}, expected one of {', '.join(map(str, offered))}"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings shown in column headers."""
+        """Return short labels for the main settings, for the column headers of a report."""
         return ["strict", "LWW", f"{self.synced} sync"]
 
 
 class Cassandra(Engine):
-    """Cassandra adapter. One session per node, so the addressed node is the coordinator."""
+    """Cassandra adapter with one driver session per node.
+
+    The node that a client addresses therefore coordinates the request.
+    """
 
     package = Package(
         programs=(),
@@ -91,19 +105,22 @@ class Cassandra(Engine):
     failover = "Every node accepts writes, so there is no failover."
     cannot: ClassVar = {"wipe": "a node that has lost its files cannot restart at the same address"}
     ports = (PEER_PORT,)
-    doors = (PORT,)
+    client_ports = (PORT,)
     accepts = "user", "password_from"
 
     def __init__(self, settings: CassandraSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
         self._sessions: dict[str, Any] = {}
         self._statements: dict[tuple[str, str], Any] = {}  # prepared statements by (node, query)
-        self._given, self._renewals = "", 0  # an application's keyspace, and the count so far
+        self._application_keyspace, self._reset_count = (
+            "",
+            0,
+        )  # an application's keyspace, and the count so far
 
     @classmethod
-    def synced(cls, settings: CassandraSettings) -> Synced:
+    def synced(cls, settings: CassandraSettings) -> SyncPolicy:
         within_s = 10 if settings.synced is Sync.PERIODIC else 0
-        return Synced(within_s, f"commitlog_sync {settings.synced}", STORAGE)
+        return SyncPolicy(within_s, f"commitlog_sync {settings.synced}", STORAGE_DOCS_URL)
 
     async def prepare(self, host: Host) -> None:
         addresses = [member.address for member in self.hosts.values()]
@@ -137,15 +154,15 @@ class Cassandra(Engine):
             configuration["commitlog_sync_period"] = "10000ms"  # the default, but must be explicit
         (host.folder / "triggers").mkdir(exist_ok=True)
         (host.folder / "cassandra.yaml").write_text(json.dumps(configuration, indent=2))
-        (host.folder / "logback.xml").write_text(LOGBACK)
+        (host.folder / "logback.xml").write_text(LOGBACK_CONFIG)
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
         yield "commitlog_sync", self.settings.synced, "periodic"
         yield "dynamic_snitch", "false", "true"
-        yield "speculative_retry", "NEVER" if self._reads_itself() else "99p", "99p"
+        yield "speculative_retry", "NEVER" if self._reads_only_locally() else "99p", "99p"
         for kind, count in (("reads", self.settings.r), ("writes", self.settings.w)):
             if count > 1:
-                yield kind, _levels(self.settings.n)[count], "LOCAL_ONE"
+                yield kind, _levels_by_replica_count(self.settings.n)[count], "LOCAL_ONE"
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
         properties = {
@@ -190,7 +207,7 @@ class Cassandra(Engine):
         if old is not None:  # the old session may never notice that its node is back
             await asyncio.to_thread(old.cluster.shutdown)
         login = (self.site.user, self.site.password) if self.site and self.site.user else None
-        self._sessions[host.node] = await asyncio.to_thread(_session, host, login)
+        self._sessions[host.node] = await asyncio.to_thread(_open_session, host, login)
         self._statements = {
             key: statement for key, statement in self._statements.items() if key[0] != host.node
         }
@@ -199,27 +216,32 @@ class Cassandra(Engine):
     def url(cls, place: str, name: str) -> str:
         return f"{place}/{name}"
 
-    async def renew(self, host: Host, script: str) -> str:
+    async def reset_database(self, host: Host, script: str) -> str:
         execute = self._sessions[host.node].execute
-        if self._given:
-            await asyncio.to_thread(execute, f"DROP KEYSPACE {self._given}", timeout=None)
-        self._renewals += 1
-        self._given = f"test{self._renewals}"
-        create = f"CREATE KEYSPACE {self._given} WITH replication = {self._replicas()}"
+        if self._application_keyspace:
+            await asyncio.to_thread(
+                execute, f"DROP KEYSPACE {self._application_keyspace}", timeout=None
+            )
+        self._reset_count += 1
+        self._application_keyspace = f"test{self._reset_count}"
+        create = (
+            f"CREATE KEYSPACE {self._application_keyspace} "
+            f"WITH replication = {self._replication_options()}"
+        )
         await asyncio.to_thread(execute, create, timeout=None)
-        return self._given
+        return self._application_keyspace
 
-    def _replicas(self) -> dict[str, object]:
+    def _replication_options(self) -> dict[str, object]:
         return {"class": "SimpleStrategy", "replication_factor": self.settings.n}
 
     def schema(self) -> Sequence[str]:
-        options = " WITH speculative_retry = 'NEVER'" if self._reads_itself() else ""
+        options = " WITH speculative_retry = 'NEVER'" if self._reads_only_locally() else ""
         return [
-            f"CREATE KEYSPACE lab WITH replication = {self._replicas()}",
+            f"CREATE KEYSPACE lab WITH replication = {self._replication_options()}",
             f"CREATE TABLE {TABLE} (key text PRIMARY KEY, held text){options}",
         ]
 
-    def _reads_itself(self) -> bool:
+    def _reads_only_locally(self) -> bool:
         """Return whether the coordinator serves every read from its local data alone.
 
         If reads need other replicas, one of those may have just crashed. Speculative retry is then
@@ -238,33 +260,35 @@ class Cassandra(Engine):
         """Wait until the node reaches all replicas and its JVM has warmed up."""
         level = storage_pb2.CONSISTENCY_ALL
         done = 0
-        while done < WARM_UP:
-            writes = (self.write(host, f"warm up {i}", "", level) for i in range(TOGETHER))
+        while done < WARM_UP_WRITES:
+            writes = (
+                self.write(host, f"warm up {i}", "", level) for i in range(WARM_UP_CONCURRENCY)
+            )
             results = await asyncio.gather(*writes, return_exceptions=True)
             done += results.count(None)
             await asyncio.gather(
-                *(self.read(host, f"warm up {i}", level) for i in range(TOGETHER)),
+                *(self.read(host, f"warm up {i}", level) for i in range(WARM_UP_CONCURRENCY)),
                 return_exceptions=True,
             )
 
-    async def forget(self, host: Host, prefix: str) -> None:
+    async def delete_prefix(self, host: Host, prefix: str) -> None:
         for key in await self.contents(host, prefix):
-            await self._ask(host, f"DELETE FROM {TABLE} WHERE key = ?", [key], "ALL")
+            await self._query(host, f"DELETE FROM {TABLE} WHERE key = ?", [key], "ALL")
 
-    def how_to_forget(self, prefix: str) -> str:
+    def delete_prefix_command(self, prefix: str) -> str:
         return f"TRUNCATE {TABLE}"  # CQL can't delete by key prefix; the table is ours alone
 
     async def close(self) -> None:
         for session in self._sessions.values():
             await asyncio.to_thread(session.cluster.shutdown)
 
-    async def _ask(self, host: Host, query: str, values: Sequence[str], level: str) -> list[Any]:
-        """Execute a query with ``host`` as the coordinator, at consistency level ``level``."""
-        bound = (await self._prepared(host, query)).bind(values)
+    async def _query(self, host: Host, query: str, values: Sequence[str], level: str) -> list[Any]:
+        """Execute a query with ``host`` as the coordinator, at the given consistency level."""
+        bound = (await self._prepared_statement(host, query)).bind(values)
         bound.fetch_size = None  # no paging
         return await self._execute(host, bound, level)
 
-    async def _prepared(self, host: Host, query: str) -> Any:
+    async def _prepared_statement(self, host: Host, query: str) -> Any:
         if (host.node, query) not in self._statements:
             prepare = self._sessions[host.node].prepare
             self._statements[host.node, query] = await asyncio.to_thread(prepare, query)
@@ -277,7 +301,7 @@ class Cassandra(Engine):
         statement.consistency_level = getattr(cassandra.ConsistencyLevel, level)
         execute = self._sessions[host.node].execute_async
         try:
-            return list(await called_back(execute(statement).add_callbacks) or ())
+            return list(await await_callback(execute(statement).add_callbacks) or ())
         except cassandra.Unavailable as error:
             raise QuorumUnreachable(error.required_replicas, error.alive_replicas) from None
         except cassandra.InvalidRequest as error:  # such as a request that is too large
@@ -285,14 +309,20 @@ class Cassandra(Engine):
         except NoHostAvailable:
             raise Unreachable(host.node) from None
 
-    def _level(self, level: storage_pb2.Consistency.ValueType, usual: int) -> str:
-        """Return Cassandra's name for a level; ``usual`` is the configured replica count."""
+    def _consistency_name(
+        self, level: storage_pb2.Consistency.ValueType, default_replica_count: int
+    ) -> str:
+        """Return Cassandra's name for a consistency level, such as "QUORUM".
+
+        If ``level`` is unspecified, return the level that waits for ``default_replica_count``
+        replicas.
+        """
         if level != storage_pb2.CONSISTENCY_UNSPECIFIED:
             return storage_pb2.Consistency.Name(level).removeprefix("CONSISTENCY_")
-        return _levels(self.settings.n)[usual]
+        return _levels_by_replica_count(self.settings.n)[default_replica_count]
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
-        await self._ask(host, "SELECT key FROM system.local", (), "ONE")
+        await self._query(host, "SELECT key FROM system.local", (), "ONE")
         return control_pb2.NodeStatus(role=event_pb2.ROLE_REPLICA, serving=True)
 
     def owners(self, key: str) -> Sequence[str]:
@@ -300,28 +330,28 @@ class Cassandra(Engine):
         addresses = {replica.address for replica in metadata.get_replicas("lab", key.encode())}
         return [node for node, host in self.hosts.items() if host.binds in addresses]
 
-    async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
+    async def contents(self, host: Host, prefix: str) -> Mapping[str, StoredValue]:
         query = f"SELECT key, held, writetime(held) FROM {TABLE}"
         return {
-            key: Held(text, 1000 * written_us)
-            for key, text, written_us in await self._ask(host, query, (), "ONE")
+            key: StoredValue(text, 1000 * written_us)
+            for key, text, written_us in await self._query(host, query, (), "ONE")
             if key.startswith(prefix) and host.node in self.owners(key)
         }
 
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
-    ) -> Held | None:
+    ) -> StoredValue | None:
         query = f"SELECT held, writetime(held) FROM {TABLE} WHERE key = ?"
-        for text, written_us in await self._ask(
-            host, query, [key], self._level(level, self.settings.r)
+        for text, written_us in await self._query(
+            host, query, [key], self._consistency_name(level, self.settings.r)
         ):
-            return Held(text, 1000 * written_us)
+            return StoredValue(text, 1000 * written_us)
         return None
 
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
     ) -> None:
-        await self._ask(host, INSERT, [key, text], self._level(level, self.settings.w))
+        await self._query(host, INSERT, [key, text], self._consistency_name(level, self.settings.w))
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
         if old is None:
@@ -331,7 +361,7 @@ class Cassandra(Engine):
             query = f"UPDATE {TABLE} SET held = ? WHERE key = ? IF held = ?"
             values = [new, key, old]
         try:
-            rows = await self._ask(host, query, values, "QUORUM")
+            rows = await self._query(host, query, values, "QUORUM")
         except QuorumUnreachable as error:
             if self.site is None:
                 raise
@@ -340,8 +370,11 @@ class Cassandra(Engine):
             raise Indefinite("UNAVAILABLE", error.message) from None
         return bool(rows[0][0])  # "[applied]"
 
-    async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
-        """Read each key separately, or write all keys in a logged batch."""
+    async def transact(self, host: Host, asked: Transaction) -> Sequence[StoredValue | None]:
+        """Execute a transaction that either reads or writes; return the values read.
+
+        Keys are read independently, not atomically. Writes are sent as one logged batch.
+        """
         from cassandra.query import BatchStatement, BatchType
 
         if asked.reads:
@@ -349,12 +382,12 @@ class Cassandra(Engine):
             return await asyncio.gather(*reads)
         batch = BatchStatement(BatchType.LOGGED)
         for row in asked.writes.items():
-            batch.add(await self._prepared(host, INSERT), row)
-        await self._execute(host, batch, self._level(asked.level, self.settings.w))
+            batch.add(await self._prepared_statement(host, INSERT), row)
+        await self._execute(host, batch, self._consistency_name(asked.level, self.settings.w))
         return ()
 
 
-def _session(host: Host, login: tuple[str, str] | None) -> Any:
+def _open_session(host: Host, login: tuple[str, str] | None) -> Any:
     """Return a session that is pinned to one node and never retries."""
     from cassandra.auth import PlainTextAuthProvider
     from cassandra.cluster import (
@@ -385,13 +418,19 @@ def _session(host: Host, login: tuple[str, str] | None) -> Any:
         raise
 
 
-def _levels(n: int) -> Mapping[int, str]:
-    """Return Cassandra's consistency levels by the number of replicas they wait for, out of n."""
+def _levels_by_replica_count(n: int) -> Mapping[int, str]:
+    """Map a number of replicas to the consistency level that waits for that many.
+
+    ``n`` is the replication factor. With n = 3, for example, 2 maps to "QUORUM".
+    """
     return {1: "ONE", 2: "TWO", 3: "THREE"} | {n // 2 + 1: "QUORUM", n: "ALL"}
 
 
 def promises(settings: CassandraSettings, members: int) -> Promises:
-    """Return Cassandra's documented guarantees, given that all clients here share one clock."""
+    """Return Cassandra's documented guarantees for these settings.
+
+    The guarantees assume that all clients share one clock, as they do in a run.
+    """
     overlap = settings.r + settings.w > settings.n
     sees = "A read sees every write" if overlap else "A read may miss a write"
     return Promises(

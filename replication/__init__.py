@@ -48,7 +48,6 @@ def __getattr__(name: str) -> Any:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     from replication import api, errors
 
-    # Bind all names at once: importing the API has bound ``run`` to the subpackage of that name.
     globals().update(
         {export: getattr(errors if "Error" in export else api, export) for export in __all__}
     )

@@ -1,4 +1,4 @@
-"""``python -m replication`` is the command ``replication``."""
+"""Entry point that makes ``python -m replication`` run the ``replication`` command."""
 
 from replication.cli import run
 

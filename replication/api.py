@@ -14,16 +14,21 @@ import uvloop
 
 from replication.analysis.analyse import RunHeader, analyse_run, known_checks
 from replication.analysis.findings import Finding, RunFindings
-from replication.analysis.metrics.lookup import measure_problem, row
+from replication.analysis.metrics.lookup import measure_problem, metrics_row
 from replication.batch import sweeps
-from replication.batch.workers import Where, in_order, open_workers
+from replication.batch.workers import WorkerSpec, open_workers, submit_in_order
+from replication.compat import old_names
 from replication.engines import run_process
 from replication.engines.install import preflight
 from replication.errors import ConfigError, ReplicationError
-from replication.formats.loader import judge_file
+from replication.formats.loader import check_file
 from replication.history import History
 from replication.history.files import read_history, write_history
-from replication.maelstrom.simulate import execute_beside, refuse, take_part
+from replication.maelstrom.simulate import (
+    check_plan_supported,
+    execute_sides,
+    uses_external_program,
+)
 from replication.plan.load import list_scenarios as list_scenarios
 from replication.plan.load import load_scenario as load_any_scenario
 from replication.plan.plan import Plan
@@ -32,14 +37,14 @@ from replication.protocol import Family
 from replication.report import run_directory
 from replication.report.run_file import RUN_FORMAT as RUN_FORMAT
 from replication.report.run_file import (
-    header_of,
+    installed_versions,
     make_folder,
+    make_header,
     read_header,
-    versions_here,
 )
-from replication.runner.execute import Tell, execute_both
+from replication.runner.execute import ProgressCallback, execute_both
 from replication.simulation.execute import simulate_both
-from replication.trace.rerun import retrace
+from replication.trace.rerun import add_trace_to_report
 
 
 def check(
@@ -51,12 +56,14 @@ def check(
     timeout_s: float | None = None,
     all_objects: bool = False,
 ) -> Finding:
-    """Return whether a history recorded by any tool is linearizable; see ``judge_file``.
+    """Check whether the history file at ``path``, recorded by any tool, is linearizable.
+
+    The returned finding holds the verdict. The other options are passed to ``check_file``.
 
     ``timeout_s`` and ``all_objects`` have no effect: they are accepted for compatibility with the
     first release.
     """
-    return judge_file(path, model=model, initial=initial, steps=steps)
+    return check_file(path, model=model, initial=initial, steps=steps)
 
 
 def load_scenario(
@@ -64,10 +71,11 @@ def load_scenario(
     overrides: Sequence[str] = (),
     families: Sequence[str] = tuple(Family),
 ) -> Scenario:
-    """Return a scenario by name or from a file, with ``path=value`` overrides applied.
+    """Load a scenario by name or from a file, and apply the ``path=value`` overrides.
 
-    If ``families`` names only one family, the other's requirements are not checked. Raises
-    ConfigError with every problem, including unknown checks and metrics in expectations.
+    ``families`` are the sides that will run: leader, leaderless or both. The requirements of a side
+    that will not run are not checked. Raises ConfigError listing every problem, including unknown
+    checks and metrics in expectations.
     """
     return load_any_scenario(
         name_or_path,
@@ -82,10 +90,12 @@ def compare(
     scenario: Scenario,
     seed: int | None = None,
     runs: Path = Path("runs"),
-    tell: Tell | None = None,
+    tell: ProgressCallback | None = None,
     again: str | None = None,
 ) -> RunFindings:
-    """Run both sides on real processes, write every report below ``runs``, return the findings.
+    """Run a scenario on a leader-based and a leaderless cluster, and return the findings.
+
+    The nodes are real processes. All reports are written to a new folder below ``runs``.
 
     ``tell`` is the progress callback; ``again`` is the command that reports give for reproducing
     the run. Ctrl-C and SIGTERM end the run early: the partial history is kept and analysed, and the
@@ -99,18 +109,22 @@ def run(
     families: Sequence[str],
     seed: int | None = None,
     runs: Path = Path("runs"),
-    tell: Tell | None = None,
+    tell: ProgressCallback | None = None,
     again: str | None = None,
 ) -> RunFindings:
-    """Run one side, or both in the order of ``families``; otherwise as ``compare``."""
+    """Run a scenario on real processes for each side in ``families``, and return the findings.
+
+    The sides (leader, leaderless or both) run in the given order. The other arguments and the
+    reports are the same as for ``compare``.
+    """
     plan = make_plan(scenario, seed)
     families = plan.sides(families)
-    preflight.refuse(plan, families)
-    run_directory.want_room(runs)
-    header = header_of(plan.on_real_nodes(), versions_here(), again, "compare")
+    preflight.check_prerequisites(plan, families)
+    run_directory.require_disk_space(runs)
+    header = make_header(plan.for_real_processes(), installed_versions(), again, "compare")
     folder = make_folder(plan, header, runs)
-    histories = uvloop.run(_until_told_to_stop(plan, families, folder, tell))
-    findings = _findings(replace(header, folder=str(folder)), histories)
+    histories = uvloop.run(_execute_until_signal(plan, families, folder, tell))
+    findings = _analyse_histories(replace(header, folder=str(folder)), histories)
     run_directory.write_reports(folder, findings)
     return findings
 
@@ -122,28 +136,31 @@ def simulate(
     again: str | None = None,
     families: Sequence[str] = tuple(Family),
 ) -> RunFindings:
-    """Run both sides in virtual time, or one; otherwise as ``compare``.
+    """Simulate a scenario in virtual time for each side in ``families``; return the findings.
 
-    Equal seeds give equal histories. A core that raises, or violates an invariant of its family,
-    ends its side, and ``problems`` reports it.
+    The other arguments and the reports are the same as for ``compare``. The same seed always gives
+    the same history. If a protocol raises an exception or violates an invariant, its side ends
+    early and reports the error in ``problems``.
     """
-    [findings] = simulate_each([Virtual(scenario, seed, tuple(families), again)], runs)
+    [findings] = simulate_each([SimulationRequest(scenario, seed, tuple(families), again)], runs)
     return findings
 
 
 @dataclass(frozen=True, slots=True)
-class Virtual:
-    """The arguments of one run in virtual time, as for ``simulate``."""
+class SimulationRequest:
+    """The arguments of one simulated run. The fields correspond to those of ``simulate``."""
 
     scenario: Scenario
     seed: int | None = None
     families: Sequence[str] = tuple(Family)
-    again: str | None = None
+    reproduce_command: str | None = None
     load_only: bool = False  # stop after the workload: no final reads, so no loss is detected
 
 
 def simulate_each(
-    wanted: Sequence[Virtual], runs: Path | None = Path("runs"), workers: Where = None
+    requests: Sequence[SimulationRequest],
+    runs: Path | None = Path("runs"),
+    workers: WorkerSpec = None,
 ) -> Iterator[RunFindings]:
     """Execute many runs in virtual time on ``workers``; yield their findings in order.
 
@@ -151,46 +168,46 @@ def simulate_each(
     ``runs`` is None, nothing is written.
     """
     if runs is not None:
-        run_directory.want_room(runs)
-    jobs, versions = [], versions_here()
-    for virtual in wanted:
+        run_directory.require_disk_space(runs)
+    jobs, versions = [], installed_versions()
+    for virtual in requests:
         plan = make_plan(virtual.scenario, virtual.seed)
         families = plan.sides(virtual.families)
-        refuse(plan, families)
-        header = header_of(plan, versions, virtual.again, "simulate")
+        check_plan_supported(plan, families)
+        header = make_header(plan, versions, virtual.reproduce_command, "simulate")
         jobs.append((plan, families, header, virtual.load_only))
-    if any(take_part(plan, families) for plan, families, *_ in jobs):
-        yield from (_beside_programs(job, runs) for job in jobs)
+    if any(uses_external_program(plan, families) for plan, families, *_ in jobs):
+        yield from (_run_with_external_programs(job, runs) for job in jobs)
         return
     backends = {choice.path for plan, *_ in jobs for choice in plan.backends.values()}
     with open_workers(workers, len(jobs), backends) as pool:
-        work = partial(_simulate, keep=runs is not None)
-        for (plan, _, header, _), result in in_order(pool, work, jobs):
+        work = partial(_simulate_job, keep_histories=runs is not None)
+        for (plan, _, header, _), result in submit_in_order(pool, work, jobs):
             histories, findings = result.result()
             if runs is not None:
                 folder = make_folder(plan, header, runs)
-                _keep(folder, histories, findings)
+                _save_run(folder, histories, findings)
                 if len(jobs) == 1:  # in a batch, retracing would triple the cost of each run
-                    retrace(folder, findings)
+                    add_trace_to_report(folder, findings)
             yield findings
 
 
-_Job = tuple[Plan, Sequence[Family], RunHeader, bool]
+_SimulationJob = tuple[Plan, Sequence[Family], RunHeader, bool]
 
 
-def _beside_programs(job: _Job, runs: Path | None) -> RunFindings:
+def _run_with_external_programs(job: _SimulationJob, runs: Path | None) -> RunFindings:
     """Execute a run with external programs, which need real time and the whole machine."""
     plan, families, header, load_only = job
     with TemporaryDirectory() as scratch:
         folder = Path(scratch) if runs is None else make_folder(plan, header, runs)
-        histories = execute_beside(plan, families, folder, load_only=load_only)
-        findings = _findings(header, histories)
+        histories = execute_sides(plan, families, folder, load_only=load_only)
+        findings = _analyse_histories(header, histories)
         if runs is not None:
-            _keep(folder, histories, findings)
+            _save_run(folder, histories, findings)
     return findings
 
 
-def _keep(folder: Path, histories: Mapping[Family, History], findings: RunFindings) -> None:
+def _save_run(folder: Path, histories: Mapping[Family, History], findings: RunFindings) -> None:
     for family, history in histories.items():
         (folder / family.value).mkdir(exist_ok=True)
         write_history(history, folder / family.value)
@@ -198,12 +215,17 @@ def _keep(folder: Path, histories: Mapping[Family, History], findings: RunFindin
     run_directory.write_reports(folder, findings)
 
 
-def _simulate(job: _Job, keep: bool) -> tuple[Mapping[Family, History], RunFindings]:
-    """Return the histories (empty unless ``keep`` is set) and the findings."""
+def _simulate_job(
+    job: _SimulationJob, keep_histories: bool
+) -> tuple[Mapping[Family, History], RunFindings]:
+    """Simulate and analyse one run; return the history of each side and the findings.
+
+    If ``keep_histories`` is False, the returned mapping of histories is empty.
+    """
     plan, families, header, load_only = job
     sides = simulate_both(plan, families=families, load_only=load_only)
     histories = {family: side.history for family, side in sides.items()}
-    return histories if keep else {}, _findings(header, histories)
+    return histories if keep_histories else {}, _analyse_histories(header, histories)
 
 
 def sweep(
@@ -213,9 +235,9 @@ def sweep(
     seeds: Iterable[int] | None = None,
     families: Sequence[str] = tuple(Family),
     runs: Path | None = None,
-    workers: Where = None,
+    workers: WorkerSpec = None,
 ) -> list[dict[str, Any]]:
-    """Simulate every combination of ``values`` with every seed; return a row for each side.
+    """Simulate every combination of ``values`` with every seed; return one row per run and side.
 
     ``values`` has a list for each setting, named as in overrides: ``{"w": [1, 2, 3]}``. The systems
     are called ``leader`` and ``leaderless``. A row has these values, ``seed``, ``side``,
@@ -224,26 +246,29 @@ def sweep(
 
     Reports are written only if ``runs`` is given. Raises ReplicationError if a run fails.
     """
-    tried = {path: sweeps.listed(setting) for path, setting in (values or {}).items()}
+    tried = {path: sweeps.as_value_list(setting) for path, setting in (values or {}).items()}
     source, overrides = scenario.source, scenario.overrides
-    variants = sweeps.variants(load_scenario, source, overrides, tried, families)
+    variants = sweeps.expand_variants(load_scenario, source, overrides, tried, families)
     numbers = None if seeds is None else [int(seed) for seed in seeds]
-    chosen = sweeps.choices("simulate", families, variants, numbers)
+    chosen = sweeps.plan_runs("simulate", families, variants, numbers)
 
-    def run(wave: Sequence[sweeps.Choice]) -> Iterator[RunFindings]:
+    def run(wave: Sequence[sweeps.PlannedRun]) -> Iterator[RunFindings]:
         wanted = [
-            Virtual(choice.scenario, choice.seed, choice.families, choice.again) for choice in wave
+            SimulationRequest(
+                choice.scenario, choice.seed, choice.families, choice.reproduce_command
+            )
+            for choice in wave
         ]
         return simulate_each(wanted, runs, workers)
 
     rows = {}
-    for choice, findings in sweeps.run_each(load_scenario, chosen, run):
+    for choice, findings in sweeps.run_sweep(load_scenario, chosen, run):
         for family, side in findings.sides.items():
             if side.problems:
                 raise ReplicationError(
                     f"the run failed: {side.problems[0]}; reproduce: {findings.again}"
                 )
-            rows[choice.variant, side.seed, family] = row(side)
+            rows[choice.variant, side.seed, family] = metrics_row(side)
     return [
         {**variant.values, **rows[number, seed, family]}
         for variant in variants
@@ -272,30 +297,33 @@ def check_run(folder: Path) -> RunFindings:
     if not sides:
         raise ConfigError([f"{folder} contains no history: the run failed before it started"])
     histories = {family: read_history(folder / family.value) for family in sides}
-    return _findings(header, histories)
+    return _analyse_histories(header, histories)
 
 
-async def _until_told_to_stop(
-    plan: Plan, families: Sequence[Family], folder: Path, tell: Tell | None
+async def _execute_until_signal(
+    plan: Plan, families: Sequence[Family], folder: Path, on_progress: ProgressCallback | None
 ) -> Mapping[Family, History]:
     task = asyncio.current_task()
-    assert task is not None, "coroutines run in tasks"
+    assert task is not None, "this coroutine must run in an asyncio task"
     # asyncio's own SIGINT handler cancels the task. Do the same for these signals, unless they are
     # ignored, as under nohup.
     for signum in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(signum) is not signal.SIG_IGN:
             asyncio.get_running_loop().add_signal_handler(signum, task.cancel)
-    if run_process.is_needed(plan, families):
-        return await run_process.execute_apart(folder, families, tell)
+    if run_process.needs_subprocess(plan, families):
+        return await run_process.execute_in_subprocess(folder, families, on_progress)
     return await execute_both(
         plan,
-        lambda family: run_process.system_of(plan, family, folder),
+        lambda family: run_process.create_system(plan, family, folder),
         lambda history: write_history(history, folder / history.family),
-        tell,
+        on_progress,
         families,
     )
 
 
-def _findings(header: RunHeader, histories: Mapping[Family, History]) -> RunFindings:
+def _analyse_histories(header: RunHeader, histories: Mapping[Family, History]) -> RunFindings:
     by_side = {family.value: history for family, history in histories.items()}
     return analyse_run(header, by_side, time.perf_counter)
+
+
+__getattr__ = old_names(__name__)

@@ -5,16 +5,19 @@ An alias is the same object as its target, and is resolved on first use.
 
 import sys
 from collections.abc import Callable
+from functools import wraps
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
+from importlib.util import find_spec
 from inspect import getattr_static, isroutine
 from types import ModuleType
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 C = TypeVar("C", bound=type)
+F = TypeVar("F", bound=Callable[..., Any])
 
-# Old module -> current module.
+# Old module -> current module. The submodules of a package move with it.
 MODULES: Final = {
     "replication.admission": "replication.node.admission",
     "replication.advice": "replication.decide",
@@ -30,6 +33,7 @@ MODULES: Final = {
     "replication.models": "replication.backends.models",
     "replication.operations": "replication.node.messages",
     "replication.phrases": "replication.wording.phrases",
+    "replication.plan.measures": "replication.plan.metrics",
     "replication.programs": "replication.maelstrom",
     "replication.swarm": "replication.fuzz",
     "replication.sweeps": "replication.batch.sweeps",
@@ -38,16 +42,189 @@ MODULES: Final = {
 }
 
 # Module -> old name in it -> "current module:current name".
+# The module needs ``__getattr__ = old_names(__name__)``.
 NAMES: Final = {
+    "leader.primary_backup": {
+        "DefaultRead": "leader.primary_backup.settings:DefaultRead",
+        "Mode": "leader.primary_backup.settings:Mode",
+        "create": "leader.primary_backup.core:PrimaryBackupCore",
+        "is_lossless": "leader.primary_backup.settings:is_lossless",
+    },
+    "leader.raftos": {
+        "create": "leader.raftos.adapter:RaftosCore",
+    },
+    "leaderless.dynamo": {
+        "Fanout": "leaderless.dynamo.settings:Fanout",
+        "Hints": "leaderless.dynamo.settings:Hints",
+        "Purge": "leaderless.dynamo.settings:Purge",
+        "Quorum": "leaderless.dynamo.settings:Quorum",
+        "ReadRepair": "leaderless.dynamo.settings:ReadRepair",
+        "Resolve": "leaderless.dynamo.settings:Resolve",
+        "Versions": "replication.values.versions:Versions",
+    },
+    "replication.analysis": {
+        "CHECKS": "replication.analysis.checks:CHECKS",
+        "Check": "replication.analysis.verdicts:Check",
+        "Finding": "replication.analysis.findings:Finding",
+        "RunFindings": "replication.analysis.findings:RunFindings",
+        "RunHeader": "replication.analysis.analyse:RunHeader",
+        "SideFindings": "replication.analysis.findings:SideFindings",
+        "Verdict": "replication.analysis.findings:Verdict",
+        "analyse_run": "replication.analysis.analyse:analyse_run",
+        "findings_from_json": "replication.analysis.findings:findings_from_json",
+        "findings_to_json": "replication.analysis.findings:findings_to_json",
+        "judge": "replication.analysis.analyse:judge",
+        "known_checks": "replication.analysis.analyse:known_checks",
+        "measure_problem": "replication.analysis.metrics.lookup:measure_problem",
+    },
+    "replication.analysis.view": {
+        "Columns": "replication.analysis.view:OperationColumns",
+        "Window": "replication.analysis.view:FaultWindow",
+        "begun": "replication.analysis.view:by_invocation",
+        "ended": "replication.analysis.view:by_completion",
+    },
+    "replication.api": {
+        "decide": "replication.decide.measure:decide",
+    },
+    "replication.engines.engine": {
+        "Connections": "replication.engines.engine:ConnectionPool",
+        "Held": "replication.engines.engine:StoredValue",
+        "LOGBACK": "replication.engines.engine:LOGBACK_CONFIG",
+        "Synced": "replication.engines.engine:SyncPolicy",
+        "called_back": "replication.engines.engine:await_callback",
+        "not_root": "replication.engines.engine:non_root_prefix",
+        "seconds": "replication.engines.engine:format_seconds",
+    },
+    "replication.formats": {
+        "FORMATS": "replication.formats.export:FORMATS",
+        "parse_history": "replication.formats.loader:parse_history",
+    },
+    "replication.lab.scripted": {
+        "RESTARTS": "replication.lab.scripted:RESTART_STEP",
+        "Sent": "replication.lab.scripted:SentMessages",
+        "orders": "replication.lab.scripted:step_sequences",
+        "passes": "replication.lab.scripted:wait_step",
+        "reads": "replication.lab.scripted:read_step",
+        "tells": "replication.lab.scripted:message_step",
+        "writes": "replication.lab.scripted:write_step",
+    },
+    "replication.plan": {
+        "Action": "replication.plan.faults:Action",
+        "BackendChoice": "replication.plan.model:BackendChoice",
+        "ClockFault": "replication.node.clock:ClockFault",
+        "ClusterView": "replication.plan.model:ClusterView",
+        "Direction": "replication.plan.model:Direction",
+        "DiskEffect": "replication.plan.model:DiskEffect",
+        "DiskFault": "replication.plan.model:DiskFault",
+        "Expectation": "replication.plan.model:Expectation",
+        "FaultKind": "replication.plan.fault_kinds:FaultKind",
+        "LinkRule": "replication.plan.model:LinkRule",
+        "PartitionShape": "replication.plan.model:PartitionShape",
+        "Plan": "replication.plan.plan:Plan",
+        "PlannedClient": "replication.plan.model:PlannedClient",
+        "PlannedFault": "replication.plan.model:PlannedFault",
+        "PlannedOperation": "replication.plan.model:PlannedOperation",
+        "ResolvedFault": "replication.plan.model:ResolvedFault",
+        "Route": "replication.plan.model:Route",
+        "Scenario": "replication.plan.scenario:Scenario",
+        "ScenarioSummary": "replication.plan.load:ScenarioSummary",
+        "Step": "replication.plan.faults:Step",
+        "Timing": "replication.plan.model:Timing",
+        "Unresolvable": "replication.plan.faults:Unresolvable",
+        "find_scenario": "replication.plan.load:find_scenario",
+        "list_scenarios": "replication.plan.load:list_scenarios",
+        "load_scenario": "replication.plan.load:load_scenario",
+        "make_plan": "replication.plan.scenario:make_plan",
+        "read_plan": "replication.plan.load:read_plan",
+        "read_scenario": "replication.plan.scenario:read_scenario",
+        "resolve": "replication.plan.faults:resolve",
+        "schedule": "replication.plan.faults:schedule",
+    },
     "replication.protocol": {
+        "CheckRequest": "replication.protocol:RequestValidator",
+        "Life": "replication.protocol:ProcessLifetime",
+        "NUMBERS_PER_LIFE": "replication.protocol:REQUEST_IDS_PER_LIFETIME",
         "backend_path": "replication.backends.registry:backend_path",
+        "begin_life": "replication.protocol:begin_lifetime",
+        "check": "replication.protocol:validate_request",
         "installed_backends": "replication.backends.registry:installed_backends",
+        "keys_of": "replication.protocol:request_keys",
         "load_backend": "replication.backends.registry:load_backend",
+        "of_one_key": "replication.protocol:as_single_key_request",
+    },
+    "replication.replica": {
+        "Held": "replication.replica:StoredValue",
+    },
+    "replication.run": {
+        "Progress": "replication.runner.execute:Progress",
+        "Stage": "replication.runner.execute:Stage",
+    },
+    "replication.runner.faults": {
+        "Course": "replication.runner.faults:FaultHandler",
+        "Machine": "replication.runner.node_state:NodeFaultState",
+        "Note": "replication.runner.faults:EvidenceRecorder",
+    },
+    "replication.simulation": {
+        "Broken": "replication.simulation.execute:CoreFailure",
+        "ClockSettings": "replication.plan.hardware:ClockSettings",
+        "DiskSettings": "replication.plan.hardware:DiskSettings",
+        "Failure": "replication.fuzz.seeds:Failure",
+        "NetworkSettings": "replication.plan.hardware:NetworkSettings",
+        "ProcessorSettings": "replication.plan.hardware:ProcessorSettings",
+        "SeedResult": "replication.fuzz.seeds:SeedResult",
+        "Shrunk": "replication.fuzz.shrinking:ShrunkFailure",
+        "Simulated": "replication.simulation.execute:SimulationResult",
+        "SimulationSettings": "replication.plan.hardware:SimulationSettings",
+        "draw_scenario": "replication.fuzz.seeds:draw_scenario",
+        "judge": "replication.fuzz.seeds:find_failure",
+        "refuse": "replication.simulation.execute:require_simulatable",
+        "shrink_seed": "replication.fuzz.shrinking:shrink_seed",
+        "simulate": "replication.simulation.execute:simulate",
+        "simulate_both": "replication.simulation.execute:simulate_both",
+        "simulate_seed": "replication.fuzz.seeds:simulate_seed",
+        "story": "replication.fuzz.timeline:format_timeline",
     },
 }
 
 # "module:Class" -> old member name -> current name. The class needs ``@with_old_members``.
 MEMBERS: Final = {
+    "leader.raft.core:RaftCore": {"stand": "start_election"},
+    "replication.analysis.findings:SideFindings": {
+        "doubt": "inconclusive_reason",
+        "promises_nothing": "has_no_guarantees",
+    },
+    "replication.analysis.view:View": {
+        "held": "final_contents",
+        "once": "cached",
+        "sources": "source_writes",
+        "told": "events_named",
+    },
+    "replication.engines.engine:ConnectionPool": {"idle": "wait_until_idle"},
+    "replication.engines.engine:Engine": {
+        "copies_first": "starts_first_node_alone",
+        "doors": "client_ports",
+        "ends_by": "shutdown_signal",
+        "forget": "delete_prefix",
+        "how_to_forget": "delete_prefix_command",
+        "lapses": "expiry_note",
+        "loads": "supports_load_script",
+        "move_in": "create_test_table",
+        "move_out": "drop_test_table",
+        "renew": "reset_database",
+        "replaced_ns": "failover_time_ns",
+        "together": "starts_in_parallel",
+    },
+    "replication.engines.engine:SyncPolicy": {"words": "description"},
+    "replication.engines.transaction:Isolation": {"told": "describe", "words": "sql_name"},
+    "replication.engines.transaction:Transaction": {"local": "allows_stale_reads"},
+    "replication.plan.plan:Plan": {
+        "cuts_power": "has_power_loss",
+        "distances": "region_delay_rules",
+        "fault_random": "fault_rng",
+        "on_real_nodes": "for_real_processes",
+        "on_side": "adapt_operations",
+    },
+    "replication.promises:Promises": {"nothing": "guarantees_nothing"},
     "replication.lab.scripted:StepResult": {"story": "description"},
     "replication.lab.scripted:ScriptedNode": {
         "answered": "has_succeeded",
@@ -58,6 +235,18 @@ MEMBERS: Final = {
         "wake": "advance_time",
     },
     "replication.replica:Replica": {"homes": "preference_list", "ring": "on_timer"},
+}
+
+# "module:function" -> old parameter -> current name. It needs ``@with_old_keywords``.
+KEYWORDS: Final = {
+    "replication.decide.measure:decide": {"tell": "on_progress"},
+    "replication.engines.engine:ConnectionPool.__init__": {"most": "max_per_node"},
+    "replication.engines.engine:await_callback": {"begin": "send_request"},
+    "replication.lab.elections:one_vote_in_each_term": {
+        "ask": "request_vote",
+        "leads": "heartbeat",
+    },
+    "replication.plan.plan:Plan.sides": {"asked": "requested"},
 }
 
 
@@ -73,11 +262,39 @@ def old_names(module: str) -> Callable[[str], Any]:
     return resolve
 
 
-def with_old_members(cls: C) -> C:
-    """Class decorator that installs the aliases listed for the class in ``MEMBERS``.
+def with_callable_module(function: F) -> F:
+    """Make the module that defines ``function`` callable: calling it calls the function.
 
-    A subclass may override a member under either name. The override is then visible under both, so
-    calls and ``super()`` work with either. Apply this decorator last, above ``@dataclass``.
+    This decorator is for a function that a package used to export under the same name as its
+    module. ``from package import name`` now gives the module, and an ordinary alias for the
+    function would hide that module.
+    """
+
+    class CallableModule(ModuleType):
+        __call__ = staticmethod(function)
+
+    sys.modules[function.__module__].__class__ = CallableModule
+    return function
+
+
+def with_old_keywords(function: F) -> F:
+    """Let ``function`` also accept its old parameter names, as listed in ``KEYWORDS``."""
+    renames = KEYWORDS[f"{function.__module__}:{function.__qualname__}"]
+
+    @wraps(function)
+    def call(*args: Any, **keywords: Any) -> Any:
+        renamed = {new: keywords.pop(old) for old, new in renames.items() if old in keywords}
+        return function(*args, **keywords, **renamed)
+
+    return cast(F, call)
+
+
+def with_old_members(cls: C) -> C:
+    """Add the old names of renamed members to ``cls`` as aliases, as listed in ``MEMBERS``.
+
+    A subclass may override a member under its old or its new name. The override is then visible
+    under both names, so calls and ``super()`` work with both. Apply this decorator last, above
+    ``@dataclass``.
     """
     renames = MEMBERS[f"{cls.__module__}:{cls.__qualname__}"]
     for old, new in renames.items():
@@ -98,10 +315,11 @@ def with_old_members(cls: C) -> C:
 
 
 def find_override(instance: object, name: str) -> Any:
-    """Return the bound method that overrides hook ``name``, whichever name the class uses for it.
+    """Return the method ``name`` of ``instance``, even if it is overridden under its old name.
 
-    Unlike ``getattr``, this ignores an unrelated member of an old subclass that happens to have the
-    current name. If a class defines both names, the old one is the override.
+    A subclass written for an earlier release may have an unrelated member that happens to be called
+    ``name``. Unlike ``getattr``, this function ignores such a member: if a class defines both the
+    old and the current name, the method with the old name is returned.
     """
     cls = type(instance)
     for base in cls.__mro__:
@@ -112,7 +330,10 @@ def find_override(instance: object, name: str) -> Any:
 
 
 def _mirror_override(subclass: type, old: str, new: str) -> None:
-    """Make an override that ``subclass`` or a mixin defines under one name visible under both."""
+    """If ``subclass`` overrides only the name ``old`` or only ``new``, alias the other to it.
+
+    An override that ``subclass`` inherits from a mixin counts too.
+    """
     members = next(vars(base) for base in subclass.__mro__ if {old, new} & vars(base).keys())
     if new not in members and not isinstance(members[old], _AttributeAlias):
         setattr(subclass, new, members[old])
@@ -138,13 +359,20 @@ class _AttributeAlias:
 
 
 class _ModuleAliases(MetaPathFinder, Loader):
-    """Import hook for ``MODULES``."""
+    """Import hook that redirects the old module names in ``MODULES`` to the current modules."""
 
     def find_spec(self, fullname: str, path: Any, target: Any = None) -> ModuleSpec | None:
-        return ModuleSpec(fullname, self) if fullname in MODULES else None
+        package, _, name = fullname.rpartition(".")
+        if fullname in MODULES:
+            return ModuleSpec(fullname, self, loader_state=MODULES[fullname])
+        # Without this, a submodule would be executed a second time under its old name.
+        if package in MODULES and find_spec(current := f"{MODULES[package]}.{name}"):
+            return ModuleSpec(fullname, self, loader_state=current)
+        return None
 
     def exec_module(self, module: ModuleType) -> None:
-        sys.modules[module.__name__] = import_module(MODULES[module.__name__])
+        assert module.__spec__ is not None
+        sys.modules[module.__name__] = import_module(module.__spec__.loader_state)
 
 
 def install() -> None:
@@ -152,3 +380,8 @@ def install() -> None:
     # First, because in an updated checkout a leftover ``__pycache__`` directory would make an old
     # package importable as an empty namespace package.
     sys.meta_path.insert(0, _ModuleAliases())
+    # ``run`` is a function of the API and was also a package. An import that finds the package
+    # already loaded does not bind it in ``replication``, where it would replace the function.
+    package = ModuleType("replication.run")
+    vars(package)["__getattr__"] = old_names(package.__name__)
+    sys.modules[package.__name__] = package

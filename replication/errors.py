@@ -34,7 +34,7 @@ ERROR_DOMAIN = "replication"
 
 
 class ReplicationError(Exception):
-    """The base class of all errors. Catch it only at entry points."""
+    """The base class of all errors that this project raises. Catch it only at entry points."""
 
 
 class ConfigError(ReplicationError):
@@ -50,18 +50,22 @@ class ConfigError(ReplicationError):
         return ConfigError, (self.problems,)
 
 
-def check_format(place: object, found: object, newest: int) -> None:
-    """Raise ConfigError unless this version reads files of the format ``found``."""
-    if type(found) is int and 1 <= found <= newest:
+def check_format(location: object, file_format: object, newest: int) -> None:
+    """Raise ConfigError unless ``file_format`` is a format version from 1 to ``newest``.
+
+    ``location`` names the file in the error message.
+    """
+    if type(file_format) is int and 1 <= file_format <= newest:
         return
     known = f"1 to {newest}" if newest > 1 else "1"
-    if type(found) is int and found > newest:
+    if type(file_format) is int and file_format > newest:
         message = (
-            f"written by a newer version in format {found}; this version reads {known}: upgrade"
+            "written by a newer version in format "
+            f"{file_format}; this version reads {known}: upgrade"
         )
     else:
-        message = f"format is {found!r}, expected {known}"
-    raise ConfigError([f"{place}: {message}"])
+        message = f"format is {file_format!r}, expected {known}"
+    raise ConfigError([f"{location}: {message}"])
 
 
 class CorruptStore(ReplicationError):
@@ -69,7 +73,10 @@ class CorruptStore(ReplicationError):
 
 
 class OperationError(ReplicationError):
-    """An operation did not succeed. ``metadata`` holds the fields of the class, as text."""
+    """A client operation failed, or its outcome is unknown.
+
+    ``metadata`` holds the details of the error as strings, such as the current leader.
+    """
 
     definite: ClassVar[bool] = False
     grpc_status: ClassVar[str] = "UNKNOWN"  # a name of grpc.StatusCode
@@ -95,7 +102,7 @@ class OperationError(ReplicationError):
 
 
 class InvalidRequest(OperationError):
-    """Malformed, too large, or a consistency level that this backend cannot give."""
+    """The request is malformed, is too large, or asks for an unsupported consistency level."""
 
     definite = True
     grpc_status = "INVALID_ARGUMENT"
@@ -110,16 +117,18 @@ class NoMember(InvalidRequest):
 
 
 class Conflict(OperationError):
-    """A compare-and-set found another value: read again."""
+    """A compare-and-set did not find the expected value. The client should read the key again."""
 
     definite = True
     grpc_status = "ABORTED"
 
 
 class NotLeader(OperationError):
-    """Refused before anything was appended. ``leader`` may be empty (unknown) or stale.
+    """The node refused the request because it is not the leader. Nothing was written.
 
-    If key ranges have separate leaders, ``first_key`` is the first key of this leader's range.
+    ``leader`` is the leader that the node knows of. It may be out of date, and is empty if the node
+    knows none. If key ranges have separate leaders, ``first_key`` is the first key of that leader's
+    range.
     """
 
     definite = True
@@ -138,7 +147,7 @@ class NotLeader(OperationError):
 
 
 class QuorumUnreachable(OperationError):
-    """Too few replicas are alive; refused before anything was sent."""
+    """The coordinator refused the request, before sending it, as too few replicas are alive."""
 
     definite = True
     grpc_status = "FAILED_PRECONDITION"
@@ -150,7 +159,7 @@ class QuorumUnreachable(OperationError):
 
 
 class Overloaded(OperationError):
-    """The node's inbox is full; refused before anything was done."""
+    """The node refused the request, without executing it, because its inbox is full."""
 
     definite = True
     grpc_status = "RESOURCE_EXHAUSTED"
@@ -202,7 +211,10 @@ class LeadershipLost(OperationError):
 
 
 class QuorumTimeout(OperationError):
-    """Fewer answers than needed in time. Replicas may hold the write, and repair may spread it."""
+    """Too few replicas responded before the deadline to form a quorum.
+
+    Some replicas may have stored the write, and repair may later spread it to the others.
+    """
 
     grpc_status = "DEADLINE_EXCEEDED"
 
@@ -222,19 +234,22 @@ class Indefinite(OperationError):
         self.code = code
 
 
-_OF_NODES = (
+_NODE_ERRORS = (
     *(InvalidRequest, NoMember, Conflict, NotLeader, QuorumUnreachable),
     *(Overloaded, LeadershipLost, QuorumTimeout),
 )
 
 
-def operation_error(reason: str, message: str, metadata: Mapping[str, str]) -> OperationError:
-    """Rebuild an error from the ``reason`` and ``metadata`` (its arguments) sent over gRPC.
+def decode_operation_error(
+    reason: str, message: str, metadata: Mapping[str, str]
+) -> OperationError:
+    """Rebuild the exception that a node sent over gRPC.
 
-    An unknown reason, or one whose fields do not parse, becomes ``Indefinite``: in doubt an
-    operation may have happened.
+    ``reason`` is the name of the exception class, and ``metadata`` holds its constructor arguments.
+    If the class is unknown or the arguments do not parse, the result is ``Indefinite``, because the
+    operation may have taken effect.
     """
-    error_type = next((cls for cls in _OF_NODES if cls.__name__ == reason), None)
+    error_type = next((cls for cls in _NODE_ERRORS if cls.__name__ == reason), None)
     if error_type is None:
         return Indefinite(metadata.get("code", reason or "UNKNOWN"), message)
     fields: dict[str, Any] = {**metadata, "message": message, "metadata": metadata}

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+from replication.compat import with_old_members
+
 LOCAL_QUORUM = "local-quorum"  # a majority of the replicas in the coordinator's region
 
 
@@ -24,6 +26,7 @@ class Election:
         return 0 if self.manual else self.timeout_max_ns + self.promotion_ns
 
 
+@with_old_members
 @dataclass(frozen=True, slots=True)
 class Promises:
     """The guarantees of a cluster with its settings, and how it keeps them.
@@ -79,26 +82,36 @@ class Promises:
     gossip_round_ns: int = 0  # gossip interval (one peer per round); 0: no gossip
 
     @property
-    def nothing(self) -> bool:
-        """Whether there is no guarantee for a check to enforce."""
+    def guarantees_nothing(self) -> bool:
+        """Whether the cluster gives none of the guarantees that the checks can enforce."""
         return not (self.one_order or self.durable or self.fresh or self.overlap or self.converges)
 
     @property
     def partial_quorums(self) -> bool:
-        """Whether a read may ask none of the replicas that have acknowledged a write."""
+        """Whether read and write quorums can fail to overlap (R + W <= N)."""
         return 0 < self.r + self.w <= self.n
 
     def replicas_at(self, level: str | None) -> int:
-        """Return how many replicas a request at ``level`` waits for; 0: as the settings say."""
+        """Return how many replicas a request with the consistency level ``level`` waits for.
+
+        Returns 0 if ``level`` does not fix a number, in which case the cluster's settings decide.
+        """
         if level == LOCAL_QUORUM:
             return self.n_per_region // 2 + 1
         return {"one": 1, "any": 1, "quorum": self.n // 2 + 1, "all": self.n}.get(level or "", 0)
 
     def serving_limit_ns(self, least_ns: int) -> int:
-        """Return how long to wait until the cluster serves: ``least_ns``, or three failovers."""
+        """Return how long to wait for the cluster to start serving requests.
+
+        The limit is the time of three failovers, but at least ``least_ns``.
+        """
         election = self.election
         return max(least_ns, 3 * election.failover_ns if election else 0)
 
     def settling_limit_ns(self, least_ns: int, members: int) -> int:
-        """Return how long to wait for convergence: ``least_ns``, or a full anti-entropy cycle."""
+        """Return how long to wait for the replicas to converge.
+
+        The limit is one anti-entropy round for each of the ``members`` nodes, but at least
+        ``least_ns``.
+        """
         return max(least_ns, members * self.comparison_ns)

@@ -14,7 +14,7 @@ The host has four duties:
 2. **Unreliable delivery.** Messages may be lost, duplicated, delayed and reordered, but never
    altered or invented. The simulation passes them by reference, so a message must not change after
    it was sent. A late message may answer a request from before its receiver restarted: see
-   ``begin_life``.
+   ``begin_lifetime``.
 3. **Time.** ``wake`` is called soon after the time that ``wake_at`` returns, which is queried again
    after every call. ``monotonic_ns`` never decreases within one process lifetime; ``wall_ns`` may
    jump in either direction.
@@ -40,7 +40,9 @@ from replication.promises import Promises
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.wording.amounts import MILLISECOND_NS as MILLISECOND_NS
 from replication.wording.amounts import SECOND_NS as SECOND_NS
-from replication.wording.amounts import setting_duration as setting_duration  # for ``summary``
+from replication.wording.amounts import (
+    format_exact_duration as format_exact_duration,  # for ``summary``
+)
 
 if TYPE_CHECKING:
     from replication.backends.models import Model
@@ -54,7 +56,7 @@ CLIENT_ID_BYTES_MAX = 256
 VALUE_BYTES_MAX = 1024 * 1024
 TRANSACTION_KEYS_MAX = 128  # as etcd's default for the operations of a Txn
 
-# Single-key requests. A core that offers no transactions gets only these (see ``check``).
+# Single-key requests. ``validate_request`` lets only these reach a core without transactions.
 KeyRequest: TypeAlias = (
     storage_pb2.GetRequest
     | storage_pb2.PutRequest
@@ -99,7 +101,7 @@ class Instant:
 
 @dataclass(slots=True)
 class Put:
-    """Store ``value`` under ``key`` in ``space``."""
+    """A disk write that stores ``value`` under ``key`` in the namespace ``space``."""
 
     space: str
     key: bytes
@@ -108,7 +110,10 @@ class Put:
 
 @dataclass(slots=True)
 class Erase:
-    """Remove the keys of ``space`` in [start, end); ``end=None`` means to the last key."""
+    """A disk write that removes the keys in [start, end) from the namespace ``space``.
+
+    If ``end`` is None, all keys from ``start`` on are removed.
+    """
 
     space: str
     start: bytes
@@ -120,14 +125,14 @@ Write: TypeAlias = Put | Erase
 
 @dataclass(slots=True)
 class Persist:
-    """Make ``writes`` durable, all or none of them, in order."""
+    """An effect that makes ``writes`` durable, atomically and in order."""
 
     writes: list[Write]
 
 
 @dataclass(slots=True)
 class Send:
-    """Send ``message`` to another node. It may never arrive."""
+    """An effect that sends ``message`` to another node. The message may be lost."""
 
     to: NodeId
     message: Message
@@ -135,7 +140,7 @@ class Send:
 
 @dataclass(slots=True)
 class Reply:
-    """Answer a request, exactly once."""
+    """An effect that answers a request. Each request is answered exactly once."""
 
     request_id: RequestId
     result: Response | OperationError
@@ -143,7 +148,7 @@ class Reply:
 
 @dataclass(slots=True)
 class Observe:
-    """Add an event to the history. The host fills in ``monotonic_ns`` and ``node``."""
+    """An effect that adds an event to the history. The host fills in its time and node."""
 
     event: event_pb2.Event
 
@@ -153,7 +158,7 @@ Effect: TypeAlias = Persist | Send | Reply | Observe
 
 @dataclass(slots=True)
 class Request:
-    """A client operation, already validated by ``check``, or an operator command.
+    """A client operation that has passed ``validate_request``, or an operator command.
 
     Commands are not validated: a core rejects an unsupported one with InvalidRequest, and one that
     another node must execute with NotLeader.
@@ -167,20 +172,23 @@ class Request:
 
 
 class Saved(Protocol):
-    """The durable state from before the node's last restart. Read it in ``start``, not later."""
+    """Read access to the state that a node persisted before its last restart.
+
+    A core may read it only during ``Core.start``.
+    """
 
     def get(self, space: str, key: bytes) -> bytes | None:
-        """Return the value, None if there is none."""
+        """Return the value stored under ``key`` in the namespace ``space``, or None if absent."""
 
     def scan(self, space: str) -> Iterator[tuple[bytes, bytes]]:
-        """Yield the pairs of ``space`` in ascending order of their keys."""
+        """Yield each (key, value) pair of the namespace ``space``, in ascending key order."""
 
 
-NUMBERS_PER_LIFE: Final = 2**32
+REQUEST_IDS_PER_LIFETIME: Final = 2**32
 
 
 @dataclass(frozen=True, slots=True)
-class Life:
+class ProcessLifetime:
     """One process lifetime of a node, from its start until it stops or crashes."""
 
     number: int  # unique among the lifetimes of this node
@@ -188,46 +196,50 @@ class Life:
     record: Put  # must be persisted before the number or any id is sent
 
 
-def begin_life(saved: Saved, anywhere: int) -> Life:
-    """Return the process lifetime that begins with ``start``.
+def begin_lifetime(saved: Saved, anywhere: int) -> ProcessLifetime:
+    """Number a node's new process lifetime, and give it request ids that were never used before.
 
-    A core matches responses to its requests by id, and a response to a request from before a
-    restart may still arrive. So all requests take their ids from here. (Ids within a term or an
-    epoch need not, since no two lifetimes lead the same one.)
+    Call this in ``Core.start``. A core matches responses to its requests by id, and a response to a
+    request from before a restart may still arrive. So all requests take their ids from the returned
+    lifetime. (Ids that are scoped to a term or an epoch are exempt, since no two lifetimes lead the
+    same term or epoch.)
 
-    Lifetimes are counted on disk. On an empty disk the count begins at ``anywhere``, which must
-    differ from start to start.
+    Lifetimes are counted on disk. On an empty disk the count begins at ``anywhere``, an arbitrary
+    number that must differ from start to start.
     """
     stored = saved.get("meta", b"life")
     number = 1 + (anywhere % 2**31 if stored is None else int(stored))
     record = Put("meta", b"life", b"%d" % number)
-    return Life(number, count(number * NUMBERS_PER_LIFE), record)
+    return ProcessLifetime(number, count(number * REQUEST_IDS_PER_LIFETIME), record)
 
 
 class Core(Protocol):
     """One node of a cluster as a pure state machine."""
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        """Start from the saved state. Called once, before anything else."""
+        """Initialize the node from its saved state. Called once, before any other method."""
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Handle a message of the backend's type from a member of the cluster."""
+        """Handle a protocol message from the node ``sender``, and return the resulting effects."""
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        """Handle an operation or a command; the reply may come now or from a later call."""
+        """Handle a client operation or an operator command, and return the resulting effects.
+
+        The ``Reply`` may be among these effects, or among those of a later call.
+        """
 
     def wake(self, now: Instant) -> list[Effect]:
-        """Handle expired timers. May be called too early; then it does nothing."""
+        """Handle any expired timers. If no timer has expired yet, do nothing."""
 
     def wake_at(self) -> int | None:
-        """Return the ``monotonic_ns`` at which this core next has work, None for never."""
+        """Return the monotonic time at which to call ``wake`` next, or None if no timer is set."""
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Return effects that were held back to be batched; called when no input is waiting.
+        """Return the effects that the core held back for batching.
 
-        A message for each submitted operation would cost a frame each. So a core may collect them
-        in ``submit`` and ``receive``, and send once here. Also called after every ``start`` and
-        ``wake``.
+        The host calls this when no input is waiting, and after every ``start`` and ``wake``.
+        Sending one message per operation would cost one network frame each, so a core may collect
+        operations in ``submit`` and ``receive`` and send them together here.
         """
 
     def status(self) -> control_pb2.NodeStatus:
@@ -237,7 +249,10 @@ class Core(Protocol):
         """
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        """Yield every key this replica holds, in order of keys, with its versions but no values."""
+        """Yield each key that this replica stores, in key order, with its version metadata.
+
+        The values themselves are left out.
+        """
 
 
 class HostedCore(Core, Protocol):
@@ -296,7 +311,7 @@ def setting(
 
 @dataclass(frozen=True, slots=True)
 class NoSettings:
-    """The settings of a backend without any."""
+    """Empty settings, for a backend that has nothing to configure."""
 
     def problems(self, members: int) -> Iterable[str]:
         return ()
@@ -319,7 +334,7 @@ class Backend:
     message_type: type[Message] | None = None  # of every message between cores
     # The two classes are untyped here because their interfaces depend on this module.
     engine: type[Any] | None = None  # a subclass of ``replication.engines.engine.Engine``
-    system: type[Any] | None = None  # implements ``replication.system.OwnSystem``
+    system: type[Any] | None = None  # implements ``replication.system.BackendSystem``
     program: str = ""
     hosted: bool = False  # its cores are ``HostedCore``
     fixed_members: bool = False  # no node joins, leaves or is replaced
@@ -365,15 +380,18 @@ class Backend:
         object.__setattr__(self, "promises", promises)
 
 
-def of_one_key(body: _T | storage_pb2.TransactRequest) -> _T:
-    """Narrow the type to a single-key request; ``check`` has already rejected transactions."""
+def as_single_key_request(body: _T | storage_pb2.TransactRequest) -> _T:
+    """Return ``body`` unchanged, asserting that it is not a transaction (narrows its type).
+
+    ``validate_request`` has already rejected transactions for backends that do not support them.
+    """
     assert not isinstance(body, storage_pb2.TransactRequest), (
         "this backend does not support transactions"
     )
     return body
 
 
-def keys_of(body: StorageRequest) -> list[str]:
+def request_keys(body: StorageRequest) -> list[str]:
     """Return the keys that a request reads or writes."""
     if isinstance(body, storage_pb2.TransactRequest):
         return [*body.reads, *(write.key for write in body.writes)]
@@ -381,30 +399,32 @@ def keys_of(body: StorageRequest) -> list[str]:
 
 
 def is_read(body: StorageRequest) -> bool:
-    """Return whether a request changes nothing."""
+    """Return whether a request is read-only: a get, or a transaction that reads keys."""
     return isinstance(body, storage_pb2.GetRequest) or (
         isinstance(body, storage_pb2.TransactRequest) and bool(body.reads)
     )
 
 
-# ``check`` bound to one cluster: returns an error message, or None for a valid request.
-CheckRequest: TypeAlias = Callable[[RequestBody], str | None]
+# ``validate_request`` bound to one cluster: returns an error message, or None if valid.
+RequestValidator: TypeAlias = Callable[[RequestBody], str | None]
 
 
-def check(backend: Backend, promises: Promises, body: RequestBody) -> str | None:
-    """Validate a request before a core sees it; return an error message, or None.
+def validate_request(backend: Backend, promises: Promises, body: RequestBody) -> str | None:
+    """Return why a request is invalid for this backend, or None if it is valid.
+
+    Every request is validated before a core sees it.
 
     The caller wraps the message in an InvalidRequest.
     """
     if isinstance(body, control_pb2.CommandRequest):
         return None if body.WhichOneof("command") else "the request has no command"
-    keys, size = keys_of(body), 0
+    keys, size = request_keys(body), 0
     if isinstance(body, storage_pb2.TransactRequest):
         if not promises.transactions:
             return f"{backend.name} with these settings has no transactions"
         keys += [condition.key for condition in body.checks]
         size = sum(len(write.value) for write in body.writes)
-        if problem := _misshapen(body, len(keys)):
+        if problem := _validate_transaction(body, len(keys)):
             return problem
     elif isinstance(body, storage_pb2.PutRequest | storage_pb2.CompareAndSetRequest):
         size = len(body.value)
@@ -415,7 +435,7 @@ def check(backend: Backend, promises: Promises, body: RequestBody) -> str | None
     if not is_read(body):
         assert not isinstance(body, storage_pb2.GetRequest), "a get is always a read"
         if not body.write_id.client_id or body.write_id.sequence < 1:
-            return "write_id needs a client_id and a sequence from 1"
+            return "write_id needs a client_id and a sequence number of at least 1"
         id_bytes = len(body.write_id.client_id.encode())
         if id_bytes > CLIENT_ID_BYTES_MAX:  # nodes store it with the client's writes
             return f"the client_id has {id_bytes} bytes, expected at most {CLIENT_ID_BYTES_MAX}"
@@ -431,18 +451,18 @@ def check(backend: Backend, promises: Promises, body: RequestBody) -> str | None
     return None
 
 
-def _misshapen(body: storage_pb2.TransactRequest, keys: int) -> str | None:
-    """Return an error message if a transaction is malformed or names too many keys, or None."""
+def _validate_transaction(body: storage_pb2.TransactRequest, key_count: int) -> str | None:
+    """Return why a transaction is malformed or has too many keys, or None if it is valid."""
     if bool(body.reads) == bool(body.writes) or (body.reads and body.checks):
         return "a transaction either reads keys, or writes keys after its checks"
-    if keys > TRANSACTION_KEYS_MAX:
-        return f"the transaction names {keys} keys, expected at most {TRANSACTION_KEYS_MAX}"
+    if key_count > TRANSACTION_KEYS_MAX:
+        return f"the transaction names {key_count} keys, expected at most {TRANSACTION_KEYS_MAX}"
     written = {write.key for write in body.writes}
-    return "a transaction writes each key once" if len(written) < len(body.writes) else None
+    return "a transaction may write each key only once" if len(written) < len(body.writes) else None
 
 
 def level_name(level: int) -> str:
-    """Return a level as scenarios and the command line call it: "quorum"."""
+    """Return the name of a consistency level as scenarios spell it, such as "quorum"."""
     if level not in storage_pb2.Consistency.values():
         return str(level)
     name = storage_pb2.Consistency.Name(level)  # type: ignore[arg-type]

@@ -1,4 +1,7 @@
-"""The fixture ``replicated``. Nothing is imported before a test asks for it."""
+"""A pytest plugin whose ``replicated`` fixture provides running clusters to tests.
+
+The rest of the framework is imported only when a test uses the fixture.
+"""
 
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any
@@ -76,7 +79,9 @@ _POOL_KEY = pytest.StashKey[_ClusterPool]()
 def replicated(
     request: pytest.FixtureRequest, _clusters: _ClusterPool
 ) -> "Generator[Callable[..., Cluster]]":
-    """Return ``replicated(system, nodes=3, load=None, **settings)``, a running cluster.
+    """Provide a function that returns a running cluster for this test.
+
+    Call it as ``replicated(system, nodes=3, load=None, **settings)``.
 
     ``system`` is a real database or a built-in protocol; see ``replication.testing.Cluster``. The
     cluster starts empty, or with the data of the script ``load``.

@@ -14,14 +14,14 @@ from dataclasses import dataclass
 from functools import reduce
 from operator import itemgetter, or_
 from random import Random
-from typing import Any, ClassVar, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias
 
 import msgspec
 from google.protobuf.message import Message
 from google.protobuf.wrappers_pb2 import BytesValue
 
 from replication import protocol as seam
-from replication.compat import find_override, with_old_members
+from replication.compat import find_override, old_names, with_old_members
 from replication.errors import Indefinite, InvalidRequest, NotLeader, OperationError
 from replication.promises import Promises
 from replication.v1 import control_pb2, event_pb2, storage_pb2
@@ -33,11 +33,18 @@ ROLES: Final = ("follower", "candidate", "leader", "replica")
 
 
 class Record(msgspec.Struct, frozen=True, tag=True):
-    """Typed fields that can be sent and stored: ``class Vote(Record): term: int``."""
+    """Base class for typed records that a replica can send as messages or store on disk.
+
+    Example: ``class Vote(Record): term: int``.
+    """
 
 
 class Value(Record, frozen=True):
-    """The value of one write. Store all its fields: the checks identify a write by its writer."""
+    """The data of one write, together with the client that wrote it.
+
+    A replica must store the whole record, because the checks identify a write by ``writer`` and
+    ``number``.
+    """
 
     data: bytes | None  # None: the key was deleted
     writer: str  # the client
@@ -45,7 +52,7 @@ class Value(Record, frozen=True):
     time_ns: int = 0  # on the wall clock of the node that accepted the write
 
 
-Held: TypeAlias = Value | list[Value]  # one value, or siblings
+StoredValue: TypeAlias = Value | list[Value]  # one value, or siblings
 
 
 class Request(msgspec.Struct):
@@ -59,7 +66,9 @@ class Request(msgspec.Struct):
 
 
 class Disk(MutableMapping[str, Any]):
-    """A dict that survives a crash: numbers, text, bytes, records, and lists and dicts of these.
+    """A replica's persistent dict, whose contents survive a crash.
+
+    Values may be numbers, text, bytes, records, and lists and dicts of these.
 
     Assign to persist a value. A read returns a copy, in which lists have become tuples.
     """
@@ -68,41 +77,44 @@ class Disk(MutableMapping[str, Any]):
         self, effects: list[seam.Effect], saved: seam.Saved, kinds: dict[str, Any]
     ) -> None:
         self._effects = effects
-        self._kept = {key.decode(): value for key, value in saved.scan("disk")}
-        self._kinds = kinds
+        self._encoded = {key.decode(): value for key, value in saved.scan("disk")}
+        self._record_types = kinds
 
     def __getitem__(self, key: str) -> Any:
-        return self._revived(msgspec.msgpack.decode(self._kept[key], strict=False))
+        return self._restore_records(msgspec.msgpack.decode(self._encoded[key], strict=False))
 
     def __setitem__(self, key: str, value: Any) -> None:
-        self._kept[key] = msgspec.msgpack.encode(value)
-        self._effects.append(seam.Persist([seam.Put("disk", key.encode(), self._kept[key])]))
+        self._encoded[key] = msgspec.msgpack.encode(value)
+        self._effects.append(seam.Persist([seam.Put("disk", key.encode(), self._encoded[key])]))
 
     def __delitem__(self, key: str) -> None:
-        del self._kept[key]
+        del self._encoded[key]
         start = key.encode()
         self._effects.append(seam.Persist([seam.Erase("disk", start, start + b"\0")]))
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._kept)
+        return iter(self._encoded)
 
     def __len__(self) -> int:
-        return len(self._kept)
+        return len(self._encoded)
 
-    def _revived(self, plain: Any) -> Any:
+    def _restore_records(self, plain: Any) -> Any:
         if isinstance(plain, list):
-            return tuple(map(self._revived, plain))
+            return tuple(map(self._restore_records, plain))
         if isinstance(plain, dict):
-            kind = self._kinds.get(plain.get("type", ""))
+            kind = self._record_types.get(plain.get("type", ""))
             if kind is not None:
                 return msgspec.convert(plain, kind)
-            return {key: self._revived(value) for key, value in plain.items()}
+            return {key: self._restore_records(value) for key, value in plain.items()}
         return plain
 
 
 @with_old_members
 class Replica:
-    """One node. Override ``start``, ``read``, ``write``, ``receive`` and ``on_timer``."""
+    """Base class for one node of a replication protocol.
+
+    Override ``start``, ``read``, ``write``, ``receive`` and ``on_timer``.
+    """
 
     family: ClassVar[str] = "leader"  # or "leaderless"
     promises: ClassVar[Promises | None] = None  # the guarantees that the checks enforce
@@ -112,7 +124,7 @@ class Replica:
     peers: tuple[str, ...]  # all other nodes
     random: Random
     disk: Disk
-    values: dict[str, Held]  # current value by key; the checks use it to compare replicas
+    values: dict[str, StoredValue]  # current value by key; the checks use it to compare replicas
     now_ns: int  # monotonic clock
     wall_ns: int  # wall clock, which may be skewed
     role: str
@@ -125,11 +137,11 @@ class Replica:
         """Handle a start or restart. Only the contents of ``disk`` survive a restart."""
 
     def read(self, request: Request) -> None:
-        """Handle a read of ``request.key``; answer now or later."""
+        """Handle a client's read of ``request.key``. Call ``answer`` now or later."""
         raise NotImplementedError(f"{type(self).__name__} does not implement read")
 
     def write(self, request: Request) -> None:
-        """Handle a write of ``request.value``."""
+        """Handle a client's write of ``request.value``. Call ``answer`` now or later."""
         raise NotImplementedError(f"{type(self).__name__} does not implement write")
 
     def receive(self, sender: str, message: Any) -> None:
@@ -154,22 +166,23 @@ class Replica:
     def answer(
         self,
         request: Request,
-        value: Held | None = None,
+        value: StoredValue | None = None,
         *,
         counted: Iterable[str] = (),
         context: Any = None,
     ) -> None:
-        """Answer a read with ``value``, or acknowledge a write. A second answer does nothing.
+        """Answer a read with ``value``, or acknowledge a write.
 
-        ``counted`` names the replicas whose responses were counted; reports show them. ``context``
-        comes back with the client's next write of the key.
+        Answering the same request again has no effect. ``counted`` names the replicas whose
+        responses formed the quorum, which reports show. The client sends ``context`` back with its
+        next write of the key.
         """
         replicas = [storage_pb2.Replica(node=node) for node in sorted(counted)]
         served = storage_pb2.Served(node=self.me, term=self.term, replicas=replicas)
         encoded_context = b"" if context is None else msgspec.msgpack.encode(context)
         response: seam.StorageResponse
         if request.value is None:
-            versions = _versions(value)
+            versions = _to_versions(value)
             response = storage_pb2.GetResponse(
                 versions=versions, served=served, context=encoded_context
             )
@@ -205,7 +218,7 @@ class Replica:
         if (role, term, leader) == (self.role, self.term, self.leader):
             return
         self.role, self.term, self.leader = role, term, leader
-        change = event_pb2.RoleChanged(role=_role(role), term=term, leader=leader)
+        change = event_pb2.RoleChanged(role=_role_enum(role), term=term, leader=leader)
         self._effects.append(seam.Observe(event_pb2.Event(role_changed=change)))
 
     def __init__(self, membership: seam.Membership, random: Random) -> None:
@@ -214,16 +227,16 @@ class Replica:
         self.values = {}
         self.role, self.term, self.leader = "", 0, ""
         self._timers: dict[str, int] = {}
-        self._open: dict[int, tuple[seam.RequestId, Request]] = {}
+        self._pending: dict[int, tuple[seam.RequestId, Request]] = {}
         self._effects: list[seam.Effect] = []
 
     def _reply(self, request: Request, result: seam.Response | OperationError) -> None:
-        pending = self._open.pop(request.id, None)
+        pending = self._pending.pop(request.id, None)
         if pending is not None:
             self._effects.append(seam.Reply(pending[0], result))
 
 
-_NOT_OFFERED = (
+_UNSUPPORTED_REQUESTS = (
     control_pb2.CommandRequest,
     storage_pb2.CompareAndSetRequest,
     storage_pb2.TransactRequest,
@@ -231,7 +244,7 @@ _NOT_OFFERED = (
 
 
 class ReplicaCore:
-    """Adapts a ``Replica`` to ``replication.protocol.Core``."""
+    """Adapter that lets a ``Replica`` run wherever a ``replication.protocol.Core`` is expected."""
 
     steps: ClassVar[int] = 0  # inputs handled by all instances together
 
@@ -239,29 +252,29 @@ class ReplicaCore:
         self.replica = replica
         self._on_timer = find_override(replica, "on_timer")
         self._preference_list = find_override(replica, "preference_list")
-        self._kinds = _records(type(replica))
-        self.decoder = msgspec.msgpack.Decoder(reduce(or_, self._kinds.values()))
+        self._record_types = _find_record_types(type(replica))
+        self.decoder = msgspec.msgpack.Decoder(reduce(or_, self._record_types.values()))
 
-    def _at(self, now: seam.Instant) -> Replica:
+    def _begin_step(self, now: seam.Instant) -> Replica:
         ReplicaCore.steps += 1
         self.replica.now_ns, self.replica.wall_ns = now.monotonic_ns, now.wall_ns
         return self.replica
 
-    def _done(self) -> list[seam.Effect]:
+    def _take_effects(self) -> list[seam.Effect]:
         effects = self.replica._effects.copy()
         self.replica._effects.clear()
         return effects
 
     def start(self, now: seam.Instant, saved: seam.Saved) -> list[seam.Effect]:
-        replica = self._at(now)
-        boot = seam.begin_life(saved, now.wall_ns)
-        self.life, self._numbers = boot.number, boot.numbers
+        replica = self._begin_step(now)
+        boot = seam.begin_lifetime(saved, now.wall_ns)
+        self.boot_number, self._request_ids = boot.number, boot.numbers
         replica._effects.append(seam.Persist([boot.record]))
-        replica.disk = Disk(replica._effects, saved, self._kinds)
+        replica.disk = Disk(replica._effects, saved, self._record_types)
         replica.start()
         if not replica.role:
             replica.become("replica")
-        return self._done()
+        return self._take_effects()
 
     def receive(
         self, now: seam.Instant, sender: seam.NodeId, message: Message
@@ -269,14 +282,14 @@ class ReplicaCore:
         assert isinstance(message, BytesValue), (
             "the backend declares BytesValue as its message_type"
         )
-        self._at(now).receive(sender, self.decoder.decode(message.value))
-        return self._done()
+        self._begin_step(now).receive(sender, self.decoder.decode(message.value))
+        return self._take_effects()
 
     def submit(
         self, now: seam.Instant, request_id: seam.RequestId, request: seam.Request
     ) -> list[seam.Effect]:
-        replica, body = self._at(now), request.body
-        if isinstance(body, _NOT_OFFERED):
+        replica, body = self._begin_step(now), request.body
+        if isinstance(body, _UNSUPPORTED_REQUESTS):
             error = InvalidRequest("a Replica supports only get, put and delete")
             return [seam.Reply(request_id, error)]
         value = context = None
@@ -284,13 +297,15 @@ class ReplicaCore:
             data = body.value if isinstance(body, storage_pb2.PutRequest) else None
             value = Value(data, body.write_id.client_id, body.write_id.sequence, now.wall_ns)
             context = msgspec.msgpack.decode(body.context) if body.context else None
-        client_request = Request(next(self._numbers), body.key, value, context, request.deadline_ns)
-        replica._open[client_request.id] = request_id, client_request
+        client_request = Request(
+            next(self._request_ids), body.key, value, context, request.deadline_ns
+        )
+        replica._pending[client_request.id] = request_id, client_request
         (replica.read if value is None else replica.write)(client_request)
-        return self._done()
+        return self._take_effects()
 
     def wake(self, now: seam.Instant) -> list[seam.Effect]:
-        replica = self._at(now)
+        replica = self._begin_step(now)
         for name, at in sorted(replica._timers.items(), key=itemgetter(1)):
             # An earlier timer's handler may have cancelled or reset this one.
             if at <= now.monotonic_ns and replica._timers.get(name) == at:
@@ -298,13 +313,13 @@ class ReplicaCore:
                 replica._firing_timer = name
                 self._on_timer(name)
                 replica._firing_timer = ""
-        for _, request in [*replica._open.values()]:
+        for _, request in [*replica._pending.values()]:
             if request.deadline_ns <= now.monotonic_ns:
                 replica._reply(request, Indefinite("TIMEOUT", "not answered in time"))
-        return self._done()
+        return self._take_effects()
 
     def wake_at(self) -> int | None:
-        deadlines = [request.deadline_ns for _, request in self.replica._open.values()]
+        deadlines = [request.deadline_ns for _, request in self.replica._pending.values()]
         return min([*self.replica._timers.values(), *deadlines], default=None)
 
     def flush(self, now: seam.Instant) -> list[seam.Effect]:
@@ -315,7 +330,7 @@ class ReplicaCore:
         return control_pb2.NodeStatus(
             node=replica.me,
             backend=type(replica).__name__.lower(),
-            role=_role(replica.role),
+            role=_role_enum(replica.role),
             term=replica.term,
             leader=replica.leader,
             serving=replica.role == "replica" or bool(replica.leader),
@@ -325,14 +340,14 @@ class ReplicaCore:
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         replica = self.replica
         for key, stored in sorted(replica.values.items()):
-            versions = _versions(stored, bare=True)
+            versions = _to_versions(stored, omit_data=True)
             owners = self._preference_list(key)
             yield control_pb2.KeyContents(key=key, owners=owners, versions=versions)
 
 
 @dataclass(frozen=True)
 class Cores:
-    """Core factory for a backend that is written as a ``Replica``."""
+    """A factory that creates a ``ReplicaCore`` for each node from a ``Replica`` subclass."""
 
     replica: type[Replica]
 
@@ -357,16 +372,19 @@ def make(replica: type[Replica]) -> seam.Backend:
     )
 
 
-def _role(name: str) -> event_pb2.Role.ValueType:
+def _role_enum(name: str) -> event_pb2.Role.ValueType:
     return event_pb2.Role.Value(f"ROLE_{name.upper() or 'UNSPECIFIED'}")
 
 
-def _versions(held: Held | None, bare: bool = False) -> list[storage_pb2.Version]:
-    """Convert stored values to API versions, without the data if ``bare``."""
-    values = held if isinstance(held, list) else [] if held is None else [held]
+def _to_versions(stored: StoredValue | None, omit_data: bool = False) -> list[storage_pb2.Version]:
+    """Convert stored values to protobuf ``Version`` messages.
+
+    If ``omit_data`` is set, each version identifies its write but has an empty value.
+    """
+    values = stored if isinstance(stored, list) else [] if stored is None else [stored]
     return [
         storage_pb2.Version(
-            value=b"" if bare else value.data or b"",
+            value=b"" if omit_data else value.data or b"",
             tombstone=value.data is None,
             write_id=storage_pb2.WriteId(client_id=value.writer, sequence=value.number),
         )
@@ -374,7 +392,7 @@ def _versions(held: Held | None, bare: bool = False) -> list[storage_pb2.Version
     ]
 
 
-def _records(replica: type[Replica]) -> dict[str, type[Record]]:
+def _find_record_types(replica: type[Replica]) -> dict[str, type[Record]]:
     """Return the ``Record`` types visible in the modules of a replica class, by name."""
     record_types: dict[str, type[Record]] = {"Value": Value}
     for module in {cls.__module__: None for cls in replica.__mro__ if issubclass(cls, Replica)}:
@@ -382,3 +400,7 @@ def _records(replica: type[Replica]) -> dict[str, type[Record]]:
             if isinstance(member, type) and issubclass(member, Record) and member is not Record:
                 record_types.setdefault(member.__name__, member)
     return record_types
+
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

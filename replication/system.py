@@ -23,11 +23,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol, TypeAlias
 
-from replication.client.session import Attempt, Sink
+from replication.client.session import Attempt, AttemptSink
 from replication.errors import ReplicationError
 from replication.history import LinkTotals, MachineReport, NodeEvent
 from replication.history.delays import Spans
-from replication.node.progress import Report
+from replication.node.progress import ProgressReport
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
@@ -39,26 +39,26 @@ Link: TypeAlias = tuple[str, str]  # source and destination, nodes or clients
 class NodeFailed(ReplicationError):
     """A node did not start or exited unexpectedly, or the cluster does not serve."""
 
-    def __init__(self, node: str, words: str) -> None:
-        super().__init__(words)
+    def __init__(self, node: str, message: str) -> None:
+        super().__init__(message)
         self.node = node
 
 
 class NoAnswer(ReplicationError):
-    """A node did not answer, or cannot; the message says why."""
+    """A node did not respond to a query, or does not support it. The message gives the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """An observation after a fault was injected or healed."""
+    """An observation that shows whether injecting or healing a fault had the intended effect."""
 
-    words: str
-    shown: bool  # whether it proves the intended effect
+    description: str
+    confirmed: bool  # whether it proves the intended effect
 
 
 @dataclass(frozen=True, slots=True)
 class DiskState:
-    """The faults of a node's disk."""
+    """The faults that are currently injected into a node's disk."""
 
     slow_ns: int = 0  # added to every sync
     stalled: bool = False  # no sync completes
@@ -67,7 +67,7 @@ class DiskState:
 
 @dataclass(frozen=True, slots=True)
 class DiskCounts:
-    """How many syncs and writes were affected since the node started."""
+    """The numbers of syncs and writes that disk faults have affected since the node started."""
 
     slowed: int = 0
     stalled: int = 0
@@ -75,8 +75,11 @@ class DiskCounts:
 
 
 @dataclass(slots=True)
-class Account:
-    """The counters and observations of a system; empty where it has none."""
+class SystemObservations:
+    """The events, counters and measurements that a cluster collected during a run.
+
+    A field keeps its empty default if the cluster cannot measure it.
+    """
 
     events: list[NodeEvent] = field(default_factory=list)  # in order of time
     links: LinkTotals = field(default_factory=LinkTotals)
@@ -84,7 +87,7 @@ class Account:
     cpu_seconds: dict[NodeId, float] = field(default_factory=dict)
     counters: dict[NodeId, dict[str, int]] = field(default_factory=dict)
     delays: Spans = field(default_factory=dict)  # one way, by leg (``replication.history.delays``)
-    progress: Sequence[Report] = ()  # of replication, in order of time for each node
+    progress: Sequence[ProgressReport] = ()  # of replication, in order of time for each node
     machine: MachineReport = field(default_factory=MachineReport)  # CPU contention during the load
     conditions: str = ""  # real databases: the failover mechanism and non-default settings
     polled_every_ns: int = 0  # interval of leader polls for nodes without events, else 0
@@ -94,36 +97,48 @@ class Account:
 
 
 class Clock(Protocol):
-    """The time of one history in nanoseconds. Waiting with asyncio takes roughly the same time."""
+    """The clock that timestamps a run's history, in nanoseconds since the system was created.
+
+    It advances at roughly the same rate as asyncio's timers.
+    """
 
     def now_ns(self) -> int:
-        """Return the time since the system was made."""
+        """Return the nanoseconds that have passed since the system was created."""
 
-    def soon_ns(self) -> int:
-        """Return the earliest start time that leaves enough time to prepare a load."""
+    def earliest_start_ns(self) -> int:
+        """Return the earliest time at which a workload can start, allowing for its preparation."""
 
     def unix_ns(self) -> int:
-        """Return the Unix time at time 0."""
+        """Return the Unix time, in nanoseconds, at which this clock read 0."""
 
     def cpu_s(self) -> float:
-        """Return the CPU time of this process; 0 if it does not compete with the nodes for CPU."""
+        """Return the CPU seconds that this process has used.
+
+        Returns 0 if this process does not compete with the nodes for CPU.
+        """
 
     def at(self, when_ns: int, call: Callable[[], None]) -> None:
-        """Call ``call`` at ``when_ns``, or soon if that has passed. It cannot be cancelled."""
+        """Schedule ``call`` for the time ``when_ns``, or as soon as possible if that has passed.
+
+        The call cannot be cancelled.
+        """
 
     def sleep_until(self, when_ns: int) -> Awaitable[None]:
-        """Return at ``when_ns``."""
+        """Wait until this clock reads ``when_ns``."""
 
 
 class Connection(Protocol):
     """One client's connection to all nodes."""
 
     def submit(self, attempt: Attempt) -> bool:
-        """Begin the attempt; return False if its node is not connected and nothing was sent."""
+        """Send one attempt of a request to its node, and return whether it was sent.
+
+        Nothing is sent if the client has no connection to that node.
+        """
 
 
 class System(Protocol):
-    """One cluster under test, from before its start to after its end."""
+    """The interface through which the runner starts, faults, observes and stops a cluster."""
 
     simulated: bool
     failures: list[NodeFailed]  # nodes that exited unexpectedly
@@ -136,13 +151,16 @@ class System(Protocol):
     # Lifecycle.
 
     async def start(self) -> None:
-        """Start all members; raise NodeFailed if one does not start. Needs a running loop."""
+        """Start all nodes, and raise NodeFailed if one does not start.
 
-    async def missing(self, members: Sequence[NodeId]) -> str:
-        """Return why ``members`` do not serve all clients in full, "" if they do."""
+        Must be called in a running event loop.
+        """
+
+    async def unavailability_reason(self, members: Sequence[NodeId]) -> str:
+        """Return why the nodes ``members`` cannot yet serve all clients, or "" if they can."""
 
     async def stop(self) -> None:
-        """Stop everything in whatever state it is, also after a failed start."""
+        """Stop all nodes, whatever state they are in. Safe to call after a failed start."""
 
     # Nodes.
 
@@ -156,10 +174,13 @@ class System(Protocol):
         """Start a node that is down; return when it answers."""
 
     async def kill(self, node: NodeId) -> Evidence:
-        """Kill a node. Its writes survive, synced or not."""
+        """Kill a node's process. Everything that it wrote to disk survives, even if unsynced."""
 
     async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
-        """Kill a node and drop its unsynced writes, or with ``torn`` only some of them."""
+        """Simulate a power loss: kill a node and discard its unsynced writes.
+
+        If ``torn`` is set, only some of the unsynced writes are discarded.
+        """
 
     async def terminate(self, node: NodeId) -> Evidence:
         """Shut a node down gracefully; return when it has exited."""
@@ -181,17 +202,26 @@ class System(Protocol):
         A system that cannot count messages between nodes returns evidence of what it did instead.
         """
 
-    async def struck(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
-        """Return how many messages were ``verb`` ("dropped", "delayed" ...) on each link so far."""
+    async def affected_message_counts(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
+        """Return, for each link, how many messages a fault has affected so far.
+
+        ``verb`` selects the effect to count, such as "dropped" or "delayed".
+        """
 
     async def set_clock(self, node: NodeId, fault: ClockFault) -> tuple[int, int]:
-        """Set a node's clock fault; return the error of its wall clock before and after, in ns."""
+        """Replace a node's clock fault with ``fault``.
+
+        Returns the error of the node's wall clock in nanoseconds, as (before, after) the change.
+        """
 
     async def set_disk(self, node: NodeId, state: DiskState) -> DiskCounts:
-        """Replace the disk fault of a node; return the affected syncs so far."""
+        """Replace a node's disk faults with ``state``.
 
-    def refused_write(self, node: NodeId) -> Evidence:
-        """Describe how a node exited; this proves the fault if the cause was a full disk."""
+        Returns how many syncs and writes the disk faults have affected so far.
+        """
+
+    def full_disk_evidence(self, node: NodeId) -> Evidence:
+        """Return evidence of whether a node exited because its disk was full."""
 
     # Observation.
 
@@ -201,17 +231,20 @@ class System(Protocol):
         """Return the status of each node that answers."""
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
-        """Return every key that a replica holds, without values; may raise NoAnswer."""
+        """Return the keys and versions that a node stores, without the values.
 
-    async def watch_machine(self, until_ns: int) -> None:
-        """Measure until then how long nodes and this process wait for a CPU core."""
+        Raises NoAnswer if the node does not respond.
+        """
 
-    def account(self) -> Account:
+    async def measure_cpu_contention(self, until_ns: int) -> None:
+        """Measure, until ``until_ns``, how long the nodes and this process wait for a CPU core."""
+
+    def observations(self) -> SystemObservations:
         """Return counters and observations; they are complete after ``stop``."""
 
     # Requests.
 
-    def connect(self, client: str, sink: Sink) -> Connection:
+    def connect(self, client: str, sink: AttemptSink) -> Connection:
         """Return the connection of ``client`` to the nodes; results go to ``sink``."""
 
     async def command(
@@ -220,8 +253,8 @@ class System(Protocol):
         """Send an operator's command to a node; raises OperationError if it fails."""
 
 
-class OwnSystem(System, Protocol):
-    """A system that a backend provides itself (``replication.protocol.Backend``)."""
+class BackendSystem(System, Protocol):
+    """A ``System`` implemented by a backend that starts and controls its own nodes."""
 
     def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
         """Create the system without starting anything. Needs a running loop."""
@@ -231,36 +264,39 @@ class OwnSystem(System, Protocol):
         """Yield a message for each part of ``plan`` that the system does not support."""
 
 
-_WITHOUT_LEADER = {event_pb2.ROLE_UNSPECIFIED, event_pb2.ROLE_REPLICA}
+_LEADERLESS_ROLES = {event_pb2.ROLE_UNSPECIFIED, event_pb2.ROLE_REPLICA}
 
 
-def not_serving(nodes: Iterable[NodeId], found: Mapping[NodeId, control_pb2.NodeStatus]) -> str:
-    """Return why ``nodes`` are not fully serving, according to their statuses; "" if they are.
+def not_serving_reason(
+    nodes: Iterable[NodeId], statuses: Mapping[NodeId, control_pb2.NodeStatus]
+) -> str:
+    """Return why ``nodes`` are not ready to serve clients, or "" if they are ready.
 
-    They are if all know the same leader, or if no replica suspects another. Leaders without a term,
-    as in multi-leader replication, need not agree on one leader.
+    Leader-based nodes are ready when their statuses all name the same leader. Leaderless nodes are
+    ready when no replica suspects another. Leaders without a term, as in multi-leader replication,
+    need not agree on one leader.
     """
     members = tuple(nodes)
     for node in members:
-        if node not in found:
+        if node not in statuses:
             return f"{node} does not respond"
-    waiting = [node for node in members if not found[node].serving]
+    waiting = [node for node in members if not statuses[node].serving]
     if waiting:
-        first = found[waiting[0]]
-        lacks_leader = first.role not in _WITHOUT_LEADER and not first.leader
+        first = statuses[waiting[0]]
+        lacks_leader = first.role not in _LEADERLESS_ROLES and not first.leader
         why = "no leader is known to" if lacks_leader else "status().serving is false on"
         return f"{why} {', '.join(waiting)}"
     for node in members:
         suspected = [
-            peer.node for peer in found[node].peers if not peer.alive and peer.node in members
+            peer.node for peer in statuses[node].peers if not peer.alive and peer.node in members
         ]
-        if found[node].role in _WITHOUT_LEADER and suspected:
+        if statuses[node].role in _LEADERLESS_ROLES and suspected:
             return f"{node} cannot reach {', '.join(suspected)}"
-    followed = sorted({found[node].leader for node in members if found[node].term} - {""})
+    followed = sorted({statuses[node].leader for node in members if statuses[node].term} - {""})
     if len(followed) > 1:
         return f"the nodes disagree on the leader: some follow {' and others '.join(followed)}"
-    roles = {found[node].role for node in members}
-    if event_pb2.ROLE_LEADER in roles or roles <= _WITHOUT_LEADER:
+    roles = {statuses[node].role for node in members}
+    if event_pb2.ROLE_LEADER in roles or roles <= _LEADERLESS_ROLES:
         return ""
-    followed = sorted({found[node].leader for node in members} - {""})
+    followed = sorted({statuses[node].leader for node in members} - {""})
     return f"no node is leader, but some nodes follow {' or '.join(followed)}"

@@ -12,10 +12,14 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-async def until_one_fails(works: Iterable[Awaitable[T]]) -> list[T]:
-    """Return all results. The first error cancels the others, and is raised once they end."""
+async def gather_or_cancel(awaitables: Iterable[Awaitable[T]]) -> list[T]:
+    """Run ``awaitables`` concurrently and return their results in order.
+
+    If one raises an exception, the others are cancelled. The exception is raised after all have
+    ended.
+    """
     # No TaskGroup: after an error, that of Python 3.11 leaves its caller marked as cancelled.
-    tasks = [asyncio.ensure_future(work) for work in works]
+    tasks = [asyncio.ensure_future(work) for work in awaitables]
     try:
         return await asyncio.gather(*map(asyncio.shield, tasks))  # each is cancelled once, below
     finally:
@@ -24,10 +28,14 @@ async def until_one_fails(works: Iterable[Awaitable[T]]) -> list[T]:
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def even_if_one_fails(works: Iterable[Awaitable[T]]) -> list[T]:
-    """Return all results. An error stops no other work, and is raised when all have ended."""
+async def gather_to_completion(awaitables: Iterable[Awaitable[T]]) -> list[T]:
+    """Run ``awaitables`` concurrently and return their results in order.
+
+    If one raises an exception, the others still run to completion. The first exception in the order
+    of ``awaitables`` is then raised.
+    """
     results = []
-    for result in await asyncio.gather(*works, return_exceptions=True):
+    for result in await asyncio.gather(*awaitables, return_exceptions=True):
         if isinstance(result, BaseException):
             raise result
         results.append(result)

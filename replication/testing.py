@@ -27,7 +27,7 @@ LEADER = "leader"
 
 
 class Fault:
-    """An injected fault. ``with`` or ``async with`` heals it on exit."""
+    """An injected fault. Leaving its ``with`` or ``async with`` block heals all faults."""
 
     def __init__(self, cluster: "Cluster") -> None:
         self._cluster = cluster
@@ -61,14 +61,18 @@ class Fault:
 
 
 class Cluster:
-    """A cluster of a real database or a built-in protocol, running for its ``with`` block."""
+    """A test cluster of a real database or a built-in protocol, with fault injection.
+
+    The cluster runs for the duration of its ``with`` block.
+    """
 
     def __init__(
         self, system: str, nodes: int = 3, load: str | Path | None = None, **settings: Any
     ) -> None:
-        """``settings`` are those that ``replication settings SYSTEM`` lists.
+        """Configure a cluster of ``nodes`` nodes that run ``system``, without starting it.
 
-        ``load`` is a script file that creates the initial data.
+        ``load`` is a script file that creates the initial data. ``replication settings SYSTEM``
+        lists the available ``settings``.
         """
         self.system = system
         self._node_count = nodes
@@ -92,7 +96,7 @@ class Cluster:
         self.stop()
 
     def start(self) -> None:
-        """Start the cluster; return when it serves."""
+        """Start the cluster, and wait until it serves requests."""
         from replication.service import launcher
 
         if self._daemon is not None:
@@ -172,7 +176,7 @@ class Cluster:
 
     @property
     def sentinels(self) -> list[tuple[str, int]]:
-        """Host and port of each Sentinel of Redis; the master is named "all"."""
+        """The host and port of each Redis Sentinel. Sentinel knows the master as "all"."""
         if self.system != "redis":
             raise ConfigError([f"{self.system} has no Sentinels; only redis does"])
         return [
@@ -210,7 +214,9 @@ class Cluster:
         return self._inject("pause", nodes)
 
     def partition(self, *nodes: str) -> Fault:
-        """Partition nodes, by default the leader, from the others; applications still reach all.
+        """Isolate ``nodes`` (by default the leader) from the other nodes.
+
+        Applications can still reach every node.
 
         ``partition("clients")`` isolates applications from all nodes instead.
         """
@@ -227,7 +233,10 @@ class Cluster:
         self._request("start", *nodes)
 
     def heal(self) -> None:
-        """Heal all faults; return when all nodes serve. A dead leader is replaced first."""
+        """Heal all faults, and wait until all nodes serve requests.
+
+        If the leader was killed, a new leader is chosen before the old one restarts.
+        """
         self._request("heal")
 
     @property

@@ -1,5 +1,7 @@
 """Settings of the whole suite."""
 
+import gc
+
 import pytest
 from hypothesis import settings
 
@@ -15,3 +17,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="re-record tests/leader/raft/transcripts instead of comparing with them; review "
         "the diff",
     )
+
+
+def pytest_collection_finish() -> None:
+    """Keep the garbage collector from rescanning all modules and test items during every test."""
+    gc.collect()
+    gc.freeze()
+    gc.set_threshold(50_000)

@@ -116,7 +116,7 @@ def test_pure_packages_use_no_clock_randomness_or_network(place: str) -> None:
 def test_protocols_import_only_the_backend_interface(family: str, other: str) -> None:
     databases = ("engines.engine", "engines.transaction", "engines.open_transactions")
     node = ("node.messages", "node.progress")
-    interface = ("protocol", "promises", "errors", *databases, "v1", *node, "values")
+    interface = ("protocol", "promises", "errors", "compat", *databases, "v1", *node, "values")
     allowed = tuple(f"replication.{target}" for target in interface)
     for path in source_files(family):
         for module, _ in imports_in(path):

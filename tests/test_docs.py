@@ -23,7 +23,7 @@ from replication.analysis.checks import CHECKS
 from replication.cli import main
 from replication.engines.attach.system import attached
 from replication.plan.load import find_scenario
-from replication.plan.metrics import MEASURES
+from replication.plan.metrics import METRICS
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from tests.support import manual
 
@@ -65,13 +65,13 @@ def command_lines() -> list[object]:
 
 @pytest.fixture(scope="module")
 def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return manual.small_run(tmp_path_factory.mktemp("runs"))
+    return manual.simulate_small_run(tmp_path_factory.mktemp("runs"))
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 def test_generated_parts_are_current(page: Path) -> None:
     text = page.read_text(encoding="utf-8")
-    assert manual.renewed(text) == text, HOW_TO_REGENERATE
+    assert manual.regenerate(text) == text, HOW_TO_REGENERATE
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ def test_generated_parts_are_current(page: Path) -> None:
     [
         [path for path, _ in manual.commands()],
         [check.name for check in CHECKS],
-        [metric.name for metric in MEASURES],
+        [metric.name for metric in METRICS],
         [*FaultKind, *PartitionShape, *DiskEffect],
     ],
     ids=["commands", "checks", "measures", "faults"],

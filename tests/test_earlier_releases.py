@@ -19,8 +19,8 @@ from replication import api, compat
 from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
-from replication.host.store import MAGIC, recover
-from replication.lab.answers import wrong
+from replication.host.store import MAGIC, recover_log
+from replication.lab.answers import check_answer
 from replication.lab.catalogue import find_lab, read_task
 from replication.report.results_db import import_run
 from replication.report.run_directory import read_findings
@@ -101,7 +101,7 @@ def test_dynamo_reads_every_kind_of_stored_value() -> None:
         "hinted": [b"a99"],
     }
     assert found["deleted"][0].tombstone
-    assert cluster.held("n3", "hinted") == ["a99"], "the stored hint was delivered"
+    assert cluster.stored_writes("n3", "hinted") == ["a99"], "the stored hint was delivered"
     for key in ("swapped", "proposed"):  # the second was accepted but never committed
         body = compare_and_set("b", 1, "one", "two")
         body.key = key
@@ -179,7 +179,11 @@ def answer_problems(folder: Path) -> list[str]:
         for part in task.parts(lab)
         for question in part.question
         if question.since <= task.format
-        and (problem := wrong(question, answers, lab.folder, task.own_seed, task.format))
+        and (
+            problem := check_answer(
+                question, answers, lab.folder, task.experiment_seed, task.format
+            )
+        )
     ]
 
 
@@ -216,7 +220,7 @@ def test_the_tolerance_for_earlier_runs_accepts_only_plausible_answers(
     task = read_task(SUBMISSIONS / submission)
     lab = find_lab(task.lab)
     [question] = [asked for part in lab.part for asked in part.question if asked.name == name]
-    problem = wrong(question, {name: answer}, lab.folder, task.own_seed, lock_format)
+    problem = check_answer(question, {name: answer}, lab.folder, task.experiment_seed, lock_format)
     assert (problem is None) is accepted, problem
 
 
@@ -230,7 +234,7 @@ def test_files_of_a_later_release_are_rejected_with_their_format(tmp_path: Path)
         with pytest.raises(ConfigError, match="written by a newer version in format 9"):
             read(run)
     with pytest.raises(CorruptStore, match="written by a newer version in format 9"):
-        recover(MAGIC[:-1] + b"\x09" + bytes(range(20)))
+        recover_log(MAGIC[:-1] + b"\x09" + bytes(range(20)))
 
 
 def test_modules_that_moved_are_found_at_their_old_names() -> None:

@@ -119,7 +119,9 @@ def test_an_incomplete_fault_fails_at_import(
 
 @pytest.mark.long
 def test_a_new_key_reaches_the_handler(tmp_path: Path) -> None:
-    field = Edit("replication/plan/schema.py", "after `torn:`", 'count: int = entry(2, "pauses")\n')
+    field = Edit(
+        "replication/plan/schema.py", "after `torn:`", 'count: int = schema_field(2, "pauses")\n'
+    )
     edits = [
         edit._replace(code=edit.code.replace('("delay",)', '("delay", "count")')) for edit in EDITS
     ]

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from replication.analysis.analyse import verdicts
+from replication.analysis.analyse import run_checks
 from replication.analysis.findings import Verdict
 from replication.backends.registry import load_backend
 from replication.compat import MEMBERS, with_old_members
@@ -23,8 +23,12 @@ from replication.protocol import Family, Instant, Membership, Persist, Put, Repl
 from replication.protocol import Request as Submitted
 from replication.replica import MS, Record, Replica, Request, Value, make
 from replication.simulation import loop
-from replication.simulation.execute import refuse, simulate
-from replication.simulation.isolation import Apart, apart, line_of_name
+from replication.simulation.execute import require_simulatable, simulate
+from replication.simulation.isolation import (
+    IsolatedCoreFactory,
+    find_definition_line,
+    isolate_backend,
+)
 from replication.v1 import control_pb2, storage_pb2
 from tests.support.paths import ROOT
 
@@ -175,7 +179,7 @@ def test_contributing_example_runs_and_returns_stale_reads(
     chosen = ["cluster.leaderless=copies:backend", "expect=[]"]
     side = simulate(make_plan(load_scenario("leader-crash", chosen), 1), Family.LEADERLESS)
     assert side.broken is None
-    assert verdicts(side.history)["linearizability"].verdict is Verdict.VIOLATED
+    assert run_checks(side.history)["linearizability"].verdict is Verdict.VIOLATED
 
 
 class OldHooks(RecordingReplica):
@@ -314,17 +318,17 @@ def test_replicas_of_one_process_share_nothing(
     chosen = ["cluster.leaderless=shares:backend", "expect=[]", "run.duration=2s"]
     plan = make_plan(load_scenario("steady", chosen), 1)
     history = simulate(plan, Family.LEADERLESS).history
-    assert verdicts(history)["linearizability"].verdict is Verdict.VIOLATED
-    backend = apart(load_backend("shares:backend"), "shares:backend")
-    assert isinstance(backend.create, Apart)
+    assert run_checks(history)["linearizability"].verdict is Verdict.VIOLATED
+    backend = isolate_backend(load_backend("shares:backend"), "shares:backend")
+    assert isinstance(backend.create, IsolatedCoreFactory)
     first, second = (
         backend.create(Membership(node, ("n1", "n2")), None, Random(1)) for node in "12"
     )
     for core in (first, second):
         core.start(at(1), FakeDisk())
     first.submit(at(2), 1, put(1))
-    assert backend.create.changed() == ["Shares.everything", "Shares.write()"]
-    assert line_of_name(SHARES, "Shares.everything") == 7
+    assert backend.create.modified_shared_state() == ["Shares.everything", "Shares.write()"]
+    assert find_definition_line(SHARES, "Shares.everything") == 7
 
 
 @pytest.mark.parametrize(
@@ -344,7 +348,7 @@ def test_replicas_of_one_process_share_nothing(
 def test_hang_is_reported_with_its_line(
     body: str, message: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(loop, "PATIENCE_S", 0.1)
+    monkeypatch.setattr(loop, "WATCHDOG_INTERVAL_S", 0.1)
     monkeypatch.setattr(loop, "PROGRESS_NS", 10 * MS)  # in 0.1 s: as slow as a real storm
     text = f"""from replication.replica import Replica, make
 class Hangs(Replica):
@@ -381,4 +385,4 @@ def test_replica_backend_has_fixed_membership(
     assert kinds
     plan = load_scenario("two-joins", ["cluster.leaderless=shares:backend"]).plan
     with pytest.raises(ConfigError, match="nodes cannot join it"):
-        refuse(plan, [Family.LEADERLESS])
+        require_simulatable(plan, [Family.LEADERLESS])

@@ -10,26 +10,26 @@ from typing import Any
 
 import pytest
 
-from replication.cluster.processes import Processes
+from replication.cluster.processes import PlannedProcessSystem
 from replication.engines import system as databases
 from replication.engines import template
 from replication.engines.engine import CommandFailed, Host
 from replication.engines.sandbox import processes
-from replication.engines.sandbox.namespaces import Addresses
+from replication.engines.sandbox.namespaces import AttachedNetwork
 from replication.engines.sandbox.processes import DatabaseNode
-from replication.engines.system import Databases
+from replication.engines.system import DatabaseCluster
 from replication.protocol import Family
 from replication.runner.execute import execute
 from replication.system import Evidence, NodeFailed
-from replication.tasks import even_if_one_fails, until_one_fails
-from tests.support.harness.short_runs import assert_nothing_left, plan
+from replication.tasks import gather_or_cancel, gather_to_completion
+from tests.support.harness.short_runs import assert_no_process_left, short_plan
 
 SLEEPS = [["sleep", "60"]]
 
 
 @pytest.fixture(autouse=True)
 def without_namespaces(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(processes, "namespaces", lambda: False)
+    monkeypatch.setattr(processes, "supports_namespaces", lambda: False)
 
 
 async def yield_to_loop() -> None:
@@ -50,7 +50,7 @@ async def wait_and_clean_up(done: list[str]) -> None:
         done.append("cleaned up")
 
 
-@pytest.mark.parametrize("gather", [until_one_fails, even_if_one_fails])
+@pytest.mark.parametrize("gather", [gather_or_cancel, gather_to_completion])
 def test_results_are_in_the_order_of_the_awaitables(gather: Callable[..., Any]) -> None:
     assert asyncio.run(gather([yield_to_loop(), asyncio.sleep(0, "quick")])) == [None, "quick"]
     assert asyncio.run(gather([])) == []
@@ -60,14 +60,14 @@ def test_the_first_error_waits_for_the_cancelled_tasks() -> None:
     async def run() -> None:
         done: list[str] = []
         with pytest.raises(NodeFailed, match="n1 is broken"):
-            await until_one_fails([wait_and_clean_up(done), fails()])
+            await gather_or_cancel([wait_and_clean_up(done), fails()])
         assert not asyncio.current_task().cancelling()
         assert done == ["cleaned up"]
 
     asyncio.run(run())
 
 
-@pytest.mark.parametrize("gather", [until_one_fails, even_if_one_fails])
+@pytest.mark.parametrize("gather", [gather_or_cancel, gather_to_completion])
 def test_a_cancellation_waits_for_the_slowest(gather: Callable[..., Any]) -> None:
     async def run() -> None:
         done: list[str] = []
@@ -112,11 +112,11 @@ def test_a_failed_start_ends_the_start_of_all_nodes(
     addresses = dict.fromkeys(("n1", "n2"), "127.0.0.1")
     backend = replace(template.backend, engine=Broken)
     monkeypatch.setattr(databases, "load_backend", lambda _: backend)
-    monkeypatch.setattr(Databases, "_lay_network", lambda *_: Addresses(addresses))
-    choice = replace(plan().backends[Family.LEADER], settings=template.Settings())
+    monkeypatch.setattr(DatabaseCluster, "_create_network", lambda *_: AttachedNetwork(addresses))
+    choice = replace(short_plan().backends[Family.LEADER], settings=template.Settings())
 
     async def run() -> None:
-        system = Databases([*addresses], choice, tmp_path, Random(1), synced=False)
+        system = DatabaseCluster([*addresses], choice, tmp_path, Random(1), synced=False)
         try:
             with pytest.raises(NodeFailed, match="n1 is broken"):
                 await system.start()
@@ -136,7 +136,7 @@ def test_a_node_that_is_released_while_starting_stays_down(tmp_path: Path) -> No
         host = Host("n1", "127.0.0.1", "127.0.0.1", tmp_path)
         node = DatabaseNode(host, signal.SIGTERM, failures.append)
         try:
-            await even_if_one_fails([node.start(SLEEPS * 2), node.release()])
+            await gather_to_completion([node.start(SLEEPS * 2), node.release()])
             assert node.pids() == []
             with pytest.raises(NodeFailed, match="its cluster was stopped"):
                 await node.start(SLEEPS)
@@ -151,7 +151,7 @@ def test_a_node_that_is_released_while_starting_stays_down(tmp_path: Path) -> No
 def test_the_one_node_that_fails_to_restart_is_named(tmp_path: Path) -> None:
     back = []
 
-    class Broken(Processes):
+    class Broken(PlannedProcessSystem):
         async def start_node(self, node: str) -> Evidence:
             if node == "n1":
                 await fails()
@@ -159,7 +159,7 @@ def test_the_one_node_that_fails_to_restart_is_named(tmp_path: Path) -> None:
             back.append(node)
             return evidence
 
-    both = plan({"kind": "kill", "target": "n1,n2", "at": "300ms", "for": "10ms"})
+    both = short_plan({"kind": "kill", "target": "n1,n2", "at": "300ms", "for": "10ms"})
 
     async def run() -> list[str]:
         side = await execute(both, Family.LEADER, Broken(both, Family.LEADER, tmp_path))
@@ -167,4 +167,4 @@ def test_the_one_node_that_fails_to_restart_is_named(tmp_path: Path) -> None:
 
     assert asyncio.run(run()) == ["n1 is broken"]
     assert back == ["n2"]
-    assert_nothing_left(tmp_path)
+    assert_no_process_left(tmp_path)

@@ -25,7 +25,7 @@ from replication.pytest_plugin import IDLE_CLUSTERS_MAX, _ClusterPool
 from replication.service import launcher
 from replication.testing import Cluster
 from replication.v1 import storage_pb2, storage_pb2_grpc
-from tests.support.harness.databases import place_of
+from tests.support.harness.databases import require_installation
 from tests.support.harness.shell import Shell
 
 FEW_FILES = 256
@@ -65,7 +65,7 @@ def run_suite(folder: Path, text: str) -> str:
 @pytest.mark.processes
 @pytest.mark.long
 def test_a_failed_test_shows_the_timeline_of_its_database(tmp_path: Path) -> None:
-    place_of("etcd")
+    require_installation("etcd")
     output = run_suite(tmp_path, SUITE)
     assert "2 failed, 2 passed" in output
     assert "timeline of etcd" in output
@@ -78,7 +78,7 @@ def test_a_failed_test_shows_the_timeline_of_its_database(tmp_path: Path) -> Non
 @pytest.mark.processes
 @pytest.mark.long
 def test_a_commit_takes_effect_although_its_response_is_lost(tmp_path: Path) -> None:
-    place_of("postgresql")
+    require_installation("postgresql")
     import asyncpg
 
     schema = tmp_path / "schema.sql"
@@ -109,7 +109,7 @@ def test_a_commit_takes_effect_although_its_response_is_lost(tmp_path: Path) -> 
         with pytest.raises(ConfigError, match="contains COMMIT"), db.kill(at="COMMIT"):
             asyncio.run(orders(db.url))
         schema.write_text("CREATE TABLE orders (item text); SELECT 1 / 0;")
-        with pytest.raises(ConfigError, match=r"load: psql on n.: .*division by zero"):
+        with pytest.raises(ConfigError, match=r"load: psql failed on n.: .*division by zero"):
             db.renew(schema)
 
 
@@ -117,7 +117,7 @@ def test_a_commit_takes_effect_although_its_response_is_lost(tmp_path: Path) -> 
 @pytest.mark.processes
 @pytest.mark.long
 def test_sentinels_advertise_a_master_that_applications_can_reach() -> None:
-    place_of("redis")
+    require_installation("redis")
     from redis.sentinel import Sentinel
 
     with Cluster("redis") as db:
@@ -136,7 +136,7 @@ def test_sentinels_advertise_a_master_that_applications_can_reach() -> None:
 @pytest.mark.processes
 @pytest.mark.long
 def test_zookeeper_forgets_everything_between_two_tests() -> None:
-    place_of("zookeeper")
+    require_installation("zookeeper")
     from kazoo.client import KazooClient
 
     with Cluster("zookeeper") as db:
@@ -158,7 +158,7 @@ def test_zookeeper_forgets_everything_between_two_tests() -> None:
 @pytest.mark.processes
 @pytest.mark.long
 def test_faults_target_the_nodes_of_a_leaderless_database_by_name() -> None:
-    place_of("galera")
+    require_installation("galera")
     import pymysql
 
     with Cluster("galera") as db:
@@ -174,7 +174,7 @@ def test_faults_target_the_nodes_of_a_leaderless_database_by_name() -> None:
 @pytest.mark.processes
 @pytest.mark.long
 def test_the_proxy_serves_more_clients_than_the_default_file_limit() -> None:
-    place_of("redis")
+    require_installation("redis")
     before = resource.getrlimit(resource.RLIMIT_NOFILE)
     with ExitStack() as cleanup:
         resource.setrlimit(resource.RLIMIT_NOFILE, (FEW_FILES, before[1]))
@@ -193,7 +193,7 @@ def test_the_proxy_serves_more_clients_than_the_default_file_limit() -> None:
 @pytest.mark.parametrize("system", ["etcd", "raft"])
 def test_a_killed_test_leaves_no_process_and_no_folder(system: str) -> None:
     if system == "etcd":
-        place_of(system)
+        require_installation(system)
     code = f"""
 from replication.testing import Cluster
 with Cluster({system!r}) as db:
@@ -217,7 +217,7 @@ with Cluster({system!r}) as db:
 @pytest.mark.processes
 @pytest.mark.long
 def test_the_command_line_starts_a_database_and_injects_faults(tmp_path: Path) -> None:
-    place_of("etcd")
+    require_installation("etcd")
     shell = Shell(tmp_path / "runs")
     started = shell.output("up etcd").splitlines()
     try:

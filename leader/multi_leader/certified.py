@@ -33,7 +33,7 @@ from replication.errors import (
     QuorumTimeout,
     QuorumUnreachable,
 )
-from replication.node.messages import fill, numbered, result_of
+from replication.node.messages import pack_result, unpack_result, wrap_request
 from replication.node.progress import LogProgress
 from replication.protocol import (
     Effect,
@@ -47,34 +47,46 @@ from replication.protocol import (
     Response,
     Saved,
     Send,
-    begin_life,
+    begin_lifetime,
     is_read,
 )
 from replication.v1 import control_pb2, storage_pb2
 
 # Transient errors: a retry may succeed, later or on another node.
-_PASSING = (Indefinite, LeadershipLost, NotLeader, Overloaded, QuorumTimeout, QuorumUnreachable)
+_TRANSIENT_ERRORS = (
+    Indefinite,
+    LeadershipLost,
+    NotLeader,
+    Overloaded,
+    QuorumTimeout,
+    QuorumUnreachable,
+)
 
 
 class CertifyingMachine(StateMachine):
     """Raft's state machine, but it rejects a write that is not based on the latest version."""
 
-    def _once(self, outcome: Outcome, command: Command) -> Outcome:
-        result = super()._once(outcome, command)
+    def _apply_once(self, outcome: Outcome, command: Command) -> Outcome:
+        result = super()._apply_once(outcome, command)
         winner = self.get(outcome.conflict_key)
         if result is outcome and winner is not None:
             name = f"{winner.write_id.client_id}:{winner.write_id.sequence}"
             outcome.refusal = Conflict(f"{name} was committed first", {"winner": name})
         return result
 
-    def _objection(self, command: Command) -> str | None:
+    def _find_conflict_key(self, command: Command) -> str | None:
         if not isinstance(command, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
-            return super()._objection(command)
-        return None if command.context == read_of(self.get(command.key)) else command.key
+            return super()._find_conflict_key(command)
+        return (
+            None if command.context == encode_read_context(self.get(command.key)) else command.key
+        )
 
 
-def read_of(version: storage_pb2.Version | None) -> bytes:
-    """Return the context of a client that has read ``version``."""
+def encode_read_context(version: storage_pb2.Version | None) -> bytes:
+    """Return the opaque context that tells a later write which ``version`` the client read.
+
+    ``version`` is None if the key did not exist.
+    """
     read = messages.Read(missing=True) if version is None else messages.Read(
         write_id=version.write_id
     )  # fmt: skip
@@ -94,7 +106,7 @@ def raft_settings(settings: MultiLeaderSettings) -> RaftSettings:
 
 
 @dataclass(slots=True)
-class Proposed:
+class PendingProposal:
     """A write that this node has accepted and whose outcome it does not know yet."""
 
     request_id: RequestId
@@ -110,48 +122,48 @@ class CertifiedCore:
     machine_type: ClassVar[type[CertifyingMachine]] = CertifyingMachine
 
     def __init__(self, membership: Membership, settings: MultiLeaderSettings, rng: Random) -> None:
-        self._again_after_ns = settings.election_timeout_min_ns
+        self._retry_after_ns = settings.election_timeout_min_ns
         self._heartbeat_ns = settings.heartbeat_ns
         self._check_reads = settings.check_reads
         self._now_ns = 0
         self.node = membership.node
         self.raft = RaftCore(membership, raft_settings(settings), rng, self.machine_type)
         self.inner: list[Effect] = []  # Raft's effects in the last call
-        self._proposed: dict[int, Proposed] = {}
+        self._proposals: dict[int, PendingProposal] = {}
         # By Raft request ID: the client's request ID, or the sender and the number of a proposal.
-        self._asked: dict[int, RequestId | tuple[NodeId, int]] = {}
+        self._requesters: dict[int, RequestId | tuple[NodeId, int]] = {}
         self._effects: list[Effect] = []
-        self._packed: dict[int, messages.MultiLeaderMessage] = {}
+        self._wrapped_messages: dict[int, messages.MultiLeaderMessage] = {}
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        """See ``Core``."""
-        life = begin_life(saved, now.wall_ns)
-        self._numbers = life.numbers
+        """Restore the saved state and start the embedded Raft node."""
+        life = begin_lifetime(saved, now.wall_ns)
+        self._request_numbers = life.numbers
         self._effects.append(Persist([life.record]))
-        return self._done(now, self.raft.start(now, saved))
+        return self._collect_effects(now, self.raft.start(now, saved))
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        """See ``Core``."""
+        """Pass a read or an operator command to Raft, or propose a write to the Raft leader."""
         body = request.body
         if isinstance(body, control_pb2.CommandRequest) or is_read(body):
-            number = next(self._numbers)
-            self._asked[number] = request_id
-            return self._done(now, self.raft.submit(now, number, request))
+            number = next(self._request_numbers)
+            self._requesters[number] = request_id
+            return self._collect_effects(now, self.raft.submit(now, number, request))
         if isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
             # A blind write is based on the version that this node has now.
             context = body.context if self._check_reads else b""
-            context = context or read_of(self.raft.replica.machine.get(body.key))
+            context = context or encode_read_context(self.raft.replica.machine.get(body.key))
             body = type(body)(key=body.key, write_id=body.write_id, context=context)
             if isinstance(request.body, storage_pb2.PutRequest):
                 assert isinstance(body, storage_pb2.PutRequest)
                 body.value = request.body.value
         assert not isinstance(body, storage_pb2.GetRequest), "reads were handled above"
-        number = next(self._numbers)
-        self._proposed[number] = Proposed(request_id, body, request.deadline_ns)
-        return self._done(now, self._propose(now, number))
+        number = next(self._request_numbers)
+        self._proposals[number] = PendingProposal(request_id, body, request.deadline_ns)
+        return self._collect_effects(now, self._propose(now, number))
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """See ``Core``."""
+        """Handle a Raft message, a write proposed by a peer, or the result of a proposal."""
         assert isinstance(message, messages.MultiLeaderMessage), "expected a MultiLeaderMessage"
         inner: list[Effect] = []
         match message.WhichOneof("kind"):
@@ -161,96 +173,101 @@ class CertifiedCore:
             case "proposal":
                 proposal = message.proposal
                 body: Any = getattr(proposal, proposal.WhichOneof("request") or "")
-                inner = self._order(
+                inner = self._submit_to_raft(
                     now, body, proposal.timeout_ms * 1_000_000, (sender, proposal.number)
                 )
             case "outcome":
-                self._conclude(message.outcome.number, result_of(message.outcome))
-        return self._done(now, inner)
+                self._on_proposal_result(message.outcome.number, unpack_result(message.outcome))
+        return self._collect_effects(now, inner)
 
     def wake(self, now: Instant) -> list[Effect]:
-        """See ``Core``."""
+        """Run Raft's timers, fail proposals past their deadline, and resend unanswered ones."""
         inner = self.raft.wake(now)
-        for number, proposed in [*self._proposed.items()]:
+        for number, proposed in [*self._proposals.items()]:
             if proposed.deadline_ns <= now.monotonic_ns:
-                del self._proposed[number]
+                del self._proposals[number]
                 error = (
                     QuorumTimeout(0, 1)
                     if proposed.sent
                     else Overloaded("no Raft leader is available to order writes")
                 )
                 self._effects.append(Reply(proposed.request_id, error))
-            elif self._due_ns(proposed) <= now.monotonic_ns:
+            elif self._retry_due_ns(proposed) <= now.monotonic_ns:
                 # Raft's sessions ensure that it takes effect only once (dissertation §6.3).
                 inner += self._propose(now, number)
-        return self._done(now, inner)
+        return self._collect_effects(now, inner)
 
     def wake_at(self) -> int | None:
-        """See ``Core``."""
-        due = [min(write.deadline_ns, self._due_ns(write)) for write in self._proposed.values()]
+        """Return the monotonic time in ns of the next timer, or None if no timer is set."""
+        due = [
+            min(write.deadline_ns, self._retry_due_ns(write)) for write in self._proposals.values()
+        ]
         raft_ns = self.raft.wake_at()
         return min(due if raft_ns is None else [*due, raft_ns], default=None)
 
     def flush(self, now: Instant) -> list[Effect]:
-        """See ``Core``."""
+        """Propose the writes that were waiting for a Raft leader, and flush the Raft node."""
         inner: list[Effect] = []
         if self.raft.known_leader:
-            for number, proposed in [*self._proposed.items()]:
+            for number, proposed in [*self._proposals.items()]:
                 if proposed.sent_ns is None:
                     inner += self._propose(now, number)
-        return self._done(now, inner + self.raft.flush(now))
+        return self._collect_effects(now, inner + self.raft.flush(now))
 
     def status(self) -> control_pb2.NodeStatus:
-        """See ``Core``."""
+        """Return this node's Raft role, term, log indexes, peers and counters."""
         status = self.raft.status()
         status.backend = "multi_leader"
         return status
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        """See ``Core``."""
+        """Return the keys that this node has applied, with their versions but without values."""
         return self.raft.contents()
 
     def replication_progress(self, *, everything: bool) -> list[LogProgress]:
-        """See ``replication.node.progress``."""
+        """Return the term and index of the last log entry that this node has written to disk.
+
+        The list always has one element, so ``everything`` has no effect.
+        """
         return self.raft.replication_progress(everything=everything)
 
-    def _due_ns(self, proposed: Proposed) -> int:
+    def _retry_due_ns(self, proposed: PendingProposal) -> int:
         # An unsent proposal waits for a Raft leader: see ``flush``.
         if proposed.sent_ns is None:
             return proposed.deadline_ns
-        return proposed.sent_ns + self._again_after_ns
+        return proposed.sent_ns + self._retry_after_ns
 
     def _propose(self, now: Instant, number: int) -> list[Effect]:
-        """Ask the Raft leader to append a write."""
-        proposed, leader = self._proposed[number], self.raft.known_leader
+        """Send pending write ``number`` to the Raft leader, or hold it until a leader is known."""
+        proposed, leader = self._proposals[number], self.raft.known_leader
         if not leader:
             proposed.sent_ns = None
             return []
         proposed.sent_ns, proposed.sent = now.monotonic_ns, True
         left_ns = proposed.deadline_ns - now.monotonic_ns
         if leader == self.node:
-            return self._order(now, proposed.body, left_ns, (leader, number))
-        proposal = numbered(number, proposed.body)
+            return self._submit_to_raft(now, proposed.body, left_ns, (leader, number))
+        proposal = wrap_request(number, proposed.body)
         proposal.timeout_ms = max(1, left_ns // 1_000_000)
         self._effects.append(Send(leader, messages.MultiLeaderMessage(proposal=proposal)))
         return []
 
-    def _order(
-        self, now: Instant, body: Command, left_ns: int, by: tuple[NodeId, int]
+    def _submit_to_raft(
+        self, now: Instant, body: Command, left_ns: int, requester: tuple[NodeId, int]
     ) -> list[Effect]:
-        number = next(self._numbers)
-        self._asked[number] = by
+        number = next(self._request_numbers)
+        self._requesters[number] = requester
         return self.raft.submit(now, number, Request(body, now.monotonic_ns + left_ns))
 
-    def _conclude(self, number: int, result: Response | OperationError) -> None:
+    def _on_proposal_result(self, number: int, result: Response | OperationError) -> None:
         """Reply to the client of a proposal, or schedule a retry after a transient error."""
-        proposed = self._proposed.get(number)
+        proposed = self._proposals.get(number)
         if proposed is None:
             return
-        if isinstance(result, _PASSING):
-            proposed.sent_ns = self._now_ns - self._again_after_ns + self._heartbeat_ns
+        if isinstance(result, _TRANSIENT_ERRORS):
+            proposed.sent_ns = self._now_ns - self._retry_after_ns + self._heartbeat_ns
             return
-        del self._proposed[number]
+        del self._proposals[number]
         if isinstance(result, storage_pb2.PutResponse | storage_pb2.DeleteResponse):
             written = messages.Read(write_id=proposed.body.write_id)
             result.context = written.SerializeToString()
@@ -258,36 +275,36 @@ class CertifiedCore:
             result.served.node = self.node
         self._effects.append(Reply(proposed.request_id, result))
 
-    def _done(self, now: Instant, inner: list[Effect]) -> list[Effect]:
+    def _collect_effects(self, now: Instant, raft_effects: list[Effect]) -> list[Effect]:
         """Return the pending effects, with Raft's replies and messages translated."""
-        self._now_ns, self.inner = now.monotonic_ns, inner
-        for effect in inner:
+        self._now_ns, self.inner = now.monotonic_ns, raft_effects
+        for effect in raft_effects:
             if isinstance(effect, Send):
-                packed = self._packed.get(id(effect.message))  # shared between followers
+                packed = self._wrapped_messages.get(id(effect.message))  # shared between followers
                 if packed is None:
                     raft = effect.message.SerializeToString()
                     packed = messages.MultiLeaderMessage(raft=raft)
-                    self._packed[id(effect.message)] = packed
+                    self._wrapped_messages[id(effect.message)] = packed
                 self._effects.append(Send(effect.to, packed))
             elif isinstance(effect, Reply):
-                self._answer(self._asked.pop(effect.request_id), effect.result)
+                self._route_result(self._requesters.pop(effect.request_id), effect.result)
             else:
                 self._effects.append(effect)
-        self._packed.clear()
+        self._wrapped_messages.clear()
         effects, self._effects = self._effects, []
         return effects
 
-    def _answer(
-        self, asked: RequestId | tuple[NodeId, int], result: Response | OperationError
+    def _route_result(
+        self, requester: RequestId | tuple[NodeId, int], result: Response | OperationError
     ) -> None:
-        if isinstance(asked, int):
+        if isinstance(requester, int):
             if isinstance(result, storage_pb2.GetResponse | storage_pb2.TransactResponse):
                 for read in getattr(result, "reads", [result]):
-                    read.context = read_of(read.versions[0] if read.versions else None)
-            self._effects.append(Reply(asked, result))
-        elif asked[0] == self.node:
-            self._conclude(asked[1], result)
+                    read.context = encode_read_context(read.versions[0] if read.versions else None)
+            self._effects.append(Reply(requester, result))
+        elif requester[0] == self.node:
+            self._on_proposal_result(requester[1], result)
         else:
-            answer = storage_pb2.PipelineResult(number=asked[1])
-            fill(answer, result)
-            self._effects.append(Send(asked[0], messages.MultiLeaderMessage(outcome=answer)))
+            answer = storage_pb2.PipelineResult(number=requester[1])
+            pack_result(answer, result)
+            self._effects.append(Send(requester[0], messages.MultiLeaderMessage(outcome=answer)))

@@ -9,33 +9,42 @@ CLIENTS: Final = "clients"
 CLIENTS_MAX: Final = 100_000
 
 
-class Taken:
-    """Each client's last write here: its sequence number and its position in the key's history.
+class WriteDeduplicator:
+    """Remembers each client's last write, so that a retried write is not executed twice.
 
-    At the home leader a put overwrites the current value, so a delayed duplicate must not overwrite
-    a later write. The position is 0 for a compare-and-set that failed.
+    At a key's home leader a put overwrites the current value, so a delayed duplicate must not
+    overwrite a later write. Each record holds the write's sequence number and its position in the
+    key's history. The position is 0 for a compare-and-set that failed.
     """
 
     def __init__(self) -> None:
-        self._last: dict[str, tuple[int, int]] = {}
+        self._last_writes: dict[str, tuple[int, int]] = {}
 
     def load(self, saved: Saved) -> None:
-        """Restore the saved state."""
+        """Restore each client's last write from disk."""
         for client, data in saved.scan(CLIENTS):
             sequence, position = map(int, data.split())
-            self._last[client.decode()] = sequence, position
+            self._last_writes[client.decode()] = sequence, position
 
-    def last(self, write_id: storage_pb2.WriteId) -> tuple[int, int]:
-        """Return (sequence, position) of the same client's last write, or (0, 0)."""
-        return self._last.get(write_id.client_id, (0, 0))
+    def last_write(self, write_id: storage_pb2.WriteId) -> tuple[int, int]:
+        """Return the sequence number and history position of this client's last write.
 
-    def note(self, write_id: storage_pb2.WriteId, place: int) -> list[Write]:
+        Return (0, 0) if no write of the client is known.
+        """
+        return self._last_writes.get(write_id.client_id, (0, 0))
+
+    def record_write(self, write_id: storage_pb2.WriteId, log_position: int) -> list[Write]:
         """Record a write; return the disk writes to persist with it."""
         client, writes = write_id.client_id, []
-        self._last.pop(client, None)  # reinsert, so that the least recent client is evicted first
-        self._last[client] = write_id.sequence, place
-        if len(self._last) > CLIENTS_MAX:
-            oldest = next(iter(self._last))
-            del self._last[oldest]
+        self._last_writes.pop(
+            client, None
+        )  # reinsert, so that the least recent client is evicted first
+        self._last_writes[client] = write_id.sequence, log_position
+        if len(self._last_writes) > CLIENTS_MAX:
+            oldest = next(iter(self._last_writes))
+            del self._last_writes[oldest]
             writes.append(Erase(CLIENTS, oldest.encode(), oldest.encode() + b"\0"))
-        return [*writes, Put(CLIENTS, client.encode(), b"%d %d" % (write_id.sequence, place))]
+        return [
+            *writes,
+            Put(CLIENTS, client.encode(), b"%d %d" % (write_id.sequence, log_position)),
+        ]

@@ -16,7 +16,7 @@ from google.protobuf.message import Message
 from leader.multi_leader.certified import CertifiedCore, CertifyingMachine, raft_settings
 from leader.multi_leader.core import AsyncCore
 from leader.multi_leader.keys import KEYS
-from leader.multi_leader.log import SPACE, includes, numbers
+from leader.multi_leader.log import SPACE, vector_from_messages, vector_includes
 from leader.multi_leader.settings import Mode, MultiLeaderSettings
 from leader.raft.invariants import CommittedState, RaftInvariants
 from leader.raft.invariants import Step as RaftStep
@@ -27,7 +27,7 @@ from replication.protocol import Core, Effect, NodeId, Persist, Put, RequestBody
 from replication.v1 import control_pb2, storage_pb2
 from replication.values.versions import Dot, Siblings
 
-Held: TypeAlias = dict[str, int]  # by key: the hash of its live versions
+KeyHashes: TypeAlias = dict[str, int]  # by key: the hash of its live versions
 DOTS_MAX: Final = 65_536  # cache size: each step hashes all live versions of the keys it changed
 Step: TypeAlias = tuple[list[messages.Record], frozenset[tuple[str, int]], int]
 
@@ -38,9 +38,9 @@ class AsyncInvariants:
     def __init__(self, settings: MultiLeaderSettings) -> None:
         self._causal = settings.causal
         self._records: dict[tuple[str, int], bytes] = {}
-        self._held: dict[NodeId, Held] = {}
-        self._sums: dict[NodeId, int] = {}
-        self._contents: dict[frozenset[tuple[str, int]], tuple[NodeId, int]] = {}
+        self._key_hashes: dict[NodeId, KeyHashes] = {}
+        self._state_hashes: dict[NodeId, int] = {}
+        self._hash_by_vector: dict[frozenset[tuple[str, int]], tuple[NodeId, int]] = {}
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
         """Do nothing: these checks do not depend on clocks."""
@@ -56,11 +56,18 @@ class AsyncInvariants:
     def started(self, node: NodeId, core: Core) -> None:
         """Hash the state that the node has restored from disk."""
         assert isinstance(core, AsyncCore)
-        self._held[node] = {key: _live(siblings) for key, siblings in core.keys.held.items()}
-        self._sums[node] = sum(self._held[node].values())
+        self._key_hashes[node] = {
+            key: _hash_live_versions(siblings)
+            for key, siblings in core.keys.siblings_by_key.items()
+        }
+        self._state_hashes[node] = sum(self._key_hashes[node].values())
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Step | None:
-        """Check causal order; return the applied records, the version vector and the state hash."""
+        """Check that the writes a node applied in a simulation step respect causal order.
+
+        Return (applied records, version vector, state hash) for ``released`` to check, or None if
+        the step applied no records and acknowledged no snapshot page.
+        """
         assert isinstance(core, AsyncCore), "wrong core type for this checker"
         records, copied = [], False
         for effect in effects:
@@ -70,33 +77,39 @@ class AsyncInvariants:
                         records.append(messages.Record.FromString(write.value))
                     elif write.space == KEYS:
                         key = (write.key if isinstance(write, Put) else write.start).decode()
-                        live = _live(core.keys.of(key))
-                        self._sums[node] += live - self._held[node].get(key, 0)
-                        self._held[node][key] = live
+                        live = _hash_live_versions(core.keys.siblings_of(key))
+                        self._state_hashes[node] += live - self._key_hashes[node].get(key, 0)
+                        self._key_hashes[node][key] = live
             elif isinstance(effect, Send):
-                copied |= _copies(effect.message)
+                copied |= _is_snapshot_ack(effect.message)
         if not records and not copied:
             return None
         for record in records:
-            assert not self._causal or includes(core.log.applied, numbers(record.after)), (
-                f"Nothing comes before what its leader had seen: {node} applied write "
+            assert not self._causal or vector_includes(
+                core.log.applied, vector_from_messages(record.after)
+            ), (
+                f"Causal delivery: {node} applied write "
                 f"{record.number} of {record.origin} before its causal dependencies"
             )
-        return records, frozenset(core.log.applied.items()), self._sums[node]
+        return records, frozenset(core.log.applied.items()), self._state_hashes[node]
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Compare the step with those of other nodes, now that it is visible to them."""
+        """Check that nodes agree on each write, and that equal writes lead to equal states.
+
+        This is called once the effects of a step have left the node, with the ``token`` that
+        ``stepped`` returned.
+        """
         assert isinstance(token, tuple), "the token must come from this checker"
         records, applied, state_hash = token
         for record in records:
             first = self._records.setdefault((record.origin, record.number), record.siblings)
             assert first == record.siblings, (
-                f"A number names one write: {node} has a different write under sequence number "
+                f"Unique sequence numbers: {node} has a different write under sequence number "
                 f"{record.number} of {record.origin}"
             )
-        other, expected_hash = self._contents.setdefault(applied, (node, state_hash))
+        other, expected_hash = self._hash_by_vector.setdefault(applied, (node, state_hash))
         assert expected_hash == state_hash, (
-            f"Equal writes make equal replicas: {node} and {other} applied the same writes, "
+            f"Strong convergence: {node} and {other} applied the same writes, "
             "but their states differ"
         )
 
@@ -106,10 +119,10 @@ class CertifiedInvariants(RaftInvariants):
 
     def __init__(self, settings: RaftSettings, nodes: Sequence[NodeId]) -> None:
         super().__init__(settings, nodes)
-        self.inherit([], CommittedState(settings, CertifyingMachine))
+        self.inherit_committed_entries([], CommittedState(settings, CertifyingMachine))
 
     def started(self, node: NodeId, core: Core, durable_index: int = 0) -> None:
-        """Check the embedded Raft node after a start."""
+        """Check that the embedded Raft node has not lost its term, vote or entries in a restart."""
         assert isinstance(core, CertifiedCore), "wrong core type for this checker"
         super().started(node, core.raft, durable_index)
 
@@ -119,12 +132,16 @@ class CertifiedInvariants(RaftInvariants):
         return super().stepped(node, core.raft, core.inner)
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Check the released step of the embedded Raft node."""
+        """Check the embedded Raft node's vote and commits once a step's effects have left it."""
         assert isinstance(core, CertifiedCore), "wrong core type for this checker"
         super().released(node, core.raft, token)
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """Check reads only: a node may acknowledge a write before it sees the commit locally."""
+        """Check that a read is not stale, or record the log index of an acknowledged write.
+
+        Writes are not checked against the node's commit index, because a node may acknowledge a
+        write before it learns of the commit locally.
+        """
         if isinstance(body, storage_pb2.GetRequest):
             super().replied(node, body, result)
         elif not isinstance(result, OperationError | control_pb2.CommandResponse):
@@ -134,21 +151,23 @@ class CertifiedInvariants(RaftInvariants):
 def invariants(
     settings: MultiLeaderSettings, nodes: Sequence[NodeId]
 ) -> AsyncInvariants | CertifiedInvariants:
-    """Return a watcher for one cluster."""
+    """Create the invariant checker for one simulated cluster."""
     if settings.mode is Mode.CERTIFIED:
         return CertifiedInvariants(raft_settings(settings), nodes)
     return AsyncInvariants(settings)
 
 
-def _live(siblings: Siblings) -> int:
+def _hash_live_versions(siblings: Siblings) -> int:
     """Hash the versions visible to readers; nodes purge tombstones at different times."""
-    return sum(_hash(dot) for dot, version in siblings.versions.items() if not version.tombstone)
+    return sum(
+        _hash_dot(dot) for dot, version in siblings.versions.items() if not version.tombstone
+    )
 
 
 @lru_cache(maxsize=DOTS_MAX)
-def _hash(dot: Dot) -> int:
+def _hash_dot(dot: Dot) -> int:
     return crc32(f"{dot}".encode())
 
 
-def _copies(message: Message) -> bool:
+def _is_snapshot_ack(message: Message) -> bool:
     return isinstance(message, messages.MultiLeaderMessage) and message.HasField("page_taken")

@@ -15,7 +15,7 @@ DROPPED: Final = b"dropped"
 
 
 class Log:
-    """The writes that this node has applied, by origin, in order and without gaps."""
+    """The writes that this node has applied, in sequence for each origin (accepting leader)."""
 
     def __init__(self) -> None:
         self.applied: Positions = {}
@@ -23,17 +23,17 @@ class Log:
         self._records: dict[Origin, list[messages.Record]] = {}
 
     def load(self, saved: Saved) -> None:
-        """Restore the saved state."""
+        """Restore the log records and the applied positions from disk."""
         dropped = messages.News.FromString(saved.get(META, DROPPED) or b"")
-        self._dropped = numbers(dropped.applied)
+        self._dropped = vector_from_messages(dropped.applied)
         self.applied = dict(self._dropped)
         for _, data in saved.scan(SPACE):
             self._append(messages.Record.FromString(data))
 
     def add(self, record: messages.Record) -> Write:
-        """Append the next write of its origin; return the disk write that persists it."""
+        """Append a record after the last one from the same origin; return its disk write."""
         self._append(record)
-        return Put(SPACE, _key(record.origin, record.number), record.SerializeToString())
+        return Put(SPACE, _record_key(record.origin, record.number), record.SerializeToString())
 
     def _append(self, record: messages.Record) -> None:
         expected = self.applied.get(record.origin, 0) + 1
@@ -43,56 +43,60 @@ class Log:
         self.applied[record.origin] = record.number
         self._records.setdefault(record.origin, []).append(record)
 
-    def has(self, origin: Origin, number: int) -> bool:
+    def has_records_after(self, origin: Origin, number: int) -> bool:
         """Return whether the log still has all writes of ``origin`` after ``number``."""
         return number >= self._dropped.get(origin, 0)
 
-    def behind(self, origin: Origin, number: int, most: int) -> list[messages.Record]:
-        """Return up to ``most`` writes of ``origin`` that follow ``number``."""
+    def records_after(self, origin: Origin, number: int, limit: int) -> list[messages.Record]:
+        """Return up to ``limit`` writes of ``origin`` that follow ``number``."""
         start = number - self._dropped.get(origin, 0)
-        return self._records.get(origin, [])[start : start + most]
+        return self._records.get(origin, [])[start : start + limit]
 
-    def drop(self, upto: Positions, longest: int) -> list[Write]:
-        """Drop the writes up to ``upto``, and keep at most ``longest`` per origin."""
+    def drop_prefix(self, upto: Positions, records_max: int) -> list[Write]:
+        """Drop old records from the log, and return the disk writes that erase them.
+
+        For each origin, the records up to its sequence number in ``upto`` are dropped, and at most
+        ``records_max`` are kept.
+        """
         writes: list[Write] = []
         for origin, records in self._records.items():
-            number = max(upto.get(origin, 0), self.applied[origin] - longest)
+            number = max(upto.get(origin, 0), self.applied[origin] - records_max)
             count = number - self._dropped.get(origin, 0)
             if count > 0:
                 del records[:count]
                 self._dropped[origin] = number
-                writes.append(Erase(SPACE, _key(origin, 0), _key(origin, number + 1)))
-        return [*writes, self._dropped_write()] if writes else []
+                writes.append(Erase(SPACE, _record_key(origin, 0), _record_key(origin, number + 1)))
+        return [*writes, self._make_dropped_positions_write()] if writes else []
 
-    def jump(self, upto: Positions) -> list[Write]:
-        """Advance to ``upto``: a snapshot from a peer has supplied the earlier writes."""
+    def advance_to_snapshot(self, upto: Positions) -> list[Write]:
+        """Mark the writes up to ``upto`` as applied by a snapshot; return the disk writes."""
         writes: list[Write] = []
         for origin, number in upto.items():
             if number > self.applied.get(origin, 0):
                 self._records[origin] = []
                 self.applied[origin] = self._dropped[origin] = number
-                writes.append(Erase(SPACE, _key(origin, 0), _key(origin, number + 1)))
-        return [*writes, self._dropped_write()] if writes else []
+                writes.append(Erase(SPACE, _record_key(origin, 0), _record_key(origin, number + 1)))
+        return [*writes, self._make_dropped_positions_write()] if writes else []
 
-    def _dropped_write(self) -> Write:
-        dropped = messages.News(applied=positions(self._dropped))
+    def _make_dropped_positions_write(self) -> Write:
+        dropped = messages.News(applied=vector_to_messages(self._dropped))
         return Put(META, DROPPED, dropped.SerializeToString())
 
 
-def includes(one: Mapping[Origin, int], other: Mapping[Origin, int]) -> bool:
+def vector_includes(one: Mapping[Origin, int], other: Mapping[Origin, int]) -> bool:
     """Return whether version vector ``one`` includes every write in ``other``."""
     return all(one.get(origin, 0) >= number for origin, number in other.items())
 
 
-def positions(numbers: Mapping[Origin, int]) -> list[messages.Position]:
+def vector_to_messages(vector: Mapping[Origin, int]) -> list[messages.Position]:
     """Convert a version vector to protobuf messages."""
-    return [messages.Position(origin=origin, number=number) for origin, number in numbers.items()]
+    return [messages.Position(origin=origin, number=number) for origin, number in vector.items()]
 
 
-def numbers(positions: Iterable[messages.Position]) -> Positions:
+def vector_from_messages(positions: Iterable[messages.Position]) -> Positions:
     """Convert protobuf messages to a version vector."""
     return {position.origin: position.number for position in positions}
 
 
-def _key(origin: Origin, number: int) -> bytes:
+def _record_key(origin: Origin, number: int) -> bytes:
     return b"%s\0%s" % (origin.encode(), number.to_bytes(8, "big"))

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from leader.multi_leader.log import Log, Origin, Positions, includes, numbers
+from leader.multi_leader.log import Log, Origin, Positions, vector_from_messages, vector_includes
 from leader.multi_leader.settings import MultiLeaderSettings, Topology
 from leader.v1 import multi_leader_pb2 as messages
 from replication.protocol import Membership, NodeId
@@ -13,13 +13,13 @@ BATCH_BYTES = 1024 * 1024
 
 
 @dataclass(slots=True)
-class Copying:
+class OutgoingSnapshot:
     """A snapshot being sent to a leader that needs writes that the log has dropped."""
 
     number: int
     upto: Positions  # the writes that the snapshot covers
     pages: list[list[tuple[str, Siblings]]]
-    taken: int = 0
+    pages_acknowledged: int = 0
 
 
 @dataclass(slots=True)
@@ -32,51 +32,56 @@ class Peer:
     applied: Positions = field(default_factory=dict)  # as reported by the peer
     sent: Positions = field(default_factory=dict)
     # By origin: when the peer last made progress or was up to date.
-    level_ns: dict[Origin, int] = field(default_factory=dict)
-    copying: Copying | None = None
+    last_progress_ns: dict[Origin, int] = field(default_factory=dict)
+    outgoing_snapshot: OutgoingSnapshot | None = None
 
-    def hear(self, now_ns: int, news: messages.News) -> None:
+    def record_progress(self, now_ns: int, news: messages.News) -> None:
         """Record the peer's progress. Reports may be delayed, so progress never decreases."""
         self.heard_ns = now_ns
         if news.origin != self.origin:
             # The peer has a new disk, or this is its first message.
-            self.origin, self.applied, self.sent, self.level_ns = news.origin, {}, {}, {}
-            self.copying = None
-        for origin, number in numbers(news.applied).items():
+            self.origin, self.applied, self.sent, self.last_progress_ns = news.origin, {}, {}, {}
+            self.outgoing_snapshot = None
+        for origin, number in vector_from_messages(news.applied).items():
             if number > self.applied.get(origin, 0):
                 self.applied[origin] = number
-                self.level_ns[origin] = now_ns
+                self.last_progress_ns[origin] = now_ns
                 self.sent[origin] = max(number, self.sent.get(origin, 0))
         if news.gap:
             self.sent = dict(self.applied)
-        if self.copying is not None and includes(self.applied, self.copying.upto):
-            self.copying = None  # it has caught up through other leaders
+        if self.outgoing_snapshot is not None and vector_includes(
+            self.applied, self.outgoing_snapshot.upto
+        ):
+            self.outgoing_snapshot = None  # it has caught up through other leaders
 
-    def copied(self) -> None:
+    def finish_snapshot(self) -> None:
         """Record that the peer has acknowledged the last page of the snapshot."""
-        assert self.copying is not None, "a snapshot transfer must be in progress"
-        for origin, number in self.copying.upto.items():
+        assert self.outgoing_snapshot is not None, "a snapshot transfer must be in progress"
+        for origin, number in self.outgoing_snapshot.upto.items():
             self.applied[origin] = max(number, self.applied.get(origin, 0))
             self.sent[origin] = max(number, self.sent.get(origin, 0))
-        self.copying = None
+        self.outgoing_snapshot = None
 
 
-class Routes:
-    """Selects the writes to send to each peer: immediately by topology, or later as a relay."""
+class ReplicationRouter:
+    """Decides which writes to send to each peer, following the replication topology.
+
+    Writes that a peer still lacks after ``relay_after`` are sent regardless of the topology.
+    """
 
     def __init__(self, membership: Membership, settings: MultiLeaderSettings) -> None:
         members, node = membership.members, membership.node
         self._relays = settings.topology is not Topology.ALL
         self._relay_after_ns = settings.relay_after_ns
-        self._next = {member for member in members if member != node}
+        self._direct_peers = {member for member in members if member != node}
         if node not in members:
-            self._next = set()
+            self._direct_peers = set()
         elif settings.topology is Topology.RING:
-            self._next = {members[(members.index(node) + 1) % len(members)]} - {node}
+            self._direct_peers = {members[(members.index(node) + 1) % len(members)]} - {node}
         elif settings.topology is Topology.STAR and node != members[0]:
-            self._next = {members[0]}
+            self._direct_peers = {members[0]}
 
-    def wants(self, now_ns: int, peer: Peer, origin: Origin, own: Origin) -> bool:
+    def should_send(self, now_ns: int, peer: Peer, origin: Origin, own: Origin) -> bool:
         """Return whether this node should send the writes of ``origin`` to ``peer``.
 
         In a ring or a star every node forwards the writes that it receives; in all-to-all none
@@ -84,11 +89,11 @@ class Routes:
         from any node that has them. So writes still arrive if their origin failed after reaching
         only some peers, or if a node on their path failed.
         """
-        late_ns = now_ns - peer.level_ns.setdefault(origin, now_ns)
-        at_once = peer.node in self._next and (self._relays or origin == own)
+        late_ns = now_ns - peer.last_progress_ns.setdefault(origin, now_ns)
+        at_once = peer.node in self._direct_peers and (self._relays or origin == own)
         return at_once or late_ns >= self._relay_after_ns
 
-    def records(
+    def next_batch(
         self, now_ns: int, log: Log, peer: Peer, own: Origin
     ) -> tuple[list[messages.Record], bool]:
         """Return the records to send to ``peer`` now, and whether it needs a snapshot."""
@@ -96,14 +101,14 @@ class Routes:
         size = 0
         for origin, number in log.applied.items():
             if peer.applied.get(origin, 0) >= number or origin == peer.origin:
-                peer.level_ns[origin] = now_ns
+                peer.last_progress_ns[origin] = now_ns
                 continue
             sent = peer.sent.get(origin, 0)
-            if sent >= number or not self.wants(now_ns, peer, origin, own):
+            if sent >= number or not self.should_send(now_ns, peer, origin, own):
                 continue
-            if not log.has(origin, sent):
+            if not log.has_records_after(origin, sent):
                 return [], True
-            for record in log.behind(origin, sent, BATCH_RECORDS - len(batch)):
+            for record in log.records_after(origin, sent, BATCH_RECORDS - len(batch)):
                 if size > BATCH_BYTES:
                     break
                 batch.append(record)
@@ -111,11 +116,11 @@ class Routes:
                 peer.sent[origin] = record.number
         return batch, False
 
-    def repeat(self, now_ns: int, peer: Peer) -> None:
+    def schedule_retransmission(self, now_ns: int, peer: Peer) -> None:
         """Schedule the retransmission of records that are overdue for acknowledgement."""
         for origin, number in peer.sent.items():
             applied = peer.applied.get(origin, 0)
-            late_ns = now_ns - peer.level_ns.get(origin, now_ns)
+            late_ns = now_ns - peer.last_progress_ns.get(origin, now_ns)
             if number > applied and late_ns >= self._relay_after_ns:
                 peer.sent[origin] = applied
-                peer.level_ns[origin] = now_ns
+                peer.last_progress_ns[origin] = now_ns

@@ -1,4 +1,4 @@
-"""The settings of a multi-leader cluster, and its guarantees under them."""
+"""The settings of a multi-leader cluster, and the guarantees that they provide."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from replication.values.versions import Versions
 
 
 class Mode(StrEnum):
-    """When a leader acknowledges a write."""
+    """The replication mode, which determines when a leader acknowledges a write."""
 
     ASYNC = "async"  # immediately; replication follows
     CERTIFIED = "certified"  # once it is ordered and no other write to the key came first
@@ -86,14 +86,14 @@ class MultiLeaderSettings:
             )
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings to show in column headings."""
+        """Return short phrases that describe these settings in a report's column heading."""
         if self.mode is Mode.CERTIFIED:
             return ["certified"]
         phrases = ["async", "one leader per key" if self.home else self.versions.summary]
         return phrases if self.topology is Topology.ALL else [*phrases, f"{self.topology} topology"]
 
     def unused(self) -> dict[str, str]:
-        """Return the settings of the other mode, each with the reason."""
+        """Map each setting that has no effect in this configuration to the reason why."""
         if self.mode is Mode.CERTIFIED:
             names = "versions home topology causal relay_after log_entries_max copy_bytes_max"
             return dict.fromkeys(names.split(), 'used only with mode = "async"')
@@ -104,7 +104,7 @@ class MultiLeaderSettings:
 def promises(settings: MultiLeaderSettings, members: int) -> Promises:
     """Return the guarantees of a multi-leader cluster with these settings."""
     if settings.mode is Mode.CERTIFIED:
-        return _certified(settings)
+        return _certified_guarantees(settings)
     if settings.home:
         return Promises(
             "Each key has one leader, so writes never conflict; reads at other leaders are "
@@ -133,7 +133,7 @@ def promises(settings: MultiLeaderSettings, members: int) -> Promises:
     )
 
 
-def _certified(settings: MultiLeaderSettings) -> Promises:
+def _certified_guarantees(settings: MultiLeaderSettings) -> Promises:
     local = settings.read is Read.LOCAL
     reads = "reads may be stale" if local else "a read sees every write acknowledged before it"
     return Promises(

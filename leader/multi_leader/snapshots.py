@@ -9,9 +9,15 @@ from dataclasses import dataclass, field
 
 from google.protobuf.message import Message
 
-from leader.multi_leader.keys import Keys
-from leader.multi_leader.log import Log, Positions, includes, numbers, positions
-from leader.multi_leader.peers import Copying, Peer
+from leader.multi_leader.keys import KeyStore
+from leader.multi_leader.log import (
+    Log,
+    Positions,
+    vector_from_messages,
+    vector_includes,
+    vector_to_messages,
+)
+from leader.multi_leader.peers import OutgoingSnapshot, Peer
 from leader.multi_leader.settings import MultiLeaderSettings
 from leader.v1 import multi_leader_pb2 as messages
 from replication.protocol import NodeId
@@ -19,23 +25,23 @@ from replication.values.versions import Siblings, decode, encode
 
 
 @dataclass(slots=True)
-class Receiving:
+class IncomingSnapshot:
     """A partly received snapshot."""
 
     sender: NodeId
-    copy: int  # snapshot number, increasing per sender
+    number: int  # snapshot number, increasing per sender
     upto: Positions  # the writes that the snapshot covers
     heard_ns: int
     pages: int = 0
     keys: list[messages.Held] = field(default_factory=list)
 
 
-class Copies:
+class SnapshotTransfers:
     """Sends snapshots page by page, and receives one snapshot at a time."""
 
     def __init__(
         self,
-        keys: Keys,
+        keys: KeyStore,
         log: Log,
         send: Callable[[NodeId, str, Message], None],
         settings: MultiLeaderSettings,
@@ -44,19 +50,19 @@ class Copies:
         self._log = log
         self._send = send
         self._page_bytes = settings.copy_bytes_max
-        self._silence_ns = settings.relay_after_ns  # a peer silent for longer is suspected
-        self._receiving: Receiving | None = None
+        self._suspect_after_ns = settings.relay_after_ns  # a peer silent for longer is suspected
+        self._incoming: IncomingSnapshot | None = None
 
-    def _is_away(self, now_ns: int, peer: Peer) -> bool:
-        return now_ns - peer.heard_ns > self._silence_ns
+    def _is_suspected(self, now_ns: int, peer: Peer) -> bool:
+        return now_ns - peer.heard_ns > self._suspect_after_ns
 
-    def begin(self, now_ns: int, peer: Peer, number: int) -> None:
-        """Start sending a snapshot to ``peer``, unless it is suspected."""
-        if self._is_away(now_ns, peer):
+    def begin_transfer(self, now_ns: int, peer: Peer, number: int) -> None:
+        """Start sending a snapshot to ``peer``, unless the peer is suspected to be down."""
+        if self._is_suspected(now_ns, peer):
             return
         pages: list[list[tuple[str, Siblings]]] = [[]]
         size = 0
-        for key, siblings in sorted(self._keys.held.items()):
+        for key, siblings in sorted(self._keys.siblings_by_key.items()):
             if size >= self._page_bytes:
                 pages.append([])
                 size = 0
@@ -64,78 +70,82 @@ class Copies:
             size += (
                 sum(len(version.value) for version in siblings.versions.values()) + len(key) + 64
             )
-        peer.copying = Copying(number, dict(self._log.applied), pages)
-        self.go_on(now_ns, peer)
+        peer.outgoing_snapshot = OutgoingSnapshot(number, dict(self._log.applied), pages)
+        self.send_next_page(now_ns, peer)
 
-    def go_on(self, now_ns: int, peer: Peer) -> None:
+    def send_next_page(self, now_ns: int, peer: Peer) -> None:
         """Send the first page that ``peer`` has not acknowledged."""
-        copying = peer.copying
+        copying = peer.outgoing_snapshot
         if copying is None:
             return
-        if not copying.taken and self._is_away(now_ns, peer):
-            peer.copying = None  # the snapshot would be outdated when the peer returns
+        if not copying.pages_acknowledged and self._is_suspected(now_ns, peer):
+            peer.outgoing_snapshot = None  # the snapshot would be outdated when the peer returns
             return
-        page = messages.Page(copy=copying.number, page=copying.taken)
-        for key, siblings in copying.pages[copying.taken]:
+        page = messages.Page(copy=copying.number, page=copying.pages_acknowledged)
+        for key, siblings in copying.pages[copying.pages_acknowledged]:
             page.keys.add(key=key, siblings=encode(siblings))
-        page.applied.extend(positions(copying.upto))
-        if copying.taken + 1 == len(copying.pages):
-            page.upto.extend(positions(copying.upto))
+        page.applied.extend(vector_to_messages(copying.upto))
+        if copying.pages_acknowledged + 1 == len(copying.pages):
+            page.upto.extend(vector_to_messages(copying.upto))
         self._send(peer.node, "page", page)
 
-    def taken(self, now_ns: int, peer: Peer, taken: messages.PageTaken) -> None:
+    def on_page_acknowledged(
+        self, now_ns: int, peer: Peer, acknowledgement: messages.PageTaken
+    ) -> None:
         """Handle the acknowledgement in which ``peer`` reports how many pages it has."""
-        copying = peer.copying
-        if copying is None or taken.copy != copying.number:
+        copying = peer.outgoing_snapshot
+        if copying is None or acknowledgement.copy != copying.number:
             return
-        if taken.outdated:
-            peer.copying = None
+        if acknowledgement.outdated:
+            peer.outgoing_snapshot = None
             return
-        if taken.pages == copying.taken:
+        if acknowledgement.pages == copying.pages_acknowledged:
             return
-        copying.taken = taken.pages
-        if copying.taken == len(copying.pages):
-            peer.copied()
+        copying.pages_acknowledged = acknowledgement.pages
+        if copying.pages_acknowledged == len(copying.pages):
+            peer.finish_snapshot()
         else:
-            self.go_on(now_ns, peer)
+            self.send_next_page(now_ns, peer)
 
-    def take(self, now_ns: int, sender: NodeId, page: messages.Page) -> None:
-        """Accept a page if it is the next one, and install the snapshot after the last."""
-        upto, receiving = numbers(page.applied), self._receiving
-        if includes(self._log.applied, upto):
+    def on_page(self, now_ns: int, sender: NodeId, page: messages.Page) -> None:
+        """Accept a snapshot page if it is the next one; install the snapshot after the last."""
+        upto, receiving = vector_from_messages(page.applied), self._incoming
+        if vector_includes(self._log.applied, upto):
             return  # already applied: the sender learns that from the next heartbeat
-        if receiving is None or (receiving.sender, receiving.copy) != (sender, page.copy):
+        if receiving is None or (receiving.sender, receiving.number) != (sender, page.copy):
             newer = (
-                receiving is not None and receiving.sender == sender and receiving.copy < page.copy
+                receiving is not None
+                and receiving.sender == sender
+                and receiving.number < page.copy
             )
             if (
                 receiving is not None
                 and not newer
-                and now_ns - receiving.heard_ns <= self._silence_ns
+                and now_ns - receiving.heard_ns <= self._suspect_after_ns
             ):
                 return
-            receiving = self._receiving = Receiving(sender, page.copy, upto, now_ns)
+            receiving = self._incoming = IncomingSnapshot(sender, page.copy, upto, now_ns)
         receiving.heard_ns = now_ns
         answer = messages.PageTaken(copy=page.copy)
-        if not includes(upto, self._keys.deletes.forgotten):
+        if not vector_includes(upto, self._keys.tombstones.purged_up_to):
             # The snapshot may contain deleted keys whose tombstones this node has purged.
             answer.outdated = True
         elif page.page == receiving.pages:
             receiving.pages += 1
             receiving.keys += page.keys
             if page.upto:
-                self._show(receiving)
+                self._install_snapshot(receiving)
         answer.pages = receiving.pages
         self._send(sender, "page_taken", answer)
 
-    def _show(self, whole: Receiving) -> None:
+    def _install_snapshot(self, snapshot: IncomingSnapshot) -> None:
         """Install a complete snapshot, and advance the log past it."""
-        for item in whole.keys:
+        for item in snapshot.keys:
             self._keys.merge(item.key, decode(item.siblings))
-        self._keys.changes += self._log.jump(whole.upto)
-        self._receiving = None
+        self._keys.changes += self._log.advance_to_snapshot(snapshot.upto)
+        self._incoming = None
 
-    def drop_needless(self) -> None:
+    def discard_if_obsolete(self) -> None:
         """Discard a partial snapshot if its writes have arrived by another route."""
-        if self._receiving is not None and includes(self._log.applied, self._receiving.upto):
-            self._receiving = None
+        if self._incoming is not None and vector_includes(self._log.applied, self._incoming.upto):
+            self._incoming = None

@@ -5,47 +5,53 @@ leader has it, and this node has every write that those leaders had made by then
 processed in rounds, so the cost of a peer's report does not depend on the number of deletes.
 """
 
-from leader.multi_leader.log import Log, Origin, Positions, includes
+from leader.multi_leader.log import Log, Origin, Positions, vector_includes
 from leader.multi_leader.peers import Peer
 from replication.protocol import NodeId
 from replication.values.versions import Dot
 
 
-class Deletes:
-    """Tombstones awaiting garbage collection, by key and dot."""
+class TombstoneCollector:
+    """Tracks tombstones until every leader has them, after which they can be purged."""
 
     def __init__(self, peers: int) -> None:
         self._peers = peers
-        self._next: dict[str, set[Dot]] = {}
-        self._round: dict[str, set[Dot]] = {}
+        self._next_round: dict[str, set[Dot]] = {}
+        self._current_round: dict[str, set[Dot]] = {}
         self._upto: Positions = {}  # what was applied here when the round began
-        self.forgotten: Positions = {}  # tombstones up to here may have been purged
-        self.copied: Positions = {}  # snapshot pages may have supplied writes up to here
+        self.purged_up_to: Positions = {}  # tombstones up to here may have been purged
+        self.snapshot_up_to: Positions = {}  # snapshot pages may have supplied writes up to here
         # For each peer that has reached ``_upto``: its own last write at that time.
-        self._had: dict[NodeId, tuple[Origin, int]] = {}
+        self._peer_last_writes: dict[NodeId, tuple[Origin, int]] = {}
 
-    def note(self, key: str, tombstones: set[Dot]) -> None:
-        """Add a key's tombstones to the next round."""
-        self._next[key] = tombstones
+    def add_tombstones(self, key: str, tombstones: set[Dot]) -> None:
+        """Queue a key's tombstones for the next round of garbage collection."""
+        self._next_round[key] = tombstones
 
-    def heard(self, peer: Peer) -> None:
-        """Record a peer's progress report."""
-        last_write = self._had.get(peer.node)
+    def record_peer_progress(self, peer: Peer) -> None:
+        """Record whether ``peer`` has received all tombstones of the current collection round."""
+        last_write = self._peer_last_writes.get(peer.node)
         if last_write is not None and last_write[0] != peer.origin:
-            del self._had[peer.node]  # its disk is new
-        if self._round and peer.node not in self._had and includes(peer.applied, self._upto):
-            self._had[peer.node] = peer.origin, peer.applied.get(peer.origin, 0)
+            del self._peer_last_writes[peer.node]  # its disk is new
+        if (
+            self._current_round
+            and peer.node not in self._peer_last_writes
+            and vector_includes(peer.applied, self._upto)
+        ):
+            self._peer_last_writes[peer.node] = peer.origin, peer.applied.get(peer.origin, 0)
 
-    def due(self, log: Log) -> dict[str, set[Dot]]:
+    def take_purgeable(self, log: Log) -> dict[str, set[Dot]]:
         """Return the tombstones that can be purged now, and begin the next round."""
         due: dict[str, set[Dot]] = {}
-        if self._round:
-            if len(self._had) < self._peers or not includes(log.applied, dict(self._had.values())):
+        if self._current_round:
+            if len(self._peer_last_writes) < self._peers or not vector_includes(
+                log.applied, dict(self._peer_last_writes.values())
+            ):
                 return due
-            due, self.forgotten = self._round, self._upto
-            self._round = {}
-        if not includes(log.applied, self.copied):
+            due, self.purged_up_to = self._current_round, self._upto
+            self._current_round = {}
+        if not vector_includes(log.applied, self.snapshot_up_to):
             return due  # not yet known which peers have the deletes from those pages
-        self._round, self._next = self._next, {}
-        self._upto, self._had = dict(log.applied), {}
+        self._current_round, self._next_round = self._next_round, {}
+        self._upto, self._peer_last_writes = dict(log.applied), {}
         return due

@@ -49,6 +49,7 @@ resume its epoch: a failover comes first, perhaps back to it. Members are fixed.
 from leader.primary_backup.core import PrimaryBackupCore
 from leader.primary_backup.settings import PrimaryBackupSettings, promises
 from leader.v1 import primary_backup_pb2
+from replication.compat import old_names
 from replication.protocol import Backend, Family
 from replication.v1 import storage_pb2
 
@@ -65,3 +66,6 @@ backend = Backend(
     consistencies=frozenset({storage_pb2.CONSISTENCY_LEASE, storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,
 )
+
+
+__getattr__ = old_names(__name__)

@@ -21,7 +21,7 @@ from leader.primary_backup.monitor import Monitor
 from leader.primary_backup.primary import Primary
 from leader.primary_backup.replica import Replica
 from leader.primary_backup.settings import DefaultRead, FailoverMode, PrimaryBackupSettings
-from leader.primary_backup.standby import Incoming
+from leader.primary_backup.standby import IncomingResync
 from leader.raft.reads import Keys
 from leader.v1 import primary_backup_pb2
 from replication.errors import InvalidRequest, NotLeader, OperationError, Overloaded
@@ -47,38 +47,38 @@ class PrimaryBackupCore:
         self.replica = Replica(membership, settings)
         self.monitor = Monitor(self.replica, rng)
         self.primary: Primary | None = None
-        self._incoming = Incoming()
+        self._incoming = IncomingResync()
         self._settings = settings
         self._now_ns = 0
         self._peer_heard_ns: dict[NodeId, int] = {}
-        self._told: tuple[event_pb2.Role.ValueType, int, NodeId] | None = None
+        self._reported_role: tuple[event_pb2.Role.ValueType, int, NodeId] | None = None
 
     # The ``Core`` interface.
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        """A former primary is a standby until it is promoted again."""
+        """Restore the saved state and start as a standby, even if this node was the primary."""
         self._now_ns = now.monotonic_ns
         self.replica.load(saved)
         self.monitor.start(self._now_ns)
-        return self._end()
+        return self._collect_effects()
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Messages from non-members are ignored."""
+        """Handle a message from another member; messages from non-members are ignored."""
         assert isinstance(message, primary_backup_pb2.PrimaryBackupMessage), "wrong message type"
         self._now_ns = now.monotonic_ns
         if sender in self.replica.peers:
             self._peer_heard_ns[sender] = self._now_ns
             self._check_lease()
             if message.epoch > self.replica.state.config_epoch:
-                self._adopt(message.epoch, message.primary)
-            self._receive(sender, message)
-        return self._end()
+                self._adopt_epoch(message.epoch, message.primary)
+            self._dispatch_message(sender, message)
+        return self._collect_effects()
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
         self._now_ns = now.monotonic_ns
         body = request.body
         if isinstance(body, control_pb2.CommandRequest):
-            self.replica.reply(request_id, self._commanded(body))
+            self.replica.reply(request_id, self._handle_command(body))
         elif isinstance(body, storage_pb2.GetRequest):
             self._submit_read(request_id, body.key, body.consistency, request.deadline_ns)
         elif isinstance(body, storage_pb2.TransactRequest) and body.reads:
@@ -94,31 +94,34 @@ class PrimaryBackupCore:
             primary = self._primary_for(request_id, request.deadline_ns)
             if primary is not None:
                 primary.submit_write(self._now_ns, request_id, body, request.deadline_ns)
-        return self._end()
+        return self._collect_effects()
 
     def wake(self, now: Instant) -> list[Effect]:
         self._now_ns = now.monotonic_ns
         self._check_lease()
         if self.primary is not None:
-            self.primary.expire(self._now_ns)
-            self.primary.confirm(self._now_ns)
+            self.primary.expire_requests(self._now_ns)
+            self.primary.confirm_promotion(self._now_ns)
         else:
             self.monitor.wake(self._now_ns)
             self._take_over_if_decided()
-        return self._end()
+        return self._collect_effects()
 
     def wake_at(self) -> int | None:
         return self.monitor.wake_at() if self.primary is None else self.primary.due_ns()
 
     def flush(self, now: Instant) -> list[Effect]:
-        """A primary sends all its replication messages from here."""
+        """Finish a batch of inputs: a primary sends its new records and heartbeats here."""
         self._now_ns = now.monotonic_ns
         if self.primary is not None:
             self.primary.flush(self._now_ns)
-        return self._end()
+        return self._collect_effects()
 
     def status(self) -> control_pb2.NodeStatus:
-        """``alive`` means heard from within the detection timeout."""
+        """Return this node's role, epoch, log indexes, peers and counters.
+
+        A peer is reported as alive if this node has heard from it within the detection timeout.
+        """
         replica = self.replica
         last_index = replica.log.last_index
         peers = []
@@ -157,7 +160,11 @@ class PrimaryBackupCore:
             yield control_pb2.KeyContents(key=key, owners=self.replica.members, versions=[bare])
 
     def replication_progress(self, *, everything: bool) -> list[LogProgress]:
-        """See ``replication.node.progress``."""
+        """Return the epoch and index of the last log record that this node has written to disk.
+
+        The list always has one element, which also says where each epoch starts. ``everything`` has
+        no effect.
+        """
         log = self.replica.log
         index = log.handed_index
         return [LogProgress(self.replica.members, log.epoch_at(index), index, log.epoch_starts())]
@@ -185,7 +192,10 @@ class PrimaryBackupCore:
                 primary.submit_read(request_id, keys, deadline_ns)
 
     def _primary_for(self, request_id: RequestId, deadline_ns: int) -> Primary | None:
-        """Return the primary role if it can serve the request; otherwise reply with an error."""
+        """Return this node's primary role if it can serve the request now.
+
+        Otherwise reply to the client with an error and return None.
+        """
         # After a pause the clock shows that the primary may have been replaced.
         self._check_lease()
         if self.primary is None or not self.primary.confirmed:
@@ -199,7 +209,7 @@ class PrimaryBackupCore:
             return self.primary
         return None
 
-    def _commanded(
+    def _handle_command(
         self, body: control_pb2.CommandRequest
     ) -> control_pb2.CommandResponse | OperationError:
         """Handle an operator's command for a manual failover; return the response."""
@@ -221,82 +231,88 @@ class PrimaryBackupCore:
         if successor != node:
             return NotLeader(successor, state.config_epoch)
         if self.primary is None:
-            if not self.monitor.down(self._now_ns):
+            if not self.monitor.is_primary_down(self._now_ns):
                 return NotLeader(state.primary, state.config_epoch)
-            self.monitor.ordered = True
+            self.monitor.failover_ordered = True
             replaces = "" if state.primary == node else f" to replace {state.primary}"
             response.words = f"{node} is requesting votes{replaces}"
         return response
 
     # Messages.
 
-    def _receive(self, sender: NodeId, message: primary_backup_pb2.PrimaryBackupMessage) -> None:
+    def _dispatch_message(
+        self, sender: NodeId, message: primary_backup_pb2.PrimaryBackupMessage
+    ) -> None:
         monitor, now_ns = self.monitor, self._now_ns
         kind = message.WhichOneof("kind")
         match kind:
             case "replicate" | "resync_chunk":
-                if self._follows(sender, message.epoch):
-                    monitor.heard(now_ns)
-                    self._follow(sender, message)
+                if self._accept_primary(sender, message.epoch):
+                    monitor.record_primary_contact(now_ns)
+                    self._on_replication_message(sender, message)
             case "replicated" | "resync_taken" | "resync_lost":
                 primary = self.primary
                 if primary is not None and primary.epoch == message.epoch:
                     if kind == "replicated":
-                        primary.answered(now_ns, sender, message.replicated)
+                        primary.on_replication_response(now_ns, sender, message.replicated)
                     elif kind == "resync_taken":
-                        primary.resync_taken(now_ns, sender, message.resync_taken)
+                        primary.on_resync_acknowledged(now_ns, sender, message.resync_taken)
                     else:
-                        primary.resync_lost(now_ns, sender, message.resync_lost)
-                    primary.confirm(now_ns)
+                        primary.on_resync_lost(now_ns, sender, message.resync_lost)
+                    primary.confirm_promotion(now_ns)
             case "superseded":
-                monitor.promised_elsewhere(message.superseded.promised_epoch)
+                monitor.record_peer_epoch(message.superseded.promised_epoch)
                 if self.primary and message.superseded.promised_epoch > self.primary.epoch:
                     self._demote()
             case "ask_down":
-                answer = self.replica.message()
-                answer.down_opinion.down = self.primary is None and monitor.down(now_ns)
+                answer = self.replica.new_message()
+                answer.down_opinion.down = self.primary is None and monitor.is_primary_down(now_ns)
                 self.replica.send(sender, answer)
             case "down_opinion" if self.primary is None:
-                monitor.opinion(now_ns, sender, message.down_opinion.down)
+                monitor.on_down_report(now_ns, sender, message.down_opinion.down)
             case "ask_failover":
                 serves = self.primary is not None
-                monitor.vote(now_ns, sender, message.ask_failover.new_epoch, serves)
+                monitor.on_vote_request(now_ns, sender, message.ask_failover.new_epoch, serves)
             case "failover_vote" if self.primary is None:
                 vote = message.failover_vote
-                monitor.promised_elsewhere(vote.promised_epoch)
+                monitor.record_peer_epoch(vote.promised_epoch)
                 position = (vote.last_epoch, vote.last_index) if vote.granted else None
-                monitor.voted(now_ns, sender, vote.new_epoch, position)
+                monitor.record_vote(now_ns, sender, vote.new_epoch, position)
             case "promote":
                 self._on_promote(sender, message.promote.new_epoch)
         self._take_over_if_decided()
 
-    def _follows(self, sender: NodeId, epoch: int) -> bool:
-        """Return whether this node accepts ``sender`` as primary of ``epoch``; if not, notify it.
+    def _accept_primary(self, sender: NodeId, epoch: int) -> bool:
+        """Return whether this node accepts ``sender`` as the primary of ``epoch``.
 
-        With fencing, a node that has voted for a newer epoch refuses, even if it does not know the
-        new primary yet.
+        A sender that is rejected is told the current epoch. With fencing, a node that has voted in
+        a newer epoch rejects the sender even if it does not know the new primary yet.
         """
         state = self.replica.state
         if self._settings.fencing and epoch < state.epoch:
             self.replica.counters.fenced += 1
-            refusal = self.replica.message()
+            refusal = self.replica.new_message()
             refusal.superseded.promised_epoch = state.epoch
             self.replica.send(sender, refusal)
             return False
         if (epoch, sender) != (state.config_epoch, state.primary):
             # Without fencing, an old primary learns of its successor from this.
-            notice = self.replica.message()
-            notice.down_opinion.down = self.primary is None and self.monitor.down(self._now_ns)
+            notice = self.replica.new_message()
+            notice.down_opinion.down = self.primary is None and self.monitor.is_primary_down(
+                self._now_ns
+            )
             self.replica.send(sender, notice)
             return False
         return True
 
-    def _follow(self, sender: NodeId, message: primary_backup_pb2.PrimaryBackupMessage) -> None:
+    def _on_replication_message(
+        self, sender: NodeId, message: primary_backup_pb2.PrimaryBackupMessage
+    ) -> None:
         assert self.primary is None, "an epoch has one primary"
         if message.WhichOneof("kind") == "replicate":
-            standby.follow(self.replica, sender, message.replicate)
+            standby.handle_replicate(self.replica, sender, message.replicate)
         else:
-            self._incoming.take(self.replica, sender, message.resync_chunk)
+            self._incoming.on_chunk(self.replica, sender, message.resync_chunk)
 
     # Changes of role.
 
@@ -306,7 +322,7 @@ class PrimaryBackupCore:
             self._become_primary(epoch)
 
     def _take_over_if_decided(self) -> None:
-        """Become the primary if this node's monitor has chosen its own replica."""
+        """Become the primary if the failover that this node runs has selected this node."""
         failover = self.monitor.failover
         if (
             self.primary is None
@@ -323,11 +339,11 @@ class PrimaryBackupCore:
         takes_over = replica.state.primary not in ("", replica.node)
         replica.save_state(config_epoch=epoch, primary=replica.node)
         self.monitor.failover = None
-        self._incoming = Incoming()
+        self._incoming = IncomingResync()
         delay_ns = self._settings.promotion_delay_ns if takes_over else 0
         self.primary = Primary(replica, self._now_ns, delay_ns)
 
-    def _adopt(self, epoch: int, primary: NodeId) -> None:
+    def _adopt_epoch(self, epoch: int, primary: NodeId) -> None:
         """Accept a newer epoch and its primary."""
         replica = self.replica
         if self.primary is not None:
@@ -340,14 +356,14 @@ class PrimaryBackupCore:
             if epoch > replica.state.epoch:
                 changes["voted_for"] = primary
         replica.save_state(**changes)
-        self.monitor.suspects = False
-        self.monitor.heard(self._now_ns)
+        self.monitor.suspects_primary = False
+        self.monitor.record_primary_contact(self._now_ns)
 
     def _demote(self) -> None:
         assert self.primary is not None, "only a primary is demoted"
         self.primary.step_down("", self.primary.epoch)
         self.primary = None
-        self.monitor.abdicated(self._now_ns)
+        self.monitor.on_demotion(self._now_ns)
 
     def _check_lease(self) -> None:
         if self.primary is not None and not self.primary.holds_lease(self._now_ns):
@@ -359,7 +375,7 @@ class PrimaryBackupCore:
         if self.primary is not None:
             return self.replica.node if self.primary.confirmed else ""
         state = self.replica.state
-        hidden = self.monitor.suspects or state.primary == self.replica.node
+        hidden = self.monitor.suspects_primary or state.primary == self.replica.node
         return "" if hidden else state.primary
 
     def _role(self) -> event_pb2.Role.ValueType:
@@ -369,11 +385,11 @@ class PrimaryBackupCore:
             return event_pb2.ROLE_CANDIDATE
         return event_pb2.ROLE_FOLLOWER
 
-    def _end(self) -> list[Effect]:
+    def _collect_effects(self) -> list[Effect]:
         """Emit an event if the role, epoch or known primary changed; return the effects."""
         current = (self._role(), self.replica.state.config_epoch, self._known_primary())
-        if current != self._told:
-            self._told = current
+        if current != self._reported_role:
+            self._reported_role = current
             role, term, leader = current
-            self.replica.observe(event_pb2.RoleChanged(role=role, term=term, leader=leader))
+            self.replica.emit_event(event_pb2.RoleChanged(role=role, term=term, leader=leader))
         return self.replica.take_effects()

@@ -25,7 +25,7 @@ from replication.protocol import (
     StorageRequest,
     StorageResponse,
     is_read,
-    keys_of,
+    request_keys,
 )
 from replication.v1 import storage_pb2
 
@@ -34,7 +34,7 @@ Token: TypeAlias = tuple[Epoch, Epoch]
 
 
 class PrimaryBackupInvariants:
-    """Checks one cluster; implements ``replication.simulation.invariants.Watcher``."""
+    """Checks one cluster; implements ``replication.simulation.invariants.InvariantWatcher``."""
 
     def __init__(self, settings: PrimaryBackupSettings, nodes: Sequence[NodeId]) -> None:
         self._lossless = is_lossless(settings, len(nodes))
@@ -48,7 +48,7 @@ class PrimaryBackupInvariants:
         self._acknowledged_index: Index = 0
         # The request is kept so that its id stays unique.
         self._read_floors: dict[tuple[NodeId, int], tuple[StorageRequest, Index]] = {}
-        self._void = False  # a disk was wiped
+        self._disk_wiped = False  # a disk was wiped
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
         """Do nothing: these checks do not depend on clocks."""
@@ -57,7 +57,7 @@ class PrimaryBackupInvariants:
         """Check that a restarted node has not forgotten an epoch that it had exposed to others."""
         assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
         self._checked[node] = (0, 0)
-        assert self._void or core.replica.state.epoch >= self._epochs[node], (
+        assert self._disk_wiped or core.replica.state.epoch >= self._epochs[node], (
             f"Epochs do not go back: {node} had announced epoch {self._epochs[node]}, but "
             f"restarted in epoch {core.replica.state.epoch}"
         )
@@ -71,11 +71,15 @@ class PrimaryBackupInvariants:
             self._read_floors.setdefault((node, id(body)), (body, self._acknowledged_index))
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Token | None:
-        """Check the log; return what to check when the step is released."""
+        """Check a node's log after a simulation step, and return the token for ``released``.
+
+        The token is (the node's epoch, the epoch of which it is primary or 0). It is None once a
+        disk has been wiped, because checking stops then.
+        """
         assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
-        if self._void:
+        if self._disk_wiped:
             return None
-        self._register(node, core)
+        self._check_log_matching(node, core)
         for effect in effects if self._lossless else ():
             if isinstance(effect, Observe) and effect.event.HasField("log_truncated"):
                 assert not effect.event.log_truncated.acknowledged, (
@@ -86,10 +90,14 @@ class PrimaryBackupInvariants:
         return (core.replica.state.epoch, 0 if primary is None else primary.epoch)
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Check the epoch and the primary that others may now learn of."""
+        """Check that a node's epoch never decreases, and that each epoch has only one primary.
+
+        This is called once the effects of a step have left the node, with the ``token`` that
+        ``stepped`` returned.
+        """
         assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
         assert isinstance(token, tuple), "the token must come from this checker"
-        if self._void:
+        if self._disk_wiped:
             return
         epoch, leads = token
         assert epoch >= self._epochs[node], (
@@ -103,36 +111,37 @@ class PrimaryBackupInvariants:
             f"An epoch has one primary: {first} and {node} are both primary in epoch {leads}"
         )
         if self._lossless:
-            self._holds_acknowledged(node, core, leads)
+            self._check_has_acknowledged_writes(node, core, leads)
 
     def replied(
         self, node: NodeId, body: StorageRequest, result: StorageResponse | OperationError
     ) -> None:
-        """Note acknowledged writes; check that reads are fresh."""
-        if self._void or isinstance(result, OperationError) or not self._lossless:
+        """Record an acknowledged write, or check that a read at the primary is not stale."""
+        if self._disk_wiped or isinstance(result, OperationError) or not self._lossless:
             return
         index, epoch = result.served.log_index, result.served.term
         if not is_read(body):
             known = self._acknowledged.setdefault(index, epoch)
             assert known == epoch, (
-                f"One record per index: a write to {_keys(body)} was acknowledged at index "
+                f"One record per index: a write to {_format_keys(body)} was acknowledged at index "
                 f"{index} in epoch {epoch}, and another write at that index in epoch {known}"
             )
             self._acknowledged_index = max(self._acknowledged_index, index)
             return
         _, floor = self._read_floors.pop((node, id(body)), (body, 0))
         assert index >= floor, (
-            f"Reads of a primary see acknowledged writes: {node} read {_keys(body)} at index "
+            f"Reads of a primary see acknowledged writes: {node} read {_format_keys(body)} at "
+            "index "
             f"{index}, but the write at index {floor} was acknowledged before the read began"
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
         """Stop checking if a disk was wiped: no mode tolerates that."""
         if wiped:
-            self._void = True
+            self._disk_wiped = True
 
-    def _register(self, node: NodeId, core: PrimaryBackupCore) -> None:
-        """Check log matching by induction: index and epoch identify a record."""
+    def _check_log_matching(self, node: NodeId, core: PrimaryBackupCore) -> None:
+        """Check that records with the same index and epoch are identical on all nodes."""
         log = core.replica.log
         last_index, last_epoch = self._checked[node]
         if not log.matches(last_index, last_epoch):
@@ -142,22 +151,25 @@ class PrimaryBackupInvariants:
             seen = (log.data_at(index), log.epoch_at(index - 1))
             known = self._records.setdefault(key, seen)
             assert known == seen, (
-                f"Logs that agree somewhere agree before: record {index} of epoch {key[1]} on "
+                f"Log matching: record {index} of epoch {key[1]} on "
                 f"{node} differs from the first copy seen"
             )
         self._checked[node] = (log.last_index, log.last_term)
 
-    def _holds_acknowledged(self, node: NodeId, core: PrimaryBackupCore, leads: Epoch) -> None:
+    def _check_has_acknowledged_writes(
+        self, node: NodeId, core: PrimaryBackupCore, primary_epoch: Epoch
+    ) -> None:
         log = core.replica.log
         for index, epoch in self._acknowledged.items():
-            assert epoch >= leads or log.matches(index, epoch), (
-                f"No acknowledged write is lost: {node} is the primary of epoch {leads}, but "
+            assert epoch >= primary_epoch or log.matches(index, epoch), (
+                f"No acknowledged write is lost: {node} is the primary of epoch {primary_epoch}, "
+                "but "
                 f"lacks acknowledged record {index} of epoch {epoch}"
             )
 
 
-def _keys(body: StorageRequest) -> str:
-    return ", ".join(keys_of(body))
+def _format_keys(body: StorageRequest) -> str:
+    return ", ".join(request_keys(body))
 
 
 invariants = PrimaryBackupInvariants

@@ -15,11 +15,12 @@ Epoch: TypeAlias = raft.Term
 
 
 class Log(raft.Log):
-    """Raft's log, which also knows where every epoch began; a checkpoint has the earlier records.
+    """The replication log: Raft's log, extended with the first index of every epoch.
 
-    An index is PostgreSQL's LSN or Redis's offset. An epoch has one primary, as a term has one
-    leader. The start of every epoch is kept for ever, as in PostgreSQL's timeline history files: it
-    shows where two logs diverged even if the records are long gone.
+    An index corresponds to PostgreSQL's LSN or Redis's offset. An epoch has one primary, as a Raft
+    term has one leader. Old records are replaced by a checkpoint, but the start of every epoch is
+    kept for ever, as in PostgreSQL's timeline history files. It shows where two logs diverged even
+    after the records are gone.
     """
 
     def __init__(self) -> None:
@@ -29,16 +30,16 @@ class Log(raft.Log):
         self._starts: list[Index] = []
 
     def epoch_at(self, index: Index) -> Epoch:
-        """Return the epoch of the record at ``index``, trimmed or not."""
+        """Return the epoch of the record at ``index``, even if that record has been trimmed."""
         position = bisect_right(self._starts, index)
         return self._epochs[position - 1] if position else 0
 
     def matches(self, index: Index, term: Epoch) -> bool:
-        """Return whether there is, or was, a record of this epoch at ``index``."""
+        """Return whether the record at ``index``, even if trimmed, belongs to epoch ``term``."""
         return index <= self.last_index and self.epoch_at(index) == term
 
-    def last_not_above(self, index: Index, term: Epoch) -> Index:
-        """Return the last index, at most ``index``, whose epoch is at most this one."""
+    def last_index_with_term_at_most(self, index: Index, term: Epoch) -> Index:
+        """Return the highest index up to ``index`` whose epoch is at most ``term``."""
         position = bisect_right(self._epochs, term)
         end = self._starts[position] - 1 if position < len(self._starts) else self.last_index
         return min(index, end, self.last_index)
@@ -47,7 +48,7 @@ class Log(raft.Log):
         """Return (epoch, index of its first record) for every epoch."""
         return [*zip(self._epochs, self._starts, strict=True)]
 
-    def history(self, until: Index | None = None) -> list[primary_backup_pb2.EpochStart]:
+    def epoch_history(self, until: Index | None = None) -> list[primary_backup_pb2.EpochStart]:
         """Return where each epoch begins, up to index ``until``."""
         return [
             primary_backup_pb2.EpochStart(epoch=epoch, index=start)
@@ -69,17 +70,28 @@ class Log(raft.Log):
         return super().truncate(from_index)
 
     def trim(self, until: Index) -> Write:
-        """Drop the records up to ``until``, which are all on disk; return what to erase there."""
+        """Drop the records up to index ``until``; return the disk write that erases them.
+
+        All of those records must already have been written to disk.
+        """
         return self.compact(until)[0]
 
-    def begin_at(self, index: Index, history: Sequence[primary_backup_pb2.EpochStart]) -> None:
-        """Restart the log after a checkpoint at ``index``."""
+    def restart_at_checkpoint(
+        self, index: Index, history: Sequence[primary_backup_pb2.EpochStart]
+    ) -> None:
+        """Empty the log so that it continues after a checkpoint at ``index``.
+
+        ``history`` gives the first index of each epoch.
+        """
         self._epochs = [start.epoch for start in history if start.index <= index]
         self._starts = [start.index for start in history if start.index <= index]
         self.restart(index, self.epoch_at(index))
 
     def load(self, saved: Iterable[tuple[bytes, Epoch, bytes]]) -> None:
-        """Append (key, epoch, record) as read from disk; raise CorruptStore if they do not fit."""
+        """Append the records read from disk, given as (store key, epoch, serialised record).
+
+        Raises CorruptStore if a record is missing or the epochs decrease.
+        """
         self.restore(raft_pb2.LogStart(index=self.last_index, term=self.last_term), saved)
 
 
@@ -87,7 +99,7 @@ KEYS_SPACE = "kv"
 
 
 class Database:
-    """The keys after record ``applied_index``, with one version each.
+    """The key-value state that results from applying the log up to ``applied_index``.
 
     A standby that followed a replaced primary may have to *rewind* (PostgreSQL's ``pg_rewind``). So
     the version that a record replaced is kept as long as the record is in the log.
@@ -130,13 +142,13 @@ class Database:
                 else:
                     del self._versions[key]
 
-    def forget(self, records: int) -> None:
+    def drop_undo_records(self, records: int) -> None:
         """Drop the undo information of the oldest ``records`` records."""
         for _ in range(records):
             self._undo.popleft()
 
     def replace(self, index: Index, keys: Iterable[tuple[str, storage_pb2.Version]]) -> None:
-        """Become a copy of another database as it was at ``index``."""
+        """Replace all contents with ``keys``, the state of a database at log index ``index``."""
         self.applied_index = index
         self._versions = dict(keys)
         self._undo.clear()

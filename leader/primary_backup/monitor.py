@@ -27,7 +27,7 @@ from replication.v1 import event_pb2
 Position: TypeAlias = tuple[int, int]  # (epoch, index) of the last record
 
 # Spreads the requests for votes of monitors that suspect the primary at the same moment.
-JITTER_SHARE = 4
+JITTER_DIVISOR = 4
 JITTER_NS_MAX = 1_000_000_000  # Redis: up to 1 s
 # Caps on the settings while a cluster has no primary yet, so that it starts quickly.
 FIRST_HEARTBEAT_NS = 50_000_000
@@ -53,22 +53,26 @@ class Monitor:
         self._replica = replica
         self._rng = rng
         self.heard_ns = 0  # last contact with the primary
-        self.suspects = False
+        self.suspects_primary = False
         self.failover: Failover | None = None
-        self._down_ns = 0  # suspected if silent until then
+        self._suspect_at_ns = 0  # suspected if silent until then
         self._quiet_until_ns = 0  # this monitor starts no failover before then
-        self._repeat_ns = 0
-        self._agree: set[NodeId] = set()
-        self._promised_elsewhere = 0  # the newest epoch that another node voted in
+        self._resend_due_ns = 0
+        self._agreeing_nodes: set[NodeId] = set()
+        self._highest_peer_epoch = 0  # the newest epoch that another node voted in
         self._manual = replica.settings.failover is FailoverMode.MANUAL
-        self.ordered = False  # an operator has ordered a failover
+        self.failover_ordered = False  # an operator has ordered a failover
 
     def start(self, now_ns: int) -> None:
-        """Start monitoring. A restarted node may have heard from a primary just before."""
+        """Start the timer after which the primary is suspected.
+
+        A restarted node waits as if it had just heard from the primary, because it may have done so
+        before the restart.
+        """
         self.heard_ns = now_ns
-        at_once = self._replica.state.epoch == 0 or self._resumes
-        self._down_ns = now_ns + (self._heartbeat_ns if at_once else self._timeout_ns)
-        self._quiet_until_ns = self._down_ns + self._jitter_ns()
+        at_once = self._replica.state.epoch == 0 or self._resumes_as_primary
+        self._suspect_at_ns = now_ns + (self._heartbeat_ns if at_once else self._timeout_ns)
+        self._quiet_until_ns = self._suspect_at_ns + self._jitter_ns()
         if not self._replica.state.primary:
             # Stagger by priority, so that a preferred node reaches all voters before the next one
             # becomes a candidate.
@@ -76,85 +80,89 @@ class Monitor:
             self._quiet_until_ns += rank * FIRST_TIMEOUT_NS
 
     @property
-    def _resumes(self) -> bool:
-        """Whether this node was the primary and resumes that role, as failover is manual."""
+    def _resumes_as_primary(self) -> bool:
+        """Whether this node was the last primary and, with manual failover, resumes that role."""
         return self._manual and self._replica.state.primary == self._replica.node
 
     @property
-    def _waits_for_nobody(self) -> bool:
-        """Whether there is no primary that may still be alive."""
-        return not self._replica.state.primary or self._resumes
+    def _has_no_live_primary(self) -> bool:
+        """Whether the cluster certainly has no running primary.
+
+        That is the case if it has never had one, or if this node was the primary and is about to
+        resume that role.
+        """
+        return not self._replica.state.primary or self._resumes_as_primary
 
     @property
     def _heartbeat_ns(self) -> int:
         heartbeat_ns = self._replica.settings.heartbeat_ns
-        return min(heartbeat_ns, FIRST_HEARTBEAT_NS) if self._waits_for_nobody else heartbeat_ns
+        return min(heartbeat_ns, FIRST_HEARTBEAT_NS) if self._has_no_live_primary else heartbeat_ns
 
     @property
     def _timeout_ns(self) -> int:
         timeout_ns = self._replica.settings.detection_timeout_ns
-        return min(timeout_ns, FIRST_TIMEOUT_NS) if self._waits_for_nobody else timeout_ns
+        return min(timeout_ns, FIRST_TIMEOUT_NS) if self._has_no_live_primary else timeout_ns
 
     def _jitter_ns(self) -> int:
-        return self._rng.randrange(max(1, min(self._timeout_ns // JITTER_SHARE, JITTER_NS_MAX)))
+        return self._rng.randrange(max(1, min(self._timeout_ns // JITTER_DIVISOR, JITTER_NS_MAX)))
 
-    def heard(self, now_ns: int) -> None:
+    def record_primary_contact(self, now_ns: int) -> None:
         """Note a message from the current primary."""
         self.heard_ns = now_ns
-        self._down_ns = now_ns + self._timeout_ns
+        self._suspect_at_ns = now_ns + self._timeout_ns
         self.failover = None
-        self.ordered = False
-        if self.suspects:
-            self.suspects = False
-            self._replica.observe(event_pb2.PeerTrusted(peer=self._replica.state.primary))
+        self.failover_ordered = False
+        if self.suspects_primary:
+            self.suspects_primary = False
+            self._replica.emit_event(event_pb2.PeerTrusted(peer=self._replica.state.primary))
 
-    def promised_elsewhere(self, epoch: int) -> None:
-        """Note an epoch that another node has voted in: a failover needs a newer one."""
-        self._promised_elsewhere = max(self._promised_elsewhere, epoch)
+    def record_peer_epoch(self, epoch: int) -> None:
+        """Record that a peer has voted in ``epoch``, so that the next failover uses a later one."""
+        self._highest_peer_epoch = max(self._highest_peer_epoch, epoch)
 
-    def abdicated(self, now_ns: int) -> None:
-        """Note that this node was the primary and knows no other: a failover is due."""
+    def on_demotion(self, now_ns: int) -> None:
+        """Schedule a failover after this node has stepped down without knowing a successor."""
         self.heard_ns = now_ns
-        self._down_ns = now_ns
+        self._suspect_at_ns = now_ns
         self._quiet_until_ns = now_ns + self._timeout_ns + self._jitter_ns()
-        self.suspects = False
+        self.suspects_primary = False
         self.failover = None
 
-    def down(self, now_ns: int) -> bool:
+    def is_primary_down(self, now_ns: int) -> bool:
         """Return whether this monitor considers the primary down (S_DOWN)."""
-        return now_ns >= self._down_ns
+        return now_ns >= self._suspect_at_ns
 
     def wake(self, now_ns: int) -> None:
         """Run the failover steps that are due. Not called while this node is the primary."""
-        if not self.down(now_ns):
+        if not self.is_primary_down(now_ns):
             return
-        if not self.suspects:
-            self._suspect(now_ns)
+        if not self.suspects_primary:
+            self._suspect_primary(now_ns)
         failover = self.failover
         if failover is not None:
             if now_ns >= failover.until_ns:
                 self.failover = failover = None
                 self._quiet_until_ns = now_ns + self._jitter_ns()
             elif failover.decide_ns is not None and now_ns >= failover.decide_ns:
-                self._decide(failover)
-        if now_ns >= self._repeat_ns:
-            self._repeat_ns = now_ns + self._heartbeat_ns
+                self._choose_new_primary(failover)
+        if now_ns >= self._resend_due_ns:
+            self._resend_due_ns = now_ns + self._heartbeat_ns
             if failover is None:
                 # Opinions change: nodes that hear the primary again no longer agree.
-                self._agree = {self._replica.node}
-            self._ask()
-        self._stand_if_agreed(now_ns)
+                self._agreeing_nodes = {self._replica.node}
+            self._send_requests()
+        self._start_failover_if_agreed(now_ns)
 
     def wake_at(self) -> int:
-        """Return when ``wake`` next has something to do."""
-        if not self.suspects:
-            return self._down_ns
-        due = [self._repeat_ns]
+        """Return the time of the monitor's next timer, at which ``wake`` must be called."""
+        if not self.suspects_primary:
+            return self._suspect_at_ns
+        due = [self._resend_due_ns]
         if self.failover is not None:
             due.append(self.failover.until_ns)
             if self.failover.decide_ns is not None and not self.failover.target:
                 due.append(self.failover.decide_ns)
-        elif self._may_stand():
+        elif self._may_start_failover():
             due.append(self._quiet_until_ns)
         return min(due)
 
@@ -162,21 +170,25 @@ class Monitor:
     def _majority(self) -> int:
         return majority(len(self._replica.members))
 
-    def _suspect(self, now_ns: int) -> None:
-        self.suspects = True
-        self._agree = {self._replica.node}
-        self._repeat_ns = now_ns
+    def _suspect_primary(self, now_ns: int) -> None:
+        self.suspects_primary = True
+        self._agreeing_nodes = {self._replica.node}
+        self._resend_due_ns = now_ns
         self._quiet_until_ns = max(self._quiet_until_ns, now_ns + self._jitter_ns())
         primary = self._replica.state.primary
         if primary and primary != self._replica.node:
             silence = event_pb2.PeerSuspected(peer=primary, silence_ns=now_ns - self.heard_ns)
-            self._replica.observe(silence)
+            self._replica.emit_event(silence)
 
-    def _ask(self) -> None:
-        """Send the current phase's outstanding requests: down reports, votes, or the promotion."""
+    def _send_requests(self) -> None:
+        """Send or resend the requests of the current failover phase.
+
+        In turn, the phases ask the peers whether the primary is down, ask them for votes, and tell
+        the chosen node to become the primary.
+        """
         replica, failover = self._replica, self.failover
         for peer in replica.peers:
-            message = replica.message()
+            message = replica.new_message()
             if failover is None:
                 message.ask_down.SetInParent()
             elif not failover.target:
@@ -191,46 +203,56 @@ class Monitor:
 
     # O_DOWN.
 
-    def opinion(self, now_ns: int, sender: NodeId, down: bool) -> None:
+    def on_down_report(self, now_ns: int, sender: NodeId, down: bool) -> None:
         """Record whether another monitor considers the primary down."""
-        if self.suspects and down:
-            self._agree.add(sender)
-            self._stand_if_agreed(now_ns)
+        if self.suspects_primary and down:
+            self._agreeing_nodes.add(sender)
+            self._start_failover_if_agreed(now_ns)
         elif not down:
-            self._agree.discard(sender)
+            self._agreeing_nodes.discard(sender)
 
-    def _may_stand(self) -> bool:
+    def _may_start_failover(self) -> bool:
         if self._manual and self._replica.state.primary:
-            return self.ordered or self._resumes
-        return len(self._agree) >= self._majority
+            return self.failover_ordered or self._resumes_as_primary
+        return len(self._agreeing_nodes) >= self._majority
 
-    def _stand_if_agreed(self, now_ns: int) -> None:
-        if self.failover is not None or not self._may_stand() or now_ns < self._quiet_until_ns:
+    def _start_failover_if_agreed(self, now_ns: int) -> None:
+        if (
+            self.failover is not None
+            or not self._may_start_failover()
+            or now_ns < self._quiet_until_ns
+        ):
             return
         replica = self._replica
-        epoch = max(replica.state.epoch, self._promised_elsewhere) + 1
+        epoch = max(replica.state.epoch, self._highest_peer_epoch) + 1
         replica.counters.failovers += 1
         replica.save_state(epoch=epoch, voted_for=replica.node)
         self.failover = Failover(epoch, now_ns + self._timeout_ns)
-        replica.observe(event_pb2.ElectionStarted(term=epoch, silence_ns=now_ns - self.heard_ns))
-        self._repeat_ns = now_ns + self._heartbeat_ns
-        self._ask()
-        self.voted(now_ns, replica.node, epoch, self.position())
+        replica.emit_event(event_pb2.ElectionStarted(term=epoch, silence_ns=now_ns - self.heard_ns))
+        self._resend_due_ns = now_ns + self._heartbeat_ns
+        self._send_requests()
+        self.record_vote(now_ns, replica.node, epoch, self.log_position())
 
     # The failover.
 
-    def position(self) -> Position:
+    def log_position(self) -> Position:
         """Return the epoch and the index of the last record in this node's log."""
         return (self._replica.log.last_term, self._replica.log.last_index)
 
-    def vote(self, now_ns: int, candidate: NodeId, epoch: int, serves: bool) -> None:
-        """Answer a request for a vote in ``epoch``. ``serves``: this node is the primary."""
+    def on_vote_request(self, now_ns: int, candidate: NodeId, epoch: int, is_primary: bool) -> None:
+        """Grant or refuse a candidate's request for a vote in ``epoch``.
+
+        ``is_primary`` says whether this node is currently the primary, in which case it refuses.
+        """
         replica = self._replica
         state = replica.state
         voted_for = state.voted_for if epoch == state.epoch else ""
-        primary_down = self.down(now_ns) or (self._manual and candidate == state.primary)
+        primary_down = self.is_primary_down(now_ns) or (self._manual and candidate == state.primary)
         granted = (
-            not serves and primary_down and epoch >= state.epoch and voted_for in ("", candidate)
+            not is_primary
+            and primary_down
+            and epoch >= state.epoch
+            and voted_for in ("", candidate)
         )
         if granted:
             replica.counters.votes_granted += 1
@@ -240,9 +262,9 @@ class Monitor:
             self._quiet_until_ns = now_ns + self._timeout_ns + self._jitter_ns()
         else:
             replica.counters.votes_refused += 1
-        replica.observe(event_pb2.VoteCast(term=epoch, candidate=candidate, granted=granted))
-        last_epoch, last_index = self.position()
-        answer = replica.message()
+        replica.emit_event(event_pb2.VoteCast(term=epoch, candidate=candidate, granted=granted))
+        last_epoch, last_index = self.log_position()
+        answer = replica.new_message()
         answer.failover_vote.new_epoch = epoch
         answer.failover_vote.granted = granted
         answer.failover_vote.promised_epoch = state.epoch
@@ -250,8 +272,14 @@ class Monitor:
         answer.failover_vote.last_index = last_index
         replica.send(candidate, answer)
 
-    def voted(self, now_ns: int, voter: NodeId, epoch: int, position: Position | None) -> None:
-        """Record a vote with the voter's log position, or a refusal (None)."""
+    def record_vote(
+        self, now_ns: int, voter: NodeId, epoch: int, position: Position | None
+    ) -> None:
+        """Record a response to a vote request, and choose the new primary once enough have voted.
+
+        ``position`` is the (epoch, index) of the voter's last log record, or None if the voter
+        refused.
+        """
         failover = self.failover
         if failover is None or failover.epoch != epoch or failover.target:
             return
@@ -263,13 +291,13 @@ class Monitor:
             return
         answered = len(failover.votes) + len(failover.refused)
         if self._replica.lossless or answered == len(self._replica.members):
-            self._decide(failover)
+            self._choose_new_primary(failover)
         elif failover.decide_ns is None:
             # With lossless settings any majority will do. Otherwise acknowledged writes may be on
             # few nodes, and a voter that answers a little later may have more of them.
             failover.decide_ns = now_ns + self._heartbeat_ns
 
-    def _decide(self, failover: Failover) -> None:
+    def _choose_new_primary(self, failover: Failover) -> None:
         if failover.target:
             return
         node, rank = self._replica.node, self._replica.settings.rank
@@ -277,4 +305,4 @@ class Monitor:
             failover.votes,
             key=lambda voter: (failover.votes[voter], -rank(voter), voter == node, voter),
         )
-        self._ask()
+        self._send_requests()

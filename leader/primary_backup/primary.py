@@ -2,15 +2,26 @@
 
 from collections import deque
 
-from leader.primary_backup.progress import UNANSWERED_MAX, Standby, Transfer
+from leader.primary_backup.progress import INFLIGHT_MESSAGES_MAX, ResyncTransfer, Standby
 from leader.primary_backup.replica import Replica
-from leader.primary_backup.settings import Mode, lossless_standbys, reached_by
+from leader.primary_backup.settings import (
+    Mode,
+    nth_highest_value,
+    standbys_needed_for_lossless_failover,
+)
 from leader.raft.deadlines import Deadlines
 from leader.raft.log import Index
 from leader.raft.membership import majority
 from leader.raft.reads import Keys
-from leader.raft.state_machine import Outcome, write_response
-from leader.raft.writes import Check, Command, checks_of, conflict, holds, versions_of
+from leader.raft.state_machine import Outcome, build_write_response
+from leader.raft.writes import (
+    Check,
+    Command,
+    conflict_error,
+    passes_check,
+    preconditions_of,
+    versions_written_by,
+)
 from leader.v1 import primary_backup_pb2
 from replication.errors import Conflict, LeadershipLost, NotLeader, Overloaded, QuorumTimeout
 from replication.protocol import NodeId, RequestId
@@ -18,22 +29,22 @@ from replication.v1 import event_pb2, storage_pb2
 
 
 class Primary:
-    """The primary role of one node in one epoch.
+    """The primary role of one node in one epoch: accepts writes and replicates them.
 
-    Everything that comes in between two calls of ``flush`` shares one message per standby and one
-    write to disk. The messages are listed before the write, so standbys write at the same time. The
-    primary's own copy counts at once: effects that depend on it are listed after the ``Persist``.
+    All requests that arrive between two calls of ``flush`` share one message per standby and one
+    disk write. The messages are queued before the disk write, so standbys write in parallel. The
+    primary's own copy counts immediately, because effects that depend on it are queued after the
+    ``Persist``.
 
-    Two indices follow from what the standbys have:
-
-    * ``commit_index``: what reads see and standbys apply. Every majority includes a holder, unless
-      the mode asks for fewer standbys than that. As in Raft §5.4.2, records of older epochs are
-      committed by a later one of this epoch, never by counting copies.
-    * the acknowledged index: on as many standbys as the mode asks for.
+    The progress of the standbys determines two indexes. Records up to ``commit_index`` are visible
+    to reads and are applied by standbys. Every majority includes a node that has them, unless the
+    mode requires fewer standbys than that. As in Raft §5.4.2, records of older epochs are committed
+    by a later record of this epoch, never by counting copies. Records up to the acknowledged index
+    are on as many standbys as the mode requires.
     """
 
     def __init__(self, replica: Replica, now_ns: int, delay_ns: int = 0) -> None:
-        """Begin to serve after ``delay_ns``."""
+        """Take the primary role; clients are served after ``delay_ns`` at the earliest."""
         self.replica = replica
         self.epoch = replica.state.config_epoch
         settings = replica.settings
@@ -41,27 +52,29 @@ class Primary:
         self.standbys = {
             peer: Standby(peer, next_index, now_ns, settings.lease_ns) for peer in replica.peers
         }
-        self._opens_ns = now_ns + delay_ns
+        self._serve_from_ns = now_ns + delay_ns
         # Without fencing a promoted node needs no answers before it serves.
-        self._asks_nobody = not settings.fencing or not replica.peers
-        self.confirmed = self._asks_nobody and not delay_ns
+        self._needs_no_confirmation = not settings.fencing or not replica.peers
+        self.confirmed = self._needs_no_confirmation and not delay_ns
         self.standbys_needed = settings.standbys_needed(len(replica.members))
-        self.alone = False  # semi-sync: fell back to async
-        self._lossless_standbys = lossless_standbys(len(replica.members))
+        self.is_async_fallback = False  # semi-sync: fell back to async
+        self._lossless_standbys = standbys_needed_for_lossless_failover(len(replica.members))
         self._lease_until_ns = now_ns + settings.detection_timeout_ns  # for the first answers
         self._heartbeat_due_ns = now_ns
         self._writes: dict[Index, tuple[RequestId, type[Command]]] = {}
         self._write_deadlines: Deadlines[Index] = Deadlines(self._writes)
         # Replies that wait for a record to commit: its index, and the keys to read or the conflict.
-        self._answers: dict[RequestId, tuple[Index, Keys | Conflict]] = {}
-        self._answer_deadlines: Deadlines[RequestId] = Deadlines(self._answers)
+        self._deferred_replies: dict[RequestId, tuple[Index, Keys | Conflict]] = {}
+        self._reply_deadlines: Deadlines[RequestId] = Deadlines(self._deferred_replies)
         # (index, appended at, keys)
         self._unacknowledged: deque[tuple[Index, int, list[str]]] = deque()
-        self._newest: dict[str, tuple[Index, storage_pb2.Version]] = {}  # not acknowledged yet
+        self._unacknowledged_versions: dict[
+            str, tuple[Index, storage_pb2.Version]
+        ] = {}  # not acknowledged yet
         self._transfers = 0
         for index in range(replica.commit_index + 1, next_index):
             data = replica.log.data_at(index)
-            self._note(index, primary_backup_pb2.LogRecord.FromString(data), now_ns)
+            self._track_unacknowledged(index, primary_backup_pb2.LogRecord.FromString(data), now_ns)
         # Commits the older epochs' records before the first read.
         self.first_index = self._append(primary_backup_pb2.LogRecord(epoch=self.epoch), now_ns)
 
@@ -70,44 +83,54 @@ class Primary:
     def submit_write(
         self, now_ns: int, request_id: RequestId, body: Command, deadline_ns: int
     ) -> None:
-        """Append a write. A compare-and-set is decided here, since one node orders all writes.
+        """Append a client's write to the log, or reject it if a precondition fails.
 
-        A conflict reveals the write that caused it, so the reply waits until that is committed.
+        The primary can evaluate a compare-and-set immediately, because it orders all writes. A
+        conflict error reveals the write that caused it, so that reply waits until the write is
+        committed.
         """
         replica = self.replica
         if len(self._unacknowledged) >= replica.settings.unacknowledged_records_max:
             replica.reply(request_id, Overloaded("too many writes are waiting for standbys"))
             return
-        for check in checks_of(body):
-            if not self._holds(check):
-                based_on, _ = self._newest.get(check.key, (0, None))
-                self._answer(request_id, based_on, conflict(check.key), deadline_ns)
+        for check in preconditions_of(body):
+            if not self._passes_check(check):
+                based_on, _ = self._unacknowledged_versions.get(check.key, (0, None))
+                self._reply_when_committed(
+                    request_id, based_on, conflict_error(check.key), deadline_ns
+                )
                 return
         replica.counters.writes += 1
         record = primary_backup_pb2.LogRecord(epoch=self.epoch)
-        for key, version in versions_of(body):
+        for key, version in versions_written_by(body):
             record.changes.add(key=key, version=version)
         index = self._append(record, now_ns)
         self._writes[index] = (request_id, type(body))
         self._write_deadlines.add(deadline_ns, index)
 
-    def _holds(self, check: Check) -> bool:
-        newest = self._newest.get(check.key)
-        return holds(check, self.replica.database.get(check.key) if newest is None else newest[1])
+    def _passes_check(self, check: Check) -> bool:
+        newest = self._unacknowledged_versions.get(check.key)
+        return passes_check(
+            check, self.replica.database.get(check.key) if newest is None else newest[1]
+        )
 
     def submit_read(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
         """Answer a read once the records of older epochs are committed (Raft §8)."""
-        self._answer(request_id, self.first_index, keys, deadline_ns)
+        self._reply_when_committed(request_id, self.first_index, keys, deadline_ns)
 
-    def _answer(
+    def _reply_when_committed(
         self, request_id: RequestId, based_on: Index, answer: Keys | Conflict, deadline_ns: int
     ) -> None:
-        """Reply once the record at ``based_on`` is committed: until then it may be lost."""
+        """Reply to a request once the log record at index ``based_on`` is committed.
+
+        Until then, the record may still be lost. ``answer`` is either the keys to read or the
+        conflict error to return.
+        """
         if based_on <= self.replica.commit_index:
             self._reply(request_id, answer)
             return
-        self._answers[request_id] = (based_on, answer)
-        self._answer_deadlines.add(deadline_ns, request_id)
+        self._deferred_replies[request_id] = (based_on, answer)
+        self._reply_deadlines.add(deadline_ns, request_id)
 
     def _reply(self, request_id: RequestId, answer: Keys | Conflict) -> None:
         result = answer if isinstance(answer, Conflict) else self.replica.read(answer)
@@ -116,11 +139,12 @@ class Primary:
     # Lease and timers.
 
     def holds_lease(self, now_ns: int) -> bool:
-        """Return whether a majority cannot have voted for another primary yet.
+        """Return whether the lease is still valid, so that no other primary can be elected yet.
 
-        Each node of a majority answered a message that was sent less than ``lease`` ago, and does
-        not vote within ``detection_timeout`` of its arrival. That period starts later than the
-        lease and lasts longer.
+        The lease is valid while a majority has responded to messages sent less than ``lease`` ago.
+        Those nodes do not vote within ``detection_timeout`` of receiving such a message, a period
+        that starts later than the lease and lasts longer. Without fencing, the result is always
+        True.
         """
         if not self.replica.settings.fencing:
             return True
@@ -129,11 +153,14 @@ class Primary:
             self._lease_until_ns = max(self._lease_until_ns, self._confirmed_until_ns(now_ns))
         return now_ns < self._lease_until_ns
 
-    def confirm(self, now_ns: int) -> bool:
-        """Return True once, when a majority has answered and this primary begins to serve."""
-        if self.confirmed or now_ns < self._opens_ns:
+    def confirm_promotion(self, now_ns: int) -> bool:
+        """Start serving if the promotion is complete; return True only on the call that does so.
+
+        The promotion delay must have passed and, with fencing, a majority must have responded.
+        """
+        if self.confirmed or now_ns < self._serve_from_ns:
             return False
-        if not self._asks_nobody:
+        if not self._needs_no_confirmation:
             if now_ns >= self._confirmed_until_ns(now_ns):
                 return False
             self._lease_until_ns = self._confirmed_until_ns(now_ns)
@@ -143,11 +170,11 @@ class Primary:
     def _confirmed_until_ns(self, now_ns: int) -> int:
         """Return when the lease expires, given the responses so far."""
         confirmed = [standby.confirmed_ns for standby in self.standbys.values()]
-        contact_ns = reached_by([now_ns, *confirmed], majority(len(self.replica.members)))
+        contact_ns = nth_highest_value([now_ns, *confirmed], majority(len(self.replica.members)))
         return contact_ns + self.replica.settings.lease_ns
 
     def flush(self, now_ns: int) -> None:
-        """Send standbys what they lack, write new records to disk, and acknowledge writes."""
+        """Send new records to the standbys, write them to disk, and acknowledge finished writes."""
         replica = self.replica
         heartbeat = now_ns >= self._heartbeat_due_ns
         if heartbeat:
@@ -156,19 +183,22 @@ class Primary:
             self._replicate(standby, now_ns, heartbeat)
         # Without standbys to wait for, this disk write itself commits the records.
         last_index = replica.log.last_index
-        replica.persist_log(last_index if self._needed() == 0 else replica.commit_index)
+        replica.persist_log(last_index if self._required_standbys() == 0 else replica.commit_index)
         if heartbeat:
-            self._review(now_ns)
-        self._acknowledge()
+            self._check_standbys(now_ns)
+        self._commit_and_acknowledge()
 
-    def expire(self, now_ns: int) -> None:
-        """Answer the requests whose deadline has passed. A write may still succeed."""
-        for index in self._write_deadlines.due(now_ns):
+    def expire_requests(self, now_ns: int) -> None:
+        """Fail the requests whose deadline has passed; such a write may still take effect.
+
+        In semi-sync mode, this also falls back to async if a write has waited for ``async_after``.
+        """
+        for index in self._write_deadlines.take_expired(now_ns):
             request_id, _ = self._writes.pop(index)
             acks = sum(peer.match_index >= index for peer in self.standbys.values())
-            self.replica.reply(request_id, QuorumTimeout(1 + acks, 1 + self._needed()))
-        for request_id in self._answer_deadlines.due(now_ns):
-            index, answer = self._answers.pop(request_id)
+            self.replica.reply(request_id, QuorumTimeout(1 + acks, 1 + self._required_standbys()))
+        for request_id in self._reply_deadlines.take_expired(now_ns):
+            index, answer = self._deferred_replies.pop(request_id)
             if isinstance(answer, Conflict):
                 error = Overloaded("an earlier write to the key is still waiting for standbys")
                 self.replica.reply(request_id, error)
@@ -176,48 +206,58 @@ class Primary:
             acks = sum(peer.match_index >= index for peer in self.standbys.values())
             self.replica.reply(request_id, QuorumTimeout(1 + acks, 1 + self._lossless_standbys))
         after_ns = self.replica.settings.async_after_ns
-        if after_ns is not None and not self.alone and self._unacknowledged:
+        if after_ns is not None and not self.is_async_fallback and self._unacknowledged:
             waited_ns = now_ns - self._unacknowledged[0][1]
             if waited_ns >= after_ns:
-                self.alone = True
-                self._tell_needed(f"a write waited {waited_ns // 10**6} ms for standbys")
+                self.is_async_fallback = True
+                self._report_required_standbys(
+                    f"a write waited {waited_ns // 10**6} ms for standbys"
+                )
 
     def due_ns(self) -> int:
-        """Return when this primary next has something to do."""
+        """Return the time of this primary's next timer."""
         due = [self._heartbeat_due_ns]
         due += [
             deadline_ns
-            for deadline_ns in (self._write_deadlines.next_ns(), self._answer_deadlines.next_ns())
+            for deadline_ns in (self._write_deadlines.next_ns(), self._reply_deadlines.next_ns())
             if deadline_ns is not None
         ]
         settings = self.replica.settings
-        if not self.confirmed and self._asks_nobody:
-            due.append(self._opens_ns)
+        if not self.confirmed and self._needs_no_confirmation:
+            due.append(self._serve_from_ns)
         if settings.fencing and self.standbys:
             due.append(self._lease_until_ns)
-        if settings.async_after_ns is not None and not self.alone and self._unacknowledged:
+        if (
+            settings.async_after_ns is not None
+            and not self.is_async_fallback
+            and self._unacknowledged
+        ):
             due.append(self._unacknowledged[0][1] + settings.async_after_ns)
         return min(due)
 
     # Responses from standbys.
 
-    def answered(self, now_ns: int, sender: NodeId, result: primary_backup_pb2.Replicated) -> None:
+    def on_replication_response(
+        self, now_ns: int, sender: NodeId, result: primary_backup_pb2.Replicated
+    ) -> None:
         """Handle a standby's response to records of this epoch."""
         standby = self.standbys[sender]
         if standby.transfer is not None:
             # A resync always runs to completion. Even a standby that matches our oldest record may
             # be unable to follow: its checkpoint may contain conflicting records after it.
-            standby.heard(now_ns, result.sent_ns)
+            standby.record_contact(now_ns, result.sent_ns)
         elif result.resync:
-            standby.heard(now_ns, result.sent_ns)
+            standby.record_contact(now_ns, result.sent_ns)
             if result.sent_ns >= standby.matched_ns:  # else it has caught up since
-                self._begin_transfer(standby)
+                self._begin_full_resync(standby)
         else:
-            hint = self.replica.log.last_not_above(result.hint_index, result.hint_epoch)
-            if standby.answered(now_ns, result, hint):
-                self._acknowledge()
+            hint = self.replica.log.last_index_with_term_at_most(
+                result.hint_index, result.hint_epoch
+            )
+            if standby.on_response(now_ns, result, hint):
+                self._commit_and_acknowledge()
 
-    def resync_taken(
+    def on_resync_acknowledged(
         self, now_ns: int, sender: NodeId, taken: primary_backup_pb2.ResyncTaken
     ) -> None:
         """Handle the acknowledgement of a resync chunk."""
@@ -226,23 +266,28 @@ class Primary:
         transfer = standby.transfer
         if transfer is None or transfer.number != taken.transfer:
             return
-        standby.outstanding_ns = None
-        if transfer.taken(taken.number):
+        standby.chunk_sent_ns = None
+        if transfer.acknowledge_chunk(taken.number):
             standby.transfer = None
             standby.matched_ns = now_ns
             standby.match_index = transfer.index
             standby.next_index = transfer.index + 1
-            self._acknowledge()
+            self._commit_and_acknowledge()
 
-    def resync_lost(self, now_ns: int, sender: NodeId, lost: primary_backup_pb2.ResyncLost) -> None:
-        """Restart a transfer: the standby has restarted since it began."""
+    def on_resync_lost(
+        self, now_ns: int, sender: NodeId, lost: primary_backup_pb2.ResyncLost
+    ) -> None:
+        """Restart a standby's full resync, because it lost the received chunks in a restart."""
         standby = self.standbys[sender]
         standby.heard_ns = now_ns
         if standby.transfer is not None and standby.transfer.number == lost.transfer:
-            self._begin_transfer(standby)
+            self._begin_full_resync(standby)
 
     def step_down(self, successor: NodeId, epoch: int) -> None:
-        """Fail all pending requests. Records that were neither sent nor stored are discarded."""
+        """Fail all pending requests, because this node is no longer the primary.
+
+        Records that were neither sent nor written to disk are discarded.
+        """
         replica = self.replica
         replica.counters.demotions += 1
         handed_index = replica.log.handed_index
@@ -253,7 +298,7 @@ class Primary:
                 replica.reply(request_id, NotLeader(successor, epoch))
             else:
                 replica.reply(request_id, LeadershipLost(self.epoch))
-        for request_id in self._answers:
+        for request_id in self._deferred_replies:
             replica.counters.redirects += 1
             replica.reply(request_id, NotLeader(successor, epoch))
 
@@ -261,108 +306,110 @@ class Primary:
 
     def _append(self, record: primary_backup_pb2.LogRecord, now_ns: int) -> Index:
         index = self.replica.append(self.epoch, record.SerializeToString())
-        self._note(index, record, now_ns)
+        self._track_unacknowledged(index, record, now_ns)
         return index
 
-    def _note(self, index: Index, record: primary_backup_pb2.LogRecord, now_ns: int) -> None:
+    def _track_unacknowledged(
+        self, index: Index, record: primary_backup_pb2.LogRecord, now_ns: int
+    ) -> None:
         """Note a record that is not acknowledged yet."""
         self._unacknowledged.append((index, now_ns, [change.key for change in record.changes]))
         for change in record.changes:
-            self._newest[change.key] = (index, change.version)
+            self._unacknowledged_versions[change.key] = (index, change.version)
 
     def _replicate(self, standby: Standby, now_ns: int, heartbeat: bool) -> None:
         replica = self.replica
         log, settings = replica.log, replica.settings
         if heartbeat and standby.transfer is not None:
-            standby.retry(now_ns, settings.lease_ns)
+            standby.retry_overdue_chunk(now_ns, settings.lease_ns)
         needs_resync = standby.next_index <= log.start_index  # needs records that were trimmed
         # A snapshot for an unresponsive standby would be outdated by the time it returns.
         responsive = now_ns - standby.heard_ns < settings.lease_ns
         if standby.transfer is None and needs_resync and responsive:
-            self._begin_transfer(standby)
-        message = replica.message()
+            self._begin_full_resync(standby)
+        message = replica.new_message()
         append = message.replicate
         append.sent_ns = now_ns
         append.commit_index = replica.commit_index
-        if standby.transfer is not None and standby.outstanding_ns is None:
-            standby.outstanding_ns = now_ns
-            part = replica.message()
+        if standby.transfer is not None and standby.chunk_sent_ns is None:
+            standby.chunk_sent_ns = now_ns
+            part = replica.new_message()
             part.resync_chunk.CopyFrom(standby.transfer.chunk)
             replica.send(standby.node, part)
         if standby.transfer is not None or needs_resync:
             append.prev_index = log.start_index  # only a heartbeat, which may not match
         else:
             append.prev_index = standby.next_index - 1
-            has_room = len(standby.unanswered) < UNANSWERED_MAX
+            has_room = len(standby.inflight) < INFLIGHT_MESSAGES_MAX
             if has_room and standby.next_index <= log.last_index:
                 append.records.extend(
-                    log.batch(
+                    log.entries_batch(
                         standby.next_index,
                         settings.replicate_records_max,
                         settings.replicate_bytes_max,
                     )
                 )
-                standby.sent(now_ns, log.last_index, append.prev_index + len(append.records))
+                standby.record_sent(now_ns, log.last_index, append.prev_index + len(append.records))
         if heartbeat or append.records:
             append.prev_epoch = log.epoch_at(append.prev_index)
             replica.send(standby.node, message)
 
-    def _begin_transfer(self, standby: Standby) -> None:
+    def _begin_full_resync(self, standby: Standby) -> None:
         self._transfers += 1
         self.replica.counters.resyncs += 1
-        standby.transfer = Transfer(self.replica, self._transfers)
-        standby.outstanding_ns = None
-        standby.unanswered.clear()
+        standby.transfer = ResyncTransfer(self.replica, self._transfers)
+        standby.chunk_sent_ns = None
+        standby.inflight.clear()
 
-    def _needed(self) -> int:
-        return 0 if self.alone else self.standbys_needed
+    def _required_standbys(self) -> int:
+        return 0 if self.is_async_fallback else self.standbys_needed
 
-    def _held_by(self, standbys: int) -> Index:
+    def _replicated_index(self, standbys: int) -> Index:
         """Return the highest index that this node and ``standbys`` others have on disk."""
         own = self.replica.log.handed_index
         if standbys == 0:
             return own
         matches = [standby.match_index for standby in self.standbys.values()]
-        return min(own, reached_by(matches, standbys))
+        return min(own, nth_highest_value(matches, standbys))
 
     def _acknowledged_index(self) -> Index:
         if self.replica.settings.mode is not Mode.SYNC:
-            return self._held_by(self._needed())
+            return self._replicated_index(self._required_standbys())
         required = [peer.match_index for peer in self.standbys.values() if peer.required]
-        return min([self._held_by(self._lossless_standbys), *required])
+        return min([self._replicated_index(self._lossless_standbys), *required])
 
-    def _acknowledge(self) -> None:
+    def _commit_and_acknowledge(self) -> None:
         replica = self.replica
-        index = self._held_by(min(self._needed(), self._lossless_standbys))
+        index = self._replicated_index(min(self._required_standbys(), self._lossless_standbys))
         if index > replica.commit_index and replica.log.epoch_at(index) == self.epoch:
             replica.commit(index)
-            for request_id, (based_on, answer) in [*self._answers.items()]:
+            for request_id, (based_on, answer) in [*self._deferred_replies.items()]:
                 if based_on <= index:
-                    del self._answers[request_id]
+                    del self._deferred_replies[request_id]
                     self._reply(request_id, answer)
         acknowledged = min(self._acknowledged_index(), replica.commit_index)
         while self._unacknowledged and self._unacknowledged[0][0] <= acknowledged:
             index, _, keys = self._unacknowledged.popleft()
             for key in keys:
-                if self._newest[key][0] == index:
-                    del self._newest[key]
+                if self._unacknowledged_versions[key][0] == index:
+                    del self._unacknowledged_versions[key]
             waiting = self._writes.pop(index, None)
             if waiting is not None:
                 outcome = Outcome(self.epoch, index)
-                replica.reply(waiting[0], write_response(waiting[1], outcome, replica.node))
+                replica.reply(waiting[0], build_write_response(waiting[1], outcome, replica.node))
 
-    def _review(self, now_ns: int) -> None:
-        """Check which standbys lag, which are no longer waited for, and which are back."""
+    def _check_standbys(self, now_ns: int) -> None:
+        """Report lagging standbys, and update which standbys a write has to wait for."""
         replica = self.replica
         for standby in self.standbys.values():
-            standby.tell_state(replica, now_ns)
-            self._review_required(standby, now_ns)
+            standby.report_state(replica, now_ns)
+            self._update_whether_standby_is_required(standby, now_ns)
         last_index = replica.log.last_index
-        if self.alone and self._held_by(self.standbys_needed) == last_index:
-            self.alone = False
-            self._tell_needed(f"{self.standbys_needed} standbys have caught up")
+        if self.is_async_fallback and self._replicated_index(self.standbys_needed) == last_index:
+            self.is_async_fallback = False
+            self._report_required_standbys(f"{self.standbys_needed} standbys have caught up")
 
-    def _review_required(self, standby: Standby, now_ns: int) -> None:
+    def _update_whether_standby_is_required(self, standby: Standby, now_ns: int) -> None:
         after_ns = self.replica.settings.remove_standby_after_ns
         if after_ns is None or self.replica.settings.mode is not Mode.SYNC:
             return
@@ -370,17 +417,19 @@ class Primary:
         waited_for = sum(peer.required for peer in self.standbys.values())
         if standby.required and silence_ns >= after_ns and waited_for > self._lossless_standbys:
             standby.required = False
-            self._tell_needed(f"{standby.node} did not respond for {silence_ns // 10**6} ms")
+            self._report_required_standbys(
+                f"{standby.node} did not respond for {silence_ns // 10**6} ms"
+            )
         elif (
             not standby.required
             and silence_ns < after_ns
             and standby.match_index >= self.replica.commit_index
         ):
             standby.required = True
-            self._tell_needed(f"{standby.node} has caught up")
+            self._report_required_standbys(f"{standby.node} has caught up")
 
-    def _tell_needed(self, reason: str) -> None:
-        needed = self._needed()
+    def _report_required_standbys(self, reason: str) -> None:
+        needed = self._required_standbys()
         if self.replica.settings.mode is Mode.SYNC:
             needed = sum(standby.required for standby in self.standbys.values())
-        self.replica.observe(event_pb2.AcknowledgementChanged(standbys=needed, reason=reason))
+        self.replica.emit_event(event_pb2.AcknowledgementChanged(standbys=needed, reason=reason))

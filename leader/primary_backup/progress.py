@@ -10,17 +10,17 @@ from replication.protocol import NodeId
 from replication.v1 import event_pb2
 
 
-class Transfer:
+class ResyncTransfer:
     """A full resync: a snapshot of all keys, sent to a standby one chunk at a time."""
 
     def __init__(self, replica: Replica, number: int) -> None:
         self.number = number
         self.index = replica.database.applied_index
-        self._chunks = _chunks(replica, number)
+        self._chunks = _resync_chunks(replica, number)
         self.chunk = next(self._chunks)
 
-    def taken(self, number: int) -> bool:
-        """Note that a chunk has arrived; return whether it was the last."""
+    def acknowledge_chunk(self, number: int) -> bool:
+        """Record that the standby has received chunk ``number``; return whether it was the last."""
         if number != self.chunk.number:
             return False
         if self.chunk.last:
@@ -29,10 +29,13 @@ class Transfer:
         return False
 
 
-def _chunks(replica: Replica, transfer: int) -> Iterator[primary_backup_pb2.ResyncChunk]:
-    """Yield all keys as they are now, even if more is applied meanwhile."""
+def _resync_chunks(replica: Replica, transfer: int) -> Iterator[primary_backup_pb2.ResyncChunk]:
+    """Yield a snapshot of all keys in chunks, for the full resync numbered ``transfer``.
+
+    Records that are applied after the first chunk was produced do not affect the snapshot.
+    """
     index, log = replica.database.applied_index, replica.log
-    history, last_index = log.history(), log.last_index
+    history, last_index = log.epoch_history(), log.last_index
     keys = list(replica.database.items())
     number = position = 0
     while True:
@@ -53,16 +56,16 @@ def _chunks(replica: Replica, transfer: int) -> Iterator[primary_backup_pb2.Resy
         number += 1
 
 
-UNANSWERED_MAX = 16  # maximum in-flight messages with records per standby
+INFLIGHT_MESSAGES_MAX = 16  # maximum in-flight messages with records per standby
 
 
 class Standby:
     """The replication progress of one standby. ``match_index < next_index`` always holds.
 
     Records are pipelined: no message waits for the response to the previous one, or a distant
-    standby would get each write one round trip later. Once ``UNANSWERED_MAX`` messages are in
-    flight, new records are batched into the next message. Heartbeats detect lost records: a standby
-    that lacks them rejects the heartbeat, and they are resent.
+    standby would get each write one round trip later. Once ``INFLIGHT_MESSAGES_MAX`` messages are
+    in flight, new records are batched into the next message. Heartbeats detect lost records: a
+    standby that lacks them rejects the heartbeat, and they are resent.
 
     ``match_index`` decreases only if a standby has lost its disk.
     """
@@ -74,81 +77,82 @@ class Standby:
         self.heard_ns = now_ns  # time of its last response
         # When the newest message it has answered was sent. The start value gives no lease.
         self.confirmed_ns = now_ns - lease_ns
-        self.current_ns = now_ns  # when it last had the whole log
+        self.caught_up_ns = now_ns  # when it last had the whole log
         self.required = True  # sync: writes wait for it
-        self.unanswered: deque[Index] = deque()  # last index of each in-flight message
-        self.outstanding_ns: int | None = None  # when the in-flight chunk was sent
+        self.inflight: deque[Index] = deque()  # last index of each in-flight message
+        self.chunk_sent_ns: int | None = None  # when the in-flight chunk was sent
         self._resent_ns = now_ns  # when records were last sent again
-        self.transfer: Transfer | None = None
-        self._current_at: tuple[int, Index] | None = None  # (sent at, last index then)
+        self.transfer: ResyncTransfer | None = None
+        self._catch_up_target: tuple[int, Index] | None = None  # (sent at, last index then)
         self.matched_ns = now_ns  # when the newest message it accepted was sent
-        self._told = event_pb2.REPLICATION_STATE_STREAMING
+        self._reported_state = event_pb2.REPLICATION_STATE_STREAMING
 
-    def sent(self, now_ns: int, last_index: Index, batch_last_index: Index) -> None:
+    def record_sent(self, now_ns: int, last_index: Index, batch_last_index: Index) -> None:
         """Note that records up to ``batch_last_index`` were sent."""
-        self.unanswered.append(batch_last_index)
+        self.inflight.append(batch_last_index)
         self.next_index = batch_last_index + 1
-        if self._current_at is None or self._current_at[1] <= self.match_index:
-            self._current_at = (now_ns, last_index)
+        if self._catch_up_target is None or self._catch_up_target[1] <= self.match_index:
+            self._catch_up_target = (now_ns, last_index)
 
-    def answered(self, now_ns: int, result: primary_backup_pb2.Replicated, hint: Index) -> bool:
-        """Handle a response; return whether ``match_index`` advanced.
+    def on_response(self, now_ns: int, result: primary_backup_pb2.Replicated, hint: Index) -> bool:
+        """Update the standby's progress from its response; return whether ``match_index`` grew.
 
-        After a rejection the logs can match up to ``hint`` at most.
+        If the response is a rejection, ``hint`` is the highest index at which the two logs can
+        still match.
         """
-        self.heard(now_ns, result.sent_ns)
+        self.record_contact(now_ns, result.sent_ns)
         if result.success:
             self.matched_ns = max(self.matched_ns, result.sent_ns)
-            while self.unanswered and self.unanswered[0] <= result.match_index:
-                self.unanswered.popleft()
+            while self.inflight and self.inflight[0] <= result.match_index:
+                self.inflight.popleft()
             self.next_index = max(self.next_index, result.match_index + 1)
             if result.match_index <= self.match_index:
                 return False
             self.match_index = result.match_index
-            if self._current_at is not None and self.match_index >= self._current_at[1]:
-                self.current_ns = max(self.current_ns, self._current_at[0])
+            if self._catch_up_target is not None and self.match_index >= self._catch_up_target[1]:
+                self.caught_up_ns = max(self.caught_up_ns, self._catch_up_target[0])
             return True
         if hint < self.match_index and result.sent_ns > self.matched_ns:
             # It had more when older messages arrived, so it has lost its disk.
             self.match_index = 0
         outdated = result.sent_ns < self._resent_ns  # predates the last retransmission
-        if not outdated and (self.unanswered or result.prev_index == self.next_index - 1):
-            self.unanswered.clear()
+        if not outdated and (self.inflight or result.prev_index == self.next_index - 1):
+            self.inflight.clear()
             self._resent_ns = now_ns
             self.next_index = max(min(result.prev_index, hint + 1), self.match_index + 1)
         return False
 
-    def heard(self, now_ns: int, sent_ns: int) -> None:
-        """Note an answer to what was sent at ``sent_ns``."""
+    def record_contact(self, now_ns: int, sent_ns: int) -> None:
+        """Record that the standby has responded to a message that was sent at ``sent_ns``."""
         self.heard_ns = now_ns
         self.confirmed_ns = max(self.confirmed_ns, sent_ns)
 
-    def retry(self, now_ns: int, after_ns: int) -> None:
-        """Send a chunk again if its answer has not come for ``after_ns``."""
-        if self.outstanding_ns is not None and now_ns - self.outstanding_ns >= after_ns:
-            self.outstanding_ns = None
+    def retry_overdue_chunk(self, now_ns: int, after_ns: int) -> None:
+        """Mark the in-flight resync chunk for resending if unanswered for ``after_ns``."""
+        if self.chunk_sent_ns is not None and now_ns - self.chunk_sent_ns >= after_ns:
+            self.chunk_sent_ns = None
 
     def lag_ns(self, now_ns: int, last_index: Index) -> int:
         """Return the replication lag: the time since the standby last had the whole log."""
-        return 0 if self.match_index >= last_index else now_ns - self.current_ns
+        return 0 if self.match_index >= last_index else now_ns - self.caught_up_ns
 
-    def tell_state(self, replica: Replica, now_ns: int) -> None:
+    def report_state(self, replica: Replica, now_ns: int) -> None:
         """Emit an event if the replication state has changed."""
         last_index = replica.log.last_index
         lag_ns = self.lag_ns(now_ns, last_index)
         if self.match_index >= last_index:
-            self.current_ns = now_ns
+            self.caught_up_ns = now_ns
         state = event_pb2.REPLICATION_STATE_STREAMING
         if self.transfer is not None:
             state = event_pb2.REPLICATION_STATE_RESYNCING
         elif lag_ns >= replica.settings.detection_timeout_ns:
             state = event_pb2.REPLICATION_STATE_LAGGING
-        if state != self._told:
-            self._told = state
+        if state != self._reported_state:
+            self._reported_state = state
             changed = event_pb2.ReplicationChanged(
                 standby=self.node,
                 state=state,
                 lag_entries=last_index - self.match_index,
                 lag_ns=lag_ns,
             )
-            replica.observe(changed)
+            replica.emit_event(changed)

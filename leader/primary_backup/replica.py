@@ -8,10 +8,10 @@ from google.protobuf.message import DecodeError, Message
 from leader.primary_backup.log import KEYS_SPACE, Database, Epoch, Log
 from leader.primary_backup.settings import PrimaryBackupSettings, is_lossless
 from leader.raft.log import SPACE, Index
-from leader.raft.reads import Keys, ReadResponse, read_from
+from leader.raft.reads import Keys, ReadResponse, build_read_response
 from leader.v1 import primary_backup_pb2
 from replication.errors import CorruptStore, OperationError
-from replication.node.messages import event_of
+from replication.node.messages import wrap_event
 from replication.protocol import (
     Effect,
     Erase,
@@ -34,7 +34,7 @@ STATE = b"state"
 CHECKPOINT = b"checkpoint"
 COMMIT_INDEX = b"commit_index"
 
-TRIM_SHARE = 4  # the log is trimmed once it exceeds its limit by a quarter
+TRIM_DIVISOR = 4  # the log is trimmed once it exceeds its limit by a quarter
 
 
 @dataclass(slots=True)
@@ -57,10 +57,10 @@ class Counters:
 
 
 class Replica:
-    """One member of the cluster, whatever its role.
+    """The state of one node that all its roles share, including its log and its stored keys.
 
-    All roles append to ``effects``, in the order in which they must be performed. The core hands
-    them out at the end of each call.
+    The roles queue messages, disk writes and replies in ``effects``, in the order in which the host
+    must perform them. The core returns that list at the end of each call.
     """
 
     def __init__(self, membership: Membership, settings: PrimaryBackupSettings) -> None:
@@ -79,7 +79,7 @@ class Replica:
         self._saved_commit_index: Index = 0
 
     def load(self, saved: Saved) -> None:
-        """Restore the saved state. Raises CorruptStore if this code cannot have written it."""
+        """Restore the state that was saved on disk; raise CorruptStore if it is inconsistent."""
         try:
             self.state = primary_backup_pb2.BackupState.FromString(saved.get(META, STATE) or b"")
             checkpoint = primary_backup_pb2.Checkpoint.FromString(
@@ -95,11 +95,12 @@ class Replica:
             ]
         except (DecodeError, UnicodeDecodeError) as error:
             raise CorruptStore(f"cannot parse the stored primary-backup state: {error}") from None
-        self.log.begin_at(checkpoint.index, checkpoint.history)
+        self.log.restart_at_checkpoint(checkpoint.index, checkpoint.history)
         self.log.load(records)
         if self.log.last_term > self.state.epoch:
             raise CorruptStore(
-                f"log has epoch {self.log.last_term}, the node is at {self.state.epoch}"
+                f"the stored log has a record of epoch {self.log.last_term}, "
+                f"which is later than the node's stored epoch {self.state.epoch}"
             )
         self.database.replace(checkpoint.index, keys)
         commit_index = int.from_bytes(saved.get(META, COMMIT_INDEX) or b"", "big")
@@ -110,7 +111,10 @@ class Replica:
         self.commit(max(commit_index, checkpoint.index))
 
     def save_state(self, **changes: str | int) -> None:
-        """Change the durable state before any later effect leaves."""
+        """Update the given fields of the node's epoch and vote state, and persist it.
+
+        The host makes the state durable before it performs any later effect.
+        """
         for name, value in changes.items():
             setattr(self.state, name, value)
         assert self.state.config_epoch <= self.state.epoch, "config_epoch must not exceed epoch"
@@ -138,20 +142,23 @@ class Replica:
         self.effects.append(Persist(writes))
 
     def _trim(self) -> list[Write]:
-        """Move the oldest applied records into the checkpoint, some thousands at a time."""
+        """Move old records from the log into the checkpoint; return the disk writes for that.
+
+        Nothing is moved until the log exceeds ``log_records_max`` by a quarter.
+        """
         log, kept = self.log, self.settings.log_records_max
         until = self.database.applied_index - kept
-        if until - log.start_index < max(1, kept // TRIM_SHARE):
+        if until - log.start_index < max(1, kept // TRIM_DIVISOR):
             return []
         newest: dict[str, bytes] = {}
         for index in range(log.start_index + 1, until + 1):
             record = primary_backup_pb2.LogRecord.FromString(log.data_at(index))
             for change in record.changes:
                 newest[change.key] = change.version.SerializeToString()
-        self.database.forget(until - log.start_index)
+        self.database.drop_undo_records(until - log.start_index)
         writes: list[Write] = [Put(KEYS_SPACE, key.encode(), data) for key, data in newest.items()]
         writes.append(log.trim(until))
-        checkpoint = primary_backup_pb2.Checkpoint(index=until, history=log.history(until))
+        checkpoint = primary_backup_pb2.Checkpoint(index=until, history=log.epoch_history(until))
         writes.append(Put(META, CHECKPOINT, checkpoint.SerializeToString()))
         return writes
 
@@ -168,7 +175,7 @@ class Replica:
         """Drop the records from ``from_index`` on, which conflict with the primary's."""
         kept = from_index - 1
         lost = range(from_index, min(self.commit_index, self.log.last_index) + 1)
-        self._tell_dropped(range(from_index, self.log.last_index + 1), lost)
+        self._report_truncation(range(from_index, self.log.last_index + 1), lost)
         self.database.rewind(kept)
         self.commit_index = min(self.commit_index, kept)
         self.log.truncate(from_index)
@@ -176,22 +183,26 @@ class Replica:
             # Written together with the records that are erased.
             self._saved_commit_index = -1
 
-    def replace(self, index: Index, primary: Log, keys: list[primary_backup_pb2.StoredKey]) -> None:
-        """Become a copy of the primary at ``index``: this standby has missed too much.
+    def install_resync(
+        self, index: Index, primary: Log, keys: list[primary_backup_pb2.StoredKey]
+    ) -> None:
+        """Replace this standby's state with ``keys``, the primary's snapshot at ``index``.
 
-        ``primary`` is the primary's log without records. It shows which of this node's records are
-        in it.
+        ``primary`` is a log with the primary's epoch history but no records. It is used to report
+        which of this node's records the primary does not have.
         """
         dropped = [
             i
             for i in range(self.log.start_index + 1, self.log.last_index + 1)
             if not primary.matches(i, self.log.epoch_at(i))
         ]
-        self._tell_dropped(dropped, [i for i in dropped if i <= self.commit_index])
-        self.log.begin_at(index, primary.history())
+        self._report_truncation(dropped, [i for i in dropped if i <= self.commit_index])
+        self.log.restart_at_checkpoint(index, primary.epoch_history())
         self.database.replace(index, ((item.key, item.version) for item in keys))
         self.commit_index = self._saved_commit_index = index
-        checkpoint = primary_backup_pb2.Checkpoint(index=index, history=self.log.history(index))
+        checkpoint = primary_backup_pb2.Checkpoint(
+            index=index, history=self.log.epoch_history(index)
+        )
         writes: list[Write] = [Erase(SPACE, b"", None), Erase(KEYS_SPACE, b"", None)]
         writes += [
             Put(KEYS_SPACE, item.key.encode(), item.version.SerializeToString()) for item in keys
@@ -200,7 +211,7 @@ class Replica:
         writes.append(Put(META, COMMIT_INDEX, index.to_bytes(8, "big")))
         self.effects.append(Persist(writes))
 
-    def _tell_dropped(self, dropped: Iterable[Index], acknowledged: Iterable[Index]) -> None:
+    def _report_truncation(self, dropped: Iterable[Index], acknowledged: Iterable[Index]) -> None:
         event = event_pb2.LogTruncated()
         # Empty with lossless settings unless a disk was lost; the invariants check that.
         lost = set(acknowledged)
@@ -214,35 +225,35 @@ class Replica:
                     event.acknowledged.add(write_id=change.version.write_id, key=change.key)
         if event.entries:
             self.counters.rewound_records += event.entries
-            self.observe(event)
+            self.emit_event(event)
 
     def read(self, keys: Keys) -> ReadResponse:
-        """Return this node's applied versions of a key, or of several at one moment."""
+        """Read one key or several from this node's applied state, and return the response."""
         self.counters.reads += 1
-        response = read_from(self.database.get, keys)
+        response = build_read_response(self.database.get, keys)
         served = response.served
         served.node = self.node
         served.term = self.state.config_epoch
         served.log_index = self.database.applied_index
         return response
 
-    def message(self) -> primary_backup_pb2.PrimaryBackupMessage:
-        """Return a message with this node's epoch and primary."""
+    def new_message(self) -> primary_backup_pb2.PrimaryBackupMessage:
+        """Return an empty message whose header names the current epoch and its primary."""
         return primary_backup_pb2.PrimaryBackupMessage(
             epoch=self.state.config_epoch, primary=self.state.primary
         )
 
     def send(self, to: NodeId, message: primary_backup_pb2.PrimaryBackupMessage) -> None:
-        """Queue a message."""
+        """Queue a message to be sent to another node."""
         self.effects.append(Send(to, message))
 
     def reply(self, request_id: RequestId, result: Response | OperationError) -> None:
-        """Queue an answer to a client."""
+        """Queue the response or error for a client's request."""
         self.effects.append(Reply(request_id, result))
 
-    def observe(self, happened: Message) -> None:
-        """Queue an event for the history."""
-        self.effects.append(Observe(event_of(happened)))
+    def emit_event(self, payload: Message) -> None:
+        """Queue an event to be recorded in the history of the run."""
+        self.effects.append(Observe(wrap_event(payload)))
 
     def take_effects(self) -> list[Effect]:
         """Return the queued effects and empty the queue."""

@@ -1,4 +1,4 @@
-"""The settings of a primary-backup cluster, and its guarantees under them."""
+"""The settings of a primary-backup cluster, and the guarantees that they provide."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -6,21 +6,22 @@ from enum import StrEnum
 
 from leader.raft.membership import majority
 from replication.promises import Election, Promises
-from replication.protocol import setting, setting_duration
+from replication.protocol import format_exact_duration, setting
 
 
-def lossless_standbys(members: int) -> int:
-    """Return how many standbys must have a write so that every majority includes a holder.
+def standbys_needed_for_lossless_failover(members: int) -> int:
+    """Return how many standbys must store a write so that no failover can lose it.
 
-    The holders are the primary and k standbys: k + 1 + majority > members.
+    Every majority must include a node with the write. The primary and k standbys have it, so k + 1
+    + majority must exceed ``members``, the number of nodes.
     """
     return members - majority(members)
 
 
-def reached_by(levels: Iterable[int], count: int) -> int:
-    """Return the highest level that at least ``count`` of ``levels`` have reached.
+def nth_highest_value(levels: Iterable[int], count: int) -> int:
+    """Return the ``count``-th highest value in ``levels``, or 0 if there are fewer values.
 
-    It is 0 if there are fewer than ``count``, which is at least 1.
+    ``count`` must be at least 1.
     """
     descending = sorted(levels, reverse=True)
     return descending[count - 1] if count <= len(descending) else 0
@@ -32,7 +33,7 @@ HEARTBEATS_PER_LEASE_MIN = 3
 
 
 class Mode(StrEnum):
-    """When a primary acknowledges a write: the number of standbys whose disks hold it."""
+    """The replication mode: how many standbys must store a write before it is acknowledged."""
 
     SYNC = "sync"  # all of them
     SEMI_SYNC = "semi_sync"  # ``semi_sync_standbys``
@@ -47,7 +48,7 @@ class FailoverMode(StrEnum):
 
 
 class DefaultRead(StrEnum):
-    """Which node answers a read that does not ask for a level."""
+    """The node that serves a read if the client does not specify a consistency level."""
 
     PRIMARY = "primary"
     LOCAL = "local"  # the node that receives the read
@@ -133,18 +134,21 @@ class PrimaryBackupSettings:
         needed_ns = HEARTBEATS_PER_LEASE_MIN * self.heartbeat_ns
         if self.lease_ns < needed_ns:
             yield (
-                f"lease is {_ms(self.lease_ns)}, expected at least "
-                f"{HEARTBEATS_PER_LEASE_MIN} x heartbeat = {_ms(needed_ns)}"
+                f"lease is {_format_ms(self.lease_ns)}, expected at least "
+                f"{HEARTBEATS_PER_LEASE_MIN} x heartbeat = {_format_ms(needed_ns)}"
             )
         needed_ns = int(CLOCK_RATE_MARGIN * self.lease_ns)
         if self.detection_timeout_ns < needed_ns:
             yield (
-                f"detection_timeout is {_ms(self.detection_timeout_ns)}, expected at least "
-                f"{CLOCK_RATE_MARGIN:g} x lease = {_ms(needed_ns)}"
+                f"detection_timeout is {_format_ms(self.detection_timeout_ns)}, expected at least "
+                f"{CLOCK_RATE_MARGIN:g} x lease = {_format_ms(needed_ns)}"
             )
 
     def rank(self, node: str) -> int:
-        """Return how many nodes ``priority`` puts before ``node``."""
+        """Return the position of ``node`` in the ``priority`` setting, where 0 is the best.
+
+        A node that is not listed ranks after all listed nodes.
+        """
         names = [name.strip() for name in self.priority.split(",") if name.strip()]
         return names.index(node) if node in names else len(names)
 
@@ -157,10 +161,10 @@ class PrimaryBackupSettings:
                 return members - 1
         if self.semi_sync_standbys is not None:
             return self.semi_sync_standbys
-        return lossless_standbys(members)
+        return standbys_needed_for_lossless_failover(members)
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings to show in column headings."""
+        """Return short phrases that describe these settings in a report's column heading."""
         phrases = [self.mode.value]
         if self.mode is Mode.SEMI_SYNC:
             phrases = [f"semi-sync ({self.standbys_needed(members)} of {members - 1})"]
@@ -169,28 +173,29 @@ class PrimaryBackupSettings:
         if self.failover is FailoverMode.MANUAL:
             return [*phrases, "manual failover"]
         failover_ns = self.detection_timeout_ns + self.promotion_delay_ns
-        return [*phrases, f"failover after {setting_duration(failover_ns)}"]
+        return [*phrases, f"failover after {format_exact_duration(failover_ns)}"]
 
 
 def is_lossless(settings: PrimaryBackupSettings, members: int) -> bool:
-    """Return whether every failover keeps all acknowledged writes, while a majority of disks lives.
+    """Return whether these settings keep all acknowledged writes in every failover.
 
-    An acknowledged write is on the primary and on k standbys. A failover takes the most advanced of
-    a majority m of the n nodes. Each majority includes a holder if k + 1 + m > n, that is if k >= n
-    - m. With fencing those m nodes accept nothing more from the old primary once they have voted,
-    so it cannot acknowledge anything that they lack. Without fencing it can.
+    This assumes that a majority of the disks survives. An acknowledged write is on the primary and
+    on k standbys. A failover promotes the most up-to-date node of a majority of m out of n nodes.
+    Every majority includes a node with the write if k + 1 + m > n. With fencing, those m nodes
+    accept nothing more from the old primary once they have voted, so it cannot acknowledge a write
+    that they lack. Without fencing it can.
     """
     return (
         settings.fencing
         and settings.async_after_ns is None
-        and settings.standbys_needed(members) >= lossless_standbys(members)
+        and settings.standbys_needed(members) >= standbys_needed_for_lossless_failover(members)
     )
 
 
 def promises(settings: PrimaryBackupSettings, members: int) -> Promises:
     """Return what a cluster with these settings guarantees."""
     return Promises(
-        _sentence(settings),
+        _describe_guarantees(settings),
         one_order=True,
         durable=is_lossless(settings, members),
         fresh=settings.default_read is DefaultRead.PRIMARY,
@@ -210,7 +215,7 @@ def promises(settings: PrimaryBackupSettings, members: int) -> Promises:
     )
 
 
-def _sentence(settings: PrimaryBackupSettings) -> str:
+def _describe_guarantees(settings: PrimaryBackupSettings) -> str:
     needed = settings.semi_sync_standbys
     read = "reads may be stale" if settings.default_read is DefaultRead.LOCAL else ""
     if settings.mode is Mode.ASYNC:
@@ -227,7 +232,7 @@ def _sentence(settings: PrimaryBackupSettings) -> str:
     elif settings.async_after_ns is not None:
         text = (
             "An acknowledged write survives a failover unless the standbys were slow for "
-            f"{_ms(settings.async_after_ns)} and the primary fell back to async"
+            f"{_format_ms(settings.async_after_ns)} and the primary fell back to async"
         )
     elif needed is not None:
         text = (
@@ -243,5 +248,5 @@ def _sentence(settings: PrimaryBackupSettings) -> str:
     return f"{text}; {read}." if read else f"{text}."
 
 
-def _ms(duration_ns: int) -> str:
+def _format_ms(duration_ns: int) -> str:
     return f"{duration_ns / 1e6:g}ms"

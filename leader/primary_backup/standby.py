@@ -12,15 +12,17 @@ from leader.v1 import primary_backup_pb2
 from replication.protocol import NodeId
 
 
-def follow(replica: Replica, primary: NodeId, message: primary_backup_pb2.Replicate) -> None:
+def handle_replicate(
+    replica: Replica, primary: NodeId, message: primary_backup_pb2.Replicate
+) -> None:
     """Append the primary's records, and respond."""
-    answer = replica.message()
+    answer = replica.new_message()
     result = answer.replicated
     result.sent_ns = message.sent_ns
     result.prev_index = message.prev_index
     log = replica.log
     matches = log.matches(message.prev_index, message.prev_epoch)
-    if matches and not _parts_below_checkpoint(replica, message):
+    if matches and not _diverges_before_checkpoint(replica, message):
         match_index = _append(replica, message)
         # Not the end of our log: records after the primary's may differ from its log.
         commit_index = max(replica.commit_index, min(message.commit_index, match_index))
@@ -29,13 +31,13 @@ def follow(replica: Replica, primary: NodeId, message: primary_backup_pb2.Replic
         result.success = True
         result.match_index = match_index
     else:
-        result.hint_index = log.last_not_above(message.prev_index, message.prev_epoch)
+        result.hint_index = log.last_index_with_term_at_most(message.prev_index, message.prev_epoch)
         result.hint_epoch = log.epoch_at(result.hint_index)
         result.resync = matches or result.hint_index < log.start_index
     replica.send(primary, answer)
 
 
-def _parts_below_checkpoint(replica: Replica, message: primary_backup_pb2.Replicate) -> bool:
+def _diverges_before_checkpoint(replica: Replica, message: primary_backup_pb2.Replicate) -> bool:
     """Return whether the logs diverge before the checkpoint, where rewinding is impossible."""
     log, index = replica.log, message.prev_index
     for data in message.records:
@@ -68,17 +70,17 @@ def _append(replica: Replica, message: primary_backup_pb2.Replicate) -> Index:
 
 
 @dataclass(slots=True)
-class Incoming:
+class IncomingResync:
     """The newest full resync that this node has begun to receive since it started.
 
     The node's state does not change before the last chunk.
     """
 
-    copy: tuple[Epoch, int] = (0, 0)  # the epoch, and the number of the transfer in it
+    transfer_id: tuple[Epoch, int] = (0, 0)  # the epoch, and the number of the transfer in it
     keys: list[primary_backup_pb2.StoredKey] = field(default_factory=list)
     next_number: int = 0
 
-    def take(
+    def on_chunk(
         self, replica: Replica, primary: NodeId, chunk: primary_backup_pb2.ResyncChunk
     ) -> None:
         """Accept a chunk and respond. The last chunk replaces this node's state.
@@ -86,29 +88,29 @@ class Incoming:
         A duplicate chunk is acknowledged again, because the first response may have been lost.
         """
         copy = (replica.state.config_epoch, chunk.transfer)
-        if copy < self.copy:
+        if copy < self.transfer_id:
             return  # a delayed chunk of an older transfer
-        if copy > self.copy and chunk.number == 0:
-            self.copy, self.keys, self.next_number = copy, [], 0
-        answer = replica.message()
-        if copy != self.copy or chunk.number > self.next_number:
+        if copy > self.transfer_id and chunk.number == 0:
+            self.transfer_id, self.keys, self.next_number = copy, [], 0
+        answer = replica.new_message()
+        if copy != self.transfer_id or chunk.number > self.next_number:
             answer.resync_lost.transfer = chunk.transfer
         else:
             if chunk.number == self.next_number:
-                self._add(replica, chunk)
+                self._add_chunk(replica, chunk)
             answer.resync_taken.transfer = chunk.transfer
             answer.resync_taken.number = chunk.number
         replica.send(primary, answer)
 
-    def _add(self, replica: Replica, chunk: primary_backup_pb2.ResyncChunk) -> None:
+    def _add_chunk(self, replica: Replica, chunk: primary_backup_pb2.ResyncChunk) -> None:
         self.next_number += 1
         self.keys += [primary_backup_pb2.StoredKey.FromString(data) for data in chunk.keys]
         if not chunk.last:
             return
         history = Log()
-        history.begin_at(chunk.last_index, chunk.history)
+        history.restart_at_checkpoint(chunk.last_index, chunk.history)
         # Skip the resync if the log has caught up in the meantime.
         if not replica.log.matches(chunk.index, history.epoch_at(chunk.index)):
             replica.counters.resyncs += 1
-            replica.replace(chunk.index, history, self.keys)
+            replica.install_resync(chunk.index, history, self.keys)
         self.keys = []

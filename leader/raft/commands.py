@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from leader.raft.lease import Lease
 from leader.raft.log import Index
-from leader.raft.membership import Change, Configuration, next_step, plan
+from leader.raft.membership import Configuration, MembershipChange, next_configuration, plan_change
 from leader.raft.progress import Progress
 from leader.raft.replica import Replica
 from leader.v1 import raft_pb2
@@ -21,7 +21,11 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 @dataclass(slots=True)
 class Transfer:
-    """A leadership transfer in progress; it has no request if the leader was removed."""
+    """A leadership transfer in progress.
+
+    ``request_id`` is None if the leader started the transfer itself, because it was removed from
+    the cluster.
+    """
 
     to: NodeId
     request_id: RequestId | None
@@ -30,17 +34,18 @@ class Transfer:
 
 
 class OperatorCommands:
-    """The operator's command that a leader is carrying out: a transfer or a change of members.
+    """Carries out operator commands on a leader: leadership transfers and membership changes.
 
-    Members change one command at a time, and only once an entry of the leader's own term is
-    committed: before that it does not know which configurations are. A new voter first joins as a
-    learner (dissertation §4.2.1) and catches up in rounds (``membership``). Then comes joint
-    consensus (§4.3): an entry with both sets of voters and, once that is committed, one with the
-    new set. A leader that finds a joint configuration in its log completes that change.
+    A leader runs one command at a time, and only after an entry of its own term is committed.
+    Before that, it does not know which configurations are committed. A new voter first joins as a
+    learner (dissertation §4.2.1) and catches up in rounds (see ``membership``). Joint consensus
+    follows (§4.3): the leader appends an entry with both sets of voters and, once that is
+    committed, an entry with only the new set. A leader that finds a joint configuration in its log
+    completes that change.
 
-    A leader that is not in the new configuration leads until that is committed (§4.2.2). It counts
-    majorities without itself, and then asks the follower with the longest log to stand for
-    election.
+    A leader that is not in the new configuration keeps leading until the configuration is committed
+    (§4.2.2). It counts majorities without itself, and then asks the follower with the longest log
+    to start an election.
     """
 
     def __init__(
@@ -55,8 +60,8 @@ class OperatorCommands:
         self._lease = lease
         self._append = append
         self.transfer: Transfer | None = None
-        self.change: Change | None = None
-        self.left = False  # this node can step down
+        self.change: MembershipChange | None = None
+        self.may_step_down = False  # this node can step down
 
     def submit(
         self,
@@ -65,9 +70,13 @@ class OperatorCommands:
         deadline_ns: int,
         ready: bool,
     ) -> None:
-        """Begin a command. ``ready``: an entry of this leader's term is committed."""
+        """Start an operator's command, or reply with an error if it cannot start now.
+
+        ``ready`` says whether the leader has committed an entry of its own term, which every
+        command requires.
+        """
         kind = request.WhichOneof("command")
-        if not ready or self.transfer is not None or self._changing:
+        if not ready or self.transfer is not None or self._is_changing_members:
             busy = Overloaded(
                 "the leader is new, or a transfer or membership change is in progress: try again"
             )
@@ -76,7 +85,7 @@ class OperatorCommands:
             self._begin_transfer(request_id, request.transfer_leadership.to)
         else:
             assert kind in ("add_member", "remove_member", "replace_member"), "unknown command"
-            change = plan(
+            change = plan_change(
                 request_id, deadline_ns, getattr(request, kind), self._replica.configuration
             )
             if isinstance(change, InvalidRequest):
@@ -85,7 +94,7 @@ class OperatorCommands:
                 self.change = change
 
     @property
-    def _changing(self) -> bool:
+    def _is_changing_members(self) -> bool:
         replica = self._replica
         return (
             self.change is not None
@@ -100,7 +109,7 @@ class OperatorCommands:
         voters = [node for node in replica.configuration.voters if node != replica.node]
         if to == replica.node:
             assert request_id is not None, "a removed leader must transfer to another node"
-            self._done(request_id, f"{to} is already the leader")
+            self._reply_success(request_id, f"{to} is already the leader")
             return
         if not to and voters:
             followers = [self._followers[node] for node in voters]
@@ -114,26 +123,26 @@ class OperatorCommands:
         due_ns = replica.now_ns + replica.settings.election_timeout_max_ns
         self.transfer = Transfer(to, request_id, due_ns)
         replica.counters.transfers += 1
-        self._tell_transfer(to, given_up=False)
+        self._report_transfer(to, given_up=False)
 
-    def leave(self) -> None:
-        """Hand over to the most advanced follower: this node is no longer a voter."""
-        if self.transfer is None and not self.left:
+    def hand_over_after_removal(self) -> None:
+        """Transfer leadership to the most up-to-date follower after this leader was removed."""
+        if self.transfer is None and not self.may_step_down:
             self._begin_transfer(None, "")
-            self.left = self.transfer is None
+            self.may_step_down = self.transfer is None
             if self.transfer is not None:
-                self._tend_transfer(self.transfer)
+                self._advance_transfer(self.transfer)
 
-    def _tell_transfer(self, to: NodeId, given_up: bool) -> None:
+    def _report_transfer(self, to: NodeId, given_up: bool) -> None:
         event = event_pb2.LeadershipTransfer(to=to, term=self._replica.term, given_up=given_up)
-        self._replica.observe(event_pb2.Event(leadership_transfer=event))
+        self._replica.emit_event(event_pb2.Event(leadership_transfer=event))
 
-    def _tend_transfer(self, transfer: Transfer) -> None:
+    def _advance_transfer(self, transfer: Transfer) -> None:
         replica, now_ns = self._replica, self._replica.now_ns
         if now_ns >= transfer.due_ns:
             self.transfer = None
-            self.left = transfer.request_id is None
-            self._tell_transfer(transfer.to, given_up=True)
+            self.may_step_down = transfer.request_id is None
+            self._report_transfer(transfer.to, given_up=True)
             if transfer.request_id is not None:
                 words = f"{transfer.to} did not take over within an election timeout"
                 replica.reply(transfer.request_id, Indefinite("TRANSFER_TIMEOUT", words))
@@ -147,14 +156,14 @@ class OperatorCommands:
             message = raft_pb2.RaftMessage(term=replica.term, timeout_now=raft_pb2.TimeoutNow())
             replica.send(transfer.to, message)
             # A node that is not a member never hears the result.
-            self.left = transfer.request_id is None
+            self.may_step_down = transfer.request_id is None
 
     # Changing members.
 
-    def tend(self) -> None:
-        """Take the next step if it is due. Called in every flush."""
+    def advance_command(self) -> None:
+        """Advance the current leadership transfer or membership change; called in every flush."""
         if self.transfer is not None:
-            self._tend_transfer(self.transfer)
+            self._advance_transfer(self.transfer)
         replica = self._replica
         configuration = replica.configuration
         committed = replica.configurations.latest_index <= replica.commit_index
@@ -164,52 +173,59 @@ class OperatorCommands:
             # Any leader completes a joint configuration (§4.3).
             self._append(Configuration(configuration.voters, (), configuration.learners))
         elif self.change is not None:
-            self._tend_change(self.change, configuration)
+            self._advance_change(self.change, configuration)
         if self.change is not None and replica.now_ns >= self.change.deadline_ns:
-            self._fail(
-                self.change,
-                "the membership change timed out, but is still in progress"
-                if self._changing_in_log
-                else "the membership change timed out before it started",
-            )
+            self._fail_change(self.change, self._timeout_message(self.change))
+
+    def _timeout_message(self, change: MembershipChange) -> str:
+        if self._has_change_in_log:
+            return "the membership change timed out, but is still in progress"
+        if change.joining_node in self._replica.configuration.learners:
+            return f"the membership change timed out; {change.joining_node} remains a learner"
+        return "the membership change timed out before it started"
 
     @property
-    def _changing_in_log(self) -> bool:
+    def _has_change_in_log(self) -> bool:
         replica = self._replica
         return (
             replica.configuration.is_joint
             or replica.configurations.latest_index > replica.commit_index
         )
 
-    def _tend_change(self, change: Change, now: Configuration) -> None:
-        if now == change.target:
+    def _advance_change(self, change: MembershipChange, current: Configuration) -> None:
+        if current == change.target:
             self.change = None
-            self._done(change.request_id, change.words)
+            self._reply_success(change.request_id, change.summary)
             return
         replica = self._replica
-        if change.joins in now.learners:
-            follower = self._followers[change.joins]
+        if change.joining_node in current.learners:
+            follower = self._followers[change.joining_node]
             enough_ns = replica.settings.election_timeout_min_ns
             last_index = replica.log.last_index
             if not change.caught_up(follower.match_index, last_index, replica.now_ns, enough_ns):
-                if change.hopeless:
-                    self._fail(change, f"{change.joins} did not catch up and remains a learner")
+                if change.has_exceeded_rounds:
+                    self._fail_change(
+                        change, f"{change.joining_node} did not catch up and remains a learner"
+                    )
                 return
-        self._append(next_step(change, now))
+        self._append(next_configuration(change, current))
 
-    def _fail(self, change: Change, words: str) -> None:
+    def _fail_change(self, change: MembershipChange, message: str) -> None:
         self.change = None
-        self._replica.reply(change.request_id, Indefinite("CHANGE_NOT_DONE", words))
+        self._replica.reply(change.request_id, Indefinite("CHANGE_NOT_DONE", message))
 
-    def _done(self, request_id: RequestId, words: str) -> None:
+    def _reply_success(self, request_id: RequestId, summary: str) -> None:
         replica = self._replica
         served = storage_pb2.Served(
             node=replica.node, term=replica.term, log_index=replica.commit_index
         )
-        replica.reply(request_id, control_pb2.CommandResponse(served=served, words=words))
+        replica.reply(request_id, control_pb2.CommandResponse(served=served, words=summary))
 
     def step_down(self) -> Transfer | None:
-        """Stop leading. Return the transfer whose outcome is still open."""
+        """Fail the pending membership change, because this node is no longer the leader.
+
+        Return the leadership transfer that is still in progress, or None if there is none.
+        """
         if self.change is not None:
             self._replica.reply(self.change.request_id, LeadershipLost(self._replica.term))
             self.change = None

@@ -7,7 +7,7 @@ log delays clients and peers.
 from collections.abc import Iterable
 
 from leader.raft.log import Index
-from leader.raft.progress import Install, Progress
+from leader.raft.progress import Progress, SnapshotTransfer
 from leader.raft.replica import Replica
 from leader.raft.snapshots import CHUNK_GAP_NS
 from leader.v1 import raft_pb2
@@ -15,8 +15,15 @@ from replication.protocol import NodeId, Persist
 from replication.v1 import event_pb2
 
 
-def advance(replica: Replica, follower: Progress, round_number: int, announce: bool) -> None:
-    """Send as much of a snapshot as flow control allows; first ask how much the follower has."""
+def send_snapshot_chunks(
+    replica: Replica, follower: Progress, round_number: int, announce: bool
+) -> None:
+    """Send a follower as many snapshot chunks as flow control allows.
+
+    A new transfer starts with a message without data, which asks how many chunks the follower
+    already has. If ``announce`` is true and no chunk can be sent, such a message is sent as a
+    heartbeat.
+    """
     newest = replica.snapshots.complete
     assert newest is not None, "a compacted log must have a snapshot"
     install = follower.install
@@ -25,27 +32,29 @@ def advance(replica: Replica, follower: Progress, round_number: int, announce: b
         # After so long a silence the follower may as well begin with the newest one.
         install.snapshot is not newest and silent_ns >= replica.settings.election_timeout_max_ns
     ):
-        install = follower.begin_install(newest, replica.now_ns)
+        install = follower.begin_snapshot_transfer(newest, replica.now_ns)
         announce = True
     while (data := install.next_chunk()) is not None:
         replica.counters.chunks_sent += 1
-        message = _message(replica, install, round_number)
+        message = _make_install_snapshot_message(replica, install, round_number)
         message.install_snapshot.data = data
         replica.send(follower.node, message)
         announce = False
     if announce:
         replica.counters.heartbeats_sent += 1
-        replica.send(follower.node, _message(replica, install, round_number))
+        replica.send(follower.node, _make_install_snapshot_message(replica, install, round_number))
 
 
-def _message(replica: Replica, install: Install, round_number: int) -> raft_pb2.RaftMessage:
+def _make_install_snapshot_message(
+    replica: Replica, install: SnapshotTransfer, round_number: int
+) -> raft_pb2.RaftMessage:
     request = raft_pb2.InstallSnapshot(
         snapshot=install.snapshot.header, round=round_number, position=install.position
     )
     return raft_pb2.RaftMessage(term=replica.term, install_snapshot=request)
 
 
-def tell_sent(replica: Replica, to: NodeId, install: Install) -> None:
+def report_snapshot_sent(replica: Replica, to: NodeId, install: SnapshotTransfer) -> None:
     """Emit the event that a follower has installed a snapshot."""
     replica.counters.snapshots_sent += 1
     event = event_pb2.SnapshotSent(
@@ -54,14 +63,15 @@ def tell_sent(replica: Replica, to: NodeId, install: Install) -> None:
         bytes=install.bytes_sent,
         duration_ns=replica.now_ns - install.began_ns,
     )
-    replica.observe(event_pb2.Event(snapshot_sent=event))
+    replica.emit_event(event_pb2.Event(snapshot_sent=event))
 
 
-def needed_from(replica: Replica, followers: Iterable[Progress]) -> Index | None:
-    """Return the index after which active followers need the log; None if there are none.
+def oldest_needed_index(replica: Replica, followers: Iterable[Progress]) -> Index | None:
+    """Return the log index after which entries must be kept for the active followers.
 
-    A follower that installs a snapshot needs what comes after it. One that is silent, or needs a
-    snapshot in any case, does not count.
+    A follower is active if it has responded within an election timeout and does not need a new
+    snapshot anyway. A follower that is installing a snapshot needs the entries after that snapshot.
+    Return None if no follower is active.
     """
     silent_ns = replica.settings.election_timeout_max_ns
     return min(
@@ -69,7 +79,7 @@ def needed_from(replica: Replica, followers: Iterable[Progress]) -> Index | None
             index
             for progress in followers
             if replica.now_ns - progress.heard_ns < silent_ns
-            and (index := progress.needed_from) >= replica.log.start_index
+            and (index := progress.needs_entries_after_index) >= replica.log.start_index
         ),
         default=None,
     )
@@ -79,11 +89,11 @@ ENTRIES_DROPPED_PER_STEP = 1024
 # Entries that active followers lack are kept although a snapshot covers them, up to this many times
 # ``snapshot_entries`` and ``snapshot_bytes``. Otherwise a follower on a slow link would need the
 # next snapshot as soon as it has installed one, and so on for ever.
-KEPT_FACTOR = 4
+RETENTION_FACTOR = 4
 
 
 class Compaction:
-    """Keeps the log of one node bounded."""
+    """Limits the size of a node's log by taking snapshots and dropping the entries they cover."""
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
@@ -92,56 +102,60 @@ class Compaction:
 
     @property
     def due_ns(self) -> int | None:
-        """When ``tend`` next has something to do; None if more has to be applied first."""
+        """The time of the next compaction step, or None if no compaction is in progress."""
         if self._replica.log.start_index < self._to_index:
             return self._step_due_ns
         return self._replica.snapshots.due_ns
 
-    def tend(self, now_ns: int, followers: Iterable[Progress]) -> None:
-        """Do the next small step, if one is due. ``followers`` are those of a leader."""
+    def run_due_step(self, now_ns: int, followers: Iterable[Progress]) -> None:
+        """Write the next snapshot chunk or drop the next batch of log entries, if that is due.
+
+        On a leader, ``followers`` holds the progress of its followers, so that the entries they
+        still need are kept. On other nodes it is empty.
+        """
         replica = self._replica
         if replica.log.start_index < self._to_index:
             if now_ns >= self._step_due_ns:
-                self._drop_some(now_ns)
+                self._drop_entry_batch(now_ns)
             return
         snapshots = replica.snapshots
         if snapshots.due_ns is None:
             if not replica.snapshot_due:
                 return
-            self._begin(now_ns)
+            self._begin_snapshot(now_ns)
         if snapshots.due_ns is None or now_ns < snapshots.due_ns:
             return
         writes = snapshots.next_chunk(now_ns)
         if writes is not None:
             replica.effects.append(Persist(writes))
             return
-        self._finish(now_ns, followers)
+        self._finish_snapshot(now_ns, followers)
 
-    def _begin(self, now_ns: int) -> None:
+    def _begin_snapshot(self, now_ns: int) -> None:
         replica = self._replica
         index = replica.machine.applied_index
         header = raft_pb2.Snapshot(
             index=index,
             term=replica.log.term_at(index),
-            configuration=replica.configurations.at(index).message(),
+            configuration=replica.configurations.at(index).to_message(),
             cluster_time_ms=replica.machine.time_ms,
         )
         replica.snapshots.begin(header, replica.machine, now_ns)
         replica.applied_bytes = 0
 
-    def _finish(self, now_ns: int, followers: Iterable[Progress]) -> None:
+    def _finish_snapshot(self, now_ns: int, followers: Iterable[Progress]) -> None:
         replica, settings = self._replica, self._replica.settings
         header, began_ns, writes = replica.snapshots.finish()
         replica.effects.append(Persist(writes))
-        to_index = replica.log.trailing_index(
+        to_index = replica.log.compaction_index_keeping_tail(
             header.index, settings.snapshot_trailing_entries, settings.snapshot_bytes // 2
         )
-        lacked_from = needed_from(replica, followers)
+        lacked_from = oldest_needed_index(replica, followers)
         if lacked_from is not None and lacked_from < to_index:
-            kept_index = replica.log.trailing_index(
+            kept_index = replica.log.compaction_index_keeping_tail(
                 header.index,
-                min(header.index - lacked_from, KEPT_FACTOR * settings.snapshot_entries),
-                KEPT_FACTOR * settings.snapshot_bytes,
+                min(header.index - lacked_from, RETENTION_FACTOR * settings.snapshot_entries),
+                RETENTION_FACTOR * settings.snapshot_bytes,
             )
             to_index = min(to_index, kept_index)
         self._to_index = max(to_index, replica.log.start_index)
@@ -153,9 +167,9 @@ class Compaction:
             duration_ns=now_ns - began_ns,
             entries_dropped=self._to_index - replica.log.start_index,
         )
-        replica.observe(event_pb2.Event(snapshot_taken=event))
+        replica.emit_event(event_pb2.Event(snapshot_taken=event))
 
-    def _drop_some(self, now_ns: int) -> None:
+    def _drop_entry_batch(self, now_ns: int) -> None:
         log = self._replica.log
         to_index = min(self._to_index, log.start_index + ENTRIES_DROPPED_PER_STEP)
         self._replica.effects.append(Persist(log.compact(to_index)))

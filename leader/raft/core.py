@@ -19,7 +19,7 @@ from google.protobuf.message import Message
 from leader.raft import follower
 from leader.raft.compaction import Compaction
 from leader.raft.deadlines import earliest
-from leader.raft.election import Candidacy, cast, may_vote
+from leader.raft.election import Candidacy, may_vote, send_vote
 from leader.raft.leader import Leader
 from leader.raft.log import Term
 from leader.raft.membership import Tally
@@ -28,8 +28,15 @@ from leader.raft.replica import Replica
 from leader.raft.requests import NodeRequests
 from leader.raft.settings import DefaultRead, RaftSettings
 from leader.raft.state_machine import MakeMachine, StateMachine
-from leader.raft.status import Ballot, ballot_of, contents_of, role_of, status_of
+from leader.raft.status import (
+    Ballot,
+    build_ballot_view,
+    build_node_status,
+    list_key_contents,
+    role_of,
+)
 from leader.v1 import raft_pb2
+from replication.compat import with_old_members
 from replication.errors import InvalidRequest, NotLeader, Overloaded
 from replication.node.progress import LogProgress
 from replication.protocol import (
@@ -40,11 +47,12 @@ from replication.protocol import (
     Request,
     RequestId,
     Saved,
-    begin_life,
+    begin_lifetime,
 )
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 
+@with_old_members
 class RaftCore:
     """One node of a Raft cluster; implements ``replication.protocol.Core``."""
 
@@ -70,7 +78,7 @@ class RaftCore:
         self._last_contact_ns = 0  # of any leader, or the start of the node
         self._election_due_ns = 0
         self._peer_heard_ns: dict[NodeId, int] = {}
-        self._told: event_pb2.RoleChanged | None = None
+        self._reported_role: event_pb2.RoleChanged | None = None
 
     # The ``Core`` interface.
 
@@ -81,16 +89,21 @@ class RaftCore:
 
     @property
     def has_heard_leader(self) -> bool:
-        """Whether a leader may rely on this node, now or from before a restart."""
+        """Whether this node has heard from a leader, or may have done so before a restart.
+
+        If it has, a leader's lease may depend on this node withholding its vote.
+        """
         return self._leader_heard_ns is not None
 
     def start(self, now: Instant, saved: Saved, *, led: bool = True) -> list[Effect]:
-        """See ``Core``. Raises CorruptStore when the saved state contradicts itself.
+        """Restore the saved state and start as a follower.
 
-        ``led=False``: this state cannot have had a leader yet, whatever its term.
+        Pass ``led=False`` if the cluster cannot have had a leader yet, even though the saved term
+        is above 0. The node then does not withhold its vote for an election timeout. Raises
+        CorruptStore if the saved state is inconsistent.
         """
-        self._begin(now)
-        self.requests = NodeRequests(self.replica, begin_life(saved, now.wall_ns))
+        self._set_time(now)
+        self.requests = NodeRequests(self.replica, begin_lifetime(saved, now.wall_ns))
         self.replica.load(saved)
         self._last_contact_ns = self._now_ns
         self._restart_election_timer()
@@ -107,14 +120,17 @@ class RaftCore:
             later_ns = spread_ns * self._settings.rank(self.replica.node)
             wait_ns = self._settings.heartbeat_ns + later_ns + self._rng.randrange(spread_ns)
             self._election_due_ns = self._now_ns + wait_ns
-        self._tell_role()
+        self._report_role()
         return self.replica.take_effects()
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """See ``Core``. Accepts any sender: it may be a member that this node does not know yet."""
+        """Handle a Raft message from another node, and return the resulting effects.
+
+        Any sender is accepted, because it may be a member that this node does not know yet.
+        """
         assert isinstance(message, raft_pb2.RaftMessage), "expected a RaftMessage"
         if now is not self.replica.now:  # all inputs of a turn share one instant
-            self._begin(now)
+            self._set_time(now)
         if sender != self.replica.node:
             self._peer_heard_ns[sender] = self._now_ns
             self._receive(sender, message)
@@ -123,8 +139,12 @@ class RaftCore:
     def submit(
         self, now: Instant, request_id: RequestId, request: Request, extension: bytes = b""
     ) -> list[Effect]:
-        """See ``Core``; ``extension`` goes into the log with a transaction (``Entry``)."""
-        self._begin(now)
+        """Handle a client request or an operator command, and return the resulting effects.
+
+        If the request is a transaction, ``extension`` is stored in its log entry as extra data for
+        the state machine.
+        """
+        self._set_time(now)
         body = request.body
         if isinstance(body, control_pb2.CommandRequest):
             leader = self._leader_for(request_id, request.deadline_ns)
@@ -144,28 +164,31 @@ class RaftCore:
                 leader.submit_write(request_id, body, request.deadline_ns, extension)
         return self.replica.take_effects()
 
-    def stand(self, now: Instant) -> list[Effect]:
-        """Start an election immediately; only for a state that cannot have had a leader yet."""
-        self._begin(now)
+    def start_election(self, now: Instant) -> list[Effect]:
+        """Start an election without waiting for the election timeout.
+
+        Call this only if the cluster cannot have had a leader yet.
+        """
+        self._set_time(now)
         if self.replica.may_campaign:
             self._campaign(pre_vote=self._settings.pre_vote)
         return self.replica.take_effects()
 
     def wake(self, now: Instant) -> list[Effect]:
-        """See ``Core``."""
-        self._begin(now)
+        """Handle the timers that are due: elections, check-quorum and request deadlines."""
+        self._set_time(now)
         if self.leader is not None:
-            self.leader.expire(self._now_ns)
+            self.leader.expire_requests(self._now_ns)
             self._check_quorum()
         elif self._now_ns >= self._election_due_ns and self.replica.may_campaign:
             self._campaign(pre_vote=self._settings.pre_vote)
         elif self.candidacy is not None and self._now_ns >= self.candidacy.repeat_due_ns:
-            self.candidacy.request(self._now_ns)
+            self.candidacy.request_votes(self._now_ns)
         self.requests.expire()
         return self.replica.take_effects()
 
     def wake_at(self) -> int | None:
-        """See ``Core``."""
+        """Return the monotonic time in ns of the next timer, or None if no timer is set."""
         waiting_ns = self.requests.due_ns(bool(self._known_leader))
         compaction_ns = self._compaction.due_ns
         if self.leader is not None:
@@ -180,40 +203,47 @@ class RaftCore:
         return earliest(waiting_ns, compaction_ns, self._election_due_ns)
 
     def flush(self, now: Instant) -> list[Effect]:
-        """See ``Core``. A leader sends everything from here."""
+        """Finish a batch of inputs, and return the effects that were deferred until now.
+
+        A leader sends its new entries and heartbeats here. Every node runs a log compaction step if
+        one is due.
+        """
         if now is not self.replica.now:
-            self._begin(now)
+            self._set_time(now)
         if self.leader is not None:
             self.leader.flush(self._now_ns)
-            self._compaction.tend(self._now_ns, self.leader.followers.values())
-            if self.leader.leave_if_removed():
+            self._compaction.run_due_step(self._now_ns, self.leader.followers.values())
+            if self.leader.process_committed_removals():
                 self._become_follower(self.replica.term, "")
         else:
-            self._compaction.tend(self._now_ns, ())
-        self.requests.tend(self._known_leader)
+            self._compaction.run_due_step(self._now_ns, ())
+        self.requests.process_follower_reads(self._known_leader)
         return self.replica.take_effects()
 
     def status(self) -> control_pb2.NodeStatus:
-        """See ``Core``."""
-        return status_of(
+        """Return this node's Raft role, term, log indexes, peers and counters."""
+        return build_node_status(
             self.replica, self._known_leader, self.leader, self.candidacy, self._peer_heard_ns
         )
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        """See ``Core``."""
-        return contents_of(self.replica)
+        """Return the keys that this node has applied, with their versions but without values."""
+        return list_key_contents(self.replica)
 
     def replication_progress(self, *, everything: bool) -> list[LogProgress]:
-        """See ``replication.node.progress``."""
+        """Return the term and index of the last log entry that this node has written to disk.
+
+        The list always has one element, so ``everything`` has no effect.
+        """
         log, members = self.replica.log, self.replica.configuration.members
         return [LogProgress(members, log.term_at(log.handed_index), log.handed_index)]
 
     def ballot(self, entries: int) -> Ballot:
-        """Return the vote, the election timer and the last entries, for the live view."""
+        """Return this node's vote, election timer and last ``entries`` log entries for display."""
         waits = self.leader is None and self.replica.may_campaign
-        return ballot_of(self.replica, self._election_due_ns if waits else None, entries)
+        return build_ballot_view(self.replica, self._election_due_ns if waits else None, entries)
 
-    def _begin(self, now: Instant) -> None:
+    def _set_time(self, now: Instant) -> None:
         self.replica.now = now
         self._now_ns = self.replica.now_ns = now.monotonic_ns
 
@@ -244,7 +274,10 @@ class RaftCore:
             leader.submit_read(request_id, keys, deadline_ns)
 
     def _leader_for(self, request_id: RequestId, deadline_ns: int) -> Leader | None:
-        """Return the leader role if it can serve the request; otherwise reply with an error."""
+        """Return this node's leader role if it can serve the request now.
+
+        Otherwise reply to the client with an error and return None.
+        """
         if self.leader is not None:
             # After a pause the clock may show, before any message does, that leadership has ended.
             # What is refused here has certainly not happened.
@@ -272,38 +305,42 @@ class RaftCore:
             self._become_follower(message.term, sender if leads else "")
         elif message.term < self.replica.term:
             if leads:
-                follower.refuse(self.replica, sender)
+                follower.reject_stale_leader(self.replica, sender)
             return
         match kind:
             case "append_entries":
                 self._on_append_entries(sender, message.append_entries)
             case "install_snapshot":
-                self._hear_leader(sender)
-                follower.install(self.replica, sender, message.install_snapshot)
+                self._record_leader_contact(sender)
+                follower.handle_install_snapshot(self.replica, sender, message.install_snapshot)
             case "install_snapshot_result":
                 if self.leader is not None:
-                    self.leader.took_chunk(self._now_ns, sender, message.install_snapshot_result)
+                    self.leader.on_snapshot_response(
+                        self._now_ns, sender, message.install_snapshot_result
+                    )
             case "append_entries_result":
                 if self.leader is not None:
-                    self.leader.answered(self._now_ns, sender, message.append_entries_result)
+                    self.leader.on_append_response(
+                        self._now_ns, sender, message.append_entries_result
+                    )
             case "timeout_now":
                 self._on_timeout_now(sender)
             case "read_index":
                 if self.leader is not None:
-                    self.leader.submit_question(sender, message.read_index.number)
+                    self.leader.submit_read_index(sender, message.read_index.number)
             case "read_index_result":
                 result = message.read_index_result
-                self.requests.reads.answered(result.number, result.index)
+                self.requests.reads.on_read_index(result.number, result.index)
             case "request_vote_result":
                 if self.candidacy is not None:
-                    self.candidacy.answered(sender, message.request_vote_result)
+                    self.candidacy.record_vote(sender, message.request_vote_result)
                     self._count_votes()
 
     def _on_append_entries(self, sender: NodeId, append: raft_pb2.AppendEntries) -> None:
-        self._hear_leader(sender)
-        follower.follow(self.replica, sender, append)
+        self._record_leader_contact(sender)
+        follower.handle_append_entries(self.replica, sender, append)
 
-    def _hear_leader(self, sender: NodeId) -> None:
+    def _record_leader_contact(self, sender: NodeId) -> None:
         assert self.leader is None, "a term has one leader at most (Raft §5.2)"
         assert self._known_leader in ("", sender), "a term has one leader at most (Raft §5.2)"
         self._leader_heard_ns = self._last_contact_ns = self._now_ns
@@ -316,11 +353,11 @@ class RaftCore:
     ) -> None:
         replica = self.replica
         heeds = request.pre_vote or self._settings.check_quorum
-        if heeds and not request.transfer and self._hears_leader():
+        if heeds and not request.transfer and self._has_recent_leader_contact():
             # Dissertation §4.2.3: a node that cannot hear the leader must not depose it for those
             # that can. So its term is ignored too. A pre-candidate gets a refusal, so it gives up.
             if request.pre_vote:
-                cast(replica, candidate, request, granted=False)
+                send_vote(replica, candidate, request, granted=False)
             return
         vote = ""
         if sender_term > replica.term:
@@ -338,10 +375,10 @@ class RaftCore:
             granted = may_vote(replica, candidate, request)
             if granted:
                 self._vote_for(candidate)
-        cast(replica, candidate, request, granted)
+        send_vote(replica, candidate, request, granted)
 
     def _on_timeout_now(self, sender: NodeId) -> None:
-        """Stand for election at once, as the leader asks (§3.10): no pre-vote, and no waiting."""
+        """Start an election immediately, without a pre-vote, at the leader's request (§3.10)."""
         if sender == self._known_leader and self.replica.may_campaign:
             self._campaign(pre_vote=False, transfer=True)
 
@@ -354,7 +391,7 @@ class RaftCore:
         # Raft §5.2: a granted vote postpones this node's own candidacy, a request does not.
         self._restart_election_timer()
 
-    def _hears_leader(self) -> bool:
+    def _has_recent_leader_contact(self) -> bool:
         """Return whether this node leads, or heard from a leader within an election timeout."""
         if self.leader is not None:
             return self.leader.has_quorum(self._now_ns)
@@ -383,8 +420,8 @@ class RaftCore:
             self._known_leader = leader
             if leader:
                 self._leader_heard_ns = self._now_ns
-                self.requests.leader_known(leader)
-        self._tell_role()
+                self.requests.on_new_leader(leader)
+        self._report_role()
 
     def _campaign(self, pre_vote: bool, transfer: bool = False) -> None:
         replica = self.replica
@@ -402,9 +439,9 @@ class RaftCore:
             pre_vote=pre_vote,
             silence_ns=self._now_ns - self._last_contact_ns,
         )
-        replica.observe(event_pb2.Event(election_started=started))
-        self._tell_role()
-        self.candidacy.request(self._now_ns)
+        replica.emit_event(event_pb2.Event(election_started=started))
+        self._report_role()
+        self.candidacy.request_votes(self._now_ns)
         self._count_votes()
 
     def _count_votes(self) -> None:
@@ -422,8 +459,8 @@ class RaftCore:
         self.candidacy = None
         self.leader = self.leader_type(self.replica, self._now_ns)
         self._known_leader = self.replica.node
-        self.requests.leader_known(self.replica.node)
-        self._tell_role()
+        self.requests.on_new_leader(self.replica.node)
+        self._report_role()
 
     def _check_quorum(self) -> None:
         assert self.leader is not None, "only a leader checks its quorum"
@@ -437,15 +474,15 @@ class RaftCore:
         self._election_timeout_ns = later_ns + low_ns + self._rng.randrange(spread_ns)
         self._election_due_ns = self._now_ns + self._election_timeout_ns
 
-    def _tell_role(self) -> None:
+    def _report_role(self) -> None:
         """Emit an event if the role, the term or the known leader changed."""
         role = role_of(self.replica, self.leader, self.candidacy)
         state = event_pb2.RoleChanged(role=role, term=self.replica.term, leader=self._known_leader)
-        if state != self._told:
-            self._told = state
-            self.replica.observe(event_pb2.Event(role_changed=state))
+        if state != self._reported_role:
+            self._reported_role = state
+            self.replica.emit_event(event_pb2.Event(role_changed=state))
 
 
 def create(membership: Membership, settings: RaftSettings, rng: Random) -> RaftCore:
-    """Create a Raft node; see ``Backend.create``."""
+    """Create the protocol core of one Raft node."""
     return RaftCore(membership, settings, rng)

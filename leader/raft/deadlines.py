@@ -6,11 +6,11 @@ from typing import Generic, TypeVar
 
 Key = TypeVar("Key", bound=int)
 
-GRAIN_NS = 1_000_000
+GRANULARITY_NS = 1_000_000
 
 
 def earliest(*moments_ns: int | None) -> int | None:
-    """Return the earliest of the given moments, None if there is none."""
+    """Return the earliest of the given times, ignoring None; return None if no time is left."""
     first_ns: int | None = None
     for moment_ns in moments_ns:
         if moment_ns is not None and (first_ns is None or moment_ns < first_ns):
@@ -19,10 +19,11 @@ def earliest(*moments_ns: int | None) -> int | None:
 
 
 class Deadlines(Generic[Key]):
-    """Deadlines of the keys in ``waiting``; a key that has left it no longer counts.
+    """Tracks the deadlines of pending requests, each identified by an integer key.
 
-    A key may come back once it has left. Deadlines are rounded up, so that thousands of requests a
-    second share a few hundred heap entries.
+    The caller owns the ``waiting`` container. A deadline is ignored once its key has been removed
+    from that container, and the key may be reused later. Deadlines are rounded up to a millisecond,
+    so that thousands of requests a second share a few hundred heap entries.
     """
 
     def __init__(self, waiting: Container[Key]) -> None:
@@ -31,8 +32,8 @@ class Deadlines(Generic[Key]):
         self._keys: dict[int, list[Key]] = {}
 
     def add(self, deadline_ns: int, key: Key) -> None:
-        """Note that ``key`` has to be answered by ``deadline_ns``."""
-        grain = -(-deadline_ns // GRAIN_NS)
+        """Register ``deadline_ns`` as the deadline of the request identified by ``key``."""
+        grain = -(-deadline_ns // GRANULARITY_NS)
         keys = self._keys.get(grain)
         if keys is None:
             heappush(self._heap, grain)
@@ -41,22 +42,22 @@ class Deadlines(Generic[Key]):
             keys.append(key)
 
     def next_ns(self) -> int | None:
-        """Return when ``due`` next has something to return, None if nothing waits."""
+        """Return the earliest deadline of a waiting key, or None if no key is waiting."""
         heap = self._heap
         while heap:
             keys = self._keys[heap[0]]
             while keys:
                 if keys[-1] in self._waiting:
-                    return heap[0] * GRAIN_NS
+                    return heap[0] * GRANULARITY_NS
                 keys.pop()
             del self._keys[heappop(heap)]
         return None
 
-    def due(self, now_ns: int) -> list[Key]:
+    def take_expired(self, now_ns: int) -> list[Key]:
         """Return the waiting keys whose deadline has passed."""
         due: list[Key] = []
         heap = self._heap
-        while heap and heap[0] * GRAIN_NS <= now_ns:
+        while heap and heap[0] * GRANULARITY_NS <= now_ns:
             keys = self._keys.pop(heappop(heap))
             due.extend(dict.fromkeys(key for key in keys if key in self._waiting))
         return due

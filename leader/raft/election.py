@@ -10,11 +10,11 @@ from replication.v1 import event_pb2
 
 
 class Candidacy:
-    """One round of votes, seen from the candidate, which votes for itself.
+    """One round of voting as seen by the candidate, which votes for itself.
 
-    A campaign has two rounds of the same message (pre-vote, dissertation §9.6). The first asks
-    "would you vote for me in the next term?" and changes nothing anywhere. Only a node that would
-    win enters the term and requests real votes, so a node back from a partition does not depose a
+    With pre-vote (dissertation §9.6), an election has two rounds. The first round asks "would you
+    vote for me in the next term?" and changes no node's state. Only a node that would win starts
+    the new term and requests real votes, so a node that returns from a partition does not depose a
     healthy leader.
 
     Requests are repeated every heartbeat until they are answered (Raft §5.1), so that a lost
@@ -32,8 +32,8 @@ class Candidacy:
         self._votes: dict[NodeId, bool] = {replica.node: True}
         self.repeat_due_ns = now_ns
 
-    def request(self, now_ns: int) -> None:
-        """Ask the voters that have not answered."""
+    def request_votes(self, now_ns: int) -> None:
+        """Send a vote request to every voter that has not responded yet."""
         log = self._replica.log
         request = raft_pb2.RaftMessage(
             term=self._replica.term,
@@ -50,8 +50,11 @@ class Candidacy:
                 self._replica.send(peer, request)
         self.repeat_due_ns = now_ns + self._replica.settings.heartbeat_ns
 
-    def answered(self, voter: NodeId, result: raft_pb2.RequestVoteResult) -> None:
-        """Count an answer if it belongs to this round. A granted vote is never taken back."""
+    def record_vote(self, voter: NodeId, result: raft_pb2.RequestVoteResult) -> None:
+        """Record a voter's response, unless it belongs to another round of voting.
+
+        A later refusal does not cancel a vote that was already granted.
+        """
         if (result.campaign_term, result.pre_vote) == (self.campaign_term, self.pre_vote):
             self._votes[voter] = result.granted or self._votes.get(voter, False)
 
@@ -61,10 +64,11 @@ class Candidacy:
 
 
 def may_vote(replica: Replica, candidate: NodeId, request: raft_pb2.RequestVote) -> bool:
-    """Return whether ``candidate`` may get this node's vote; its term is not below our own.
+    """Return whether this node may grant its vote to ``candidate``.
 
-    A node votes once per term (Raft §5.2), and only for a log at least as up-to-date as its own, so
-    that the leader has every committed entry (Raft §5.4.1).
+    A node votes once per term (Raft §5.2). It votes only for a candidate whose log is at least as
+    up-to-date as its own, so that the leader has every committed entry (Raft §5.4.1). The caller
+    must already have rejected requests from older terms.
     """
     assert request.campaign_term >= replica.term, (
         "requests from older terms must be rejected earlier"
@@ -74,8 +78,13 @@ def may_vote(replica: Replica, candidate: NodeId, request: raft_pb2.RequestVote)
     return replica.log.is_up_to_date(request.last_log_index, request.last_log_term)
 
 
-def cast(replica: Replica, candidate: NodeId, request: raft_pb2.RequestVote, granted: bool) -> None:
-    """Send the vote. ``Replica.set_term`` has already made a granted one durable."""
+def send_vote(
+    replica: Replica, candidate: NodeId, request: raft_pb2.RequestVote, granted: bool
+) -> None:
+    """Reply to a candidate's vote request, granting or refusing the vote.
+
+    A granted vote must already have been persisted with ``Replica.set_term``.
+    """
     if granted:
         replica.counters.votes_granted += 1
     else:
@@ -86,7 +95,7 @@ def cast(replica: Replica, candidate: NodeId, request: raft_pb2.RequestVote, gra
         granted=granted,
         pre_vote=request.pre_vote,
     )
-    replica.observe(event_pb2.Event(vote_cast=vote))
+    replica.emit_event(event_pb2.Event(vote_cast=vote))
     result = raft_pb2.RequestVoteResult(
         campaign_term=request.campaign_term, pre_vote=request.pre_vote, granted=granted
     )

@@ -6,11 +6,12 @@ from leader.v1 import raft_pb2
 from replication.protocol import NodeId, Persist
 
 
-def follow(replica: Replica, leader: NodeId, append: raft_pb2.AppendEntries) -> None:
-    """Handle an AppendEntries from the leader of the current term, and respond.
+def handle_append_entries(replica: Replica, leader: NodeId, append: raft_pb2.AppendEntries) -> None:
+    """Handle an AppendEntries message from the leader of the current term, and respond.
 
-    The answer is listed after the write of the entries, so success means stored. Entries that an
-    earlier copy of the message brought are written even earlier.
+    The response is queued after the disk write of the entries, so a successful response means that
+    they are durable. If the message is a duplicate, its entries were already written for the first
+    copy.
     """
     message = raft_pb2.RaftMessage(term=replica.term)
     result = message.append_entries_result
@@ -30,12 +31,12 @@ def follow(replica: Replica, leader: NodeId, append: raft_pb2.AppendEntries) -> 
         result.success = True
         result.match_index = match_index
     else:
-        result.hint_index = log.last_not_above(prev_log_index, append.prev_log_term)
+        result.hint_index = log.last_index_with_term_at_most(prev_log_index, append.prev_log_term)
         result.hint_term = log.term_at(result.hint_index)
     replica.send(leader, message)
 
 
-def refuse(replica: Replica, sender: NodeId) -> None:
+def reject_stale_leader(replica: Replica, sender: NodeId) -> None:
     """Send the current term to a stale leader, so that it steps down (Raft §5.1)."""
     result = raft_pb2.AppendEntriesResult()
     replica.send(sender, raft_pb2.RaftMessage(term=replica.term, append_entries_result=result))
@@ -62,11 +63,13 @@ def _append(replica: Replica, append: raft_pb2.AppendEntries) -> Index:
     return index
 
 
-def install(replica: Replica, leader: NodeId, request: raft_pb2.InstallSnapshot) -> None:
-    """Accept a snapshot chunk, and install the snapshot if it was the last (dissertation §5).
+def handle_install_snapshot(
+    replica: Replica, leader: NodeId, request: raft_pb2.InstallSnapshot
+) -> None:
+    """Store a snapshot chunk, and install the snapshot after its last chunk (dissertation §5).
 
-    The answer says how many chunks are durable here. A leader that does not know, after a restart
-    or an election, asks first and continues from there.
+    The response says how many chunks this node has on disk. After a restart or an election, the
+    leader asks for that number first and resumes the transfer from that chunk.
     """
     header, snapshots = request.snapshot, replica.snapshots
     heartbeat = not request.HasField("data")
@@ -79,14 +82,14 @@ def install(replica: Replica, leader: NodeId, request: raft_pb2.InstallSnapshot)
         writes = snapshots.receive(header, number, request.data, leader, replica.now_ns)
         if writes:
             replica.effects.append(Persist(writes))
-        if snapshots.received(header) == header.chunks:
-            replica.install()
+        if snapshots.chunks_received(header) == header.chunks:
+            replica.install_snapshot()
     behind = header.index > replica.commit_index
     result = raft_pb2.InstallSnapshotResult(
         index=header.index,
         round=request.round,
         position=request.position,
-        received=snapshots.received(header) if behind else header.chunks,
+        received=snapshots.chunks_received(header) if behind else header.chunks,
         heartbeat=heartbeat,
         clock_ns=replica.now_ns,
     )

@@ -23,7 +23,7 @@ from leader.raft.leader import Leader
 from leader.raft.log import Index, Term
 from leader.raft.membership import Configuration
 from leader.raft.settings import DefaultRead, RaftSettings
-from leader.raft.snapshots import Complete
+from leader.raft.snapshots import CompleteSnapshot
 from leader.raft.state_machine import MakeMachine, StateMachine
 from leader.v1 import raft_pb2
 from replication.errors import OperationError
@@ -36,13 +36,13 @@ from replication.protocol import (
     Response,
     StorageRequest,
     is_read,
-    keys_of,
+    request_keys,
 )
 from replication.v1 import control_pb2, storage_pb2
 
 
 class CommittedState:
-    """The state after every committed entry, to compare snapshots with."""
+    """The history of the committed state, against which the nodes' snapshots are checked."""
 
     def __init__(self, settings: RaftSettings, make_machine: MakeMachine = StateMachine) -> None:
         self._machine = make_machine(settings)
@@ -51,24 +51,24 @@ class CommittedState:
         self._history: dict[str, list[tuple[Index, storage_pb2.Version]]] = {}
 
     def commit(self, index: Index, data: bytes) -> None:
-        """Apply the next entry."""
+        """Apply the serialised committed entry at ``index`` to the expected state."""
         entry = raft_pb2.Entry.FromString(data)
         self._machine.apply(index, entry)
         if entry.HasField("configuration"):
-            self._reconfigure(index, Configuration.of(entry.configuration))
-        for key in self._keys_of(entry):
+            self._check_reconfiguration(index, Configuration.from_message(entry.configuration))
+        for key in self._keys_changed_by(entry):
             version = self._machine.get(key)
             history = self._history.setdefault(key, [])
             if version is not None and (not history or history[-1][1] is not version):
                 history.append((index, version))
 
-    def _keys_of(self, entry: raft_pb2.Entry) -> Iterable[str]:
+    def _keys_changed_by(self, entry: raft_pb2.Entry) -> Iterable[str]:
         """Return the keys that an entry may have changed."""
         kind = entry.WhichOneof("command")
-        return () if kind in (None, "configuration") else keys_of(getattr(entry, kind))
+        return () if kind in (None, "configuration") else request_keys(getattr(entry, kind))
 
-    def _reconfigure(self, index: Index, after: Configuration) -> None:
-        """Check that majorities of two successive configurations always meet (§4.3)."""
+    def _check_reconfiguration(self, index: Index, after: Configuration) -> None:
+        """Check that the majorities of two successive configurations always overlap (§4.3)."""
         before, self._configuration = self._configuration, after
         if before is None:
             return
@@ -84,16 +84,16 @@ class CommittedState:
         )
 
     def version_at(self, key: str, index: Index) -> storage_pb2.Version | None:
-        """Return what ``key`` held after entry ``index``."""
+        """Return the version of ``key`` after the entry at ``index``; None if not yet written."""
         versions = [version for since, version in self._history[key] if since <= index]
         return versions[-1] if versions else None
 
-    def check(self, node: NodeId, snapshot: Complete) -> None:
+    def check_snapshot(self, node: NodeId, snapshot: CompleteSnapshot) -> None:
         """Compare a snapshot with the committed entries that it covers."""
         index = snapshot.header.index
         machine = StateMachine(RaftSettings())
         for data in snapshot.chunks:
-            machine.restore(data)
+            machine.restore_chunk(data)
         held = dict(machine.items())
         for key in self._history:
             assert held.pop(key, None) == self.version_at(key, index), (
@@ -110,24 +110,24 @@ Token: TypeAlias = tuple[Term, NodeId, bool, Index, Index, Term, Index]
 
 @dataclass(slots=True)
 class Step:
-    """The state to check once a step's effects have left the node."""
+    """A node's state after one simulation step, checked once other nodes can see the step."""
 
     token: Token
     # The committed entries and the first one's index. Copied, as the log may be compacted first.
     first: Index
     committed: list[bytes]
-    snapshot: Complete | None  # if it is new
+    snapshot: CompleteSnapshot | None  # if it is new
 
 
 @dataclass(slots=True)
-class _Seen:
+class _VolatileState:
     """The observed state of a node since it last started."""
 
     checked_index: Index = 0  # entries up to here are registered
     truncated: int = 0
     led_term: Term = 0  # the term in which it was last seen to lead
     truncated_at_election: int = 0
-    told: Token | None = None  # the last one
+    last_token: Token | None = None  # the last one
     commit_index: Index = 0  # in memory
     snapshot_index: Index = 0
 
@@ -140,7 +140,7 @@ class _Entry:
 
 
 @dataclass(slots=True)
-class _Known:
+class _ExposedState:
     """The state that a node has exposed to others, which must survive crashes."""
 
     term: Term = 0
@@ -151,7 +151,7 @@ class _Known:
 
 
 class RaftInvariants:
-    """All properties of one cluster; fulfils ``replication.simulation.invariants.Watcher``."""
+    """Checks Raft's safety properties in one cluster; implements ``InvariantWatcher``."""
 
     def __init__(self, settings: RaftSettings, nodes: Sequence[NodeId]) -> None:
         self._default_read = settings.default_read
@@ -163,9 +163,9 @@ class RaftInvariants:
         self._acknowledged_index: Index = 0  # the highest of an acknowledged write
         # By node and request. The request is kept so that its id stays unique.
         self._read_floors: dict[tuple[NodeId, int], tuple[Index, StorageRequest]] = {}
-        self._seen = {node: _Seen() for node in nodes}
-        self._known = {node: _Known() for node in nodes}
-        self._void = False  # a disk was wiped
+        self._seen = {node: _VolatileState() for node in nodes}
+        self._known = {node: _ExposedState() for node in nodes}
+        self._disk_wiped = False  # a disk was wiped
         self._leaders: dict[Term, NodeId] = {}
         self._newest_leader: tuple[Term, NodeId, RaftCore] | None = None
         self._entries: dict[tuple[Index, Term], _Entry] = {}
@@ -173,50 +173,66 @@ class RaftInvariants:
         self._committed: list[tuple[bytes, Term]] = []
         self._state = CommittedState(settings)
 
-    def inherit(self, committed: Sequence[tuple[bytes, Term]], state: CommittedState) -> None:
-        """Begin behind entries that were committed before this log began (leader/sharded)."""
-        assert not self._committed, "nothing was committed yet"
+    def inherit_committed_entries(
+        self, committed: Sequence[tuple[bytes, Term]], state: CommittedState
+    ) -> None:
+        """Initialise the checker with entries that were committed before this log was created.
+
+        Sharded Raft needs this, because the log of a new range continues the log of the range it
+        was split from. ``committed`` holds each serialised entry with the term in which it was
+        committed, and ``state`` is the result of applying them.
+        """
+        assert not self._committed, "the history must be inherited before the first commit"
         self._committed, self._state = [*committed], state
 
-    def committed(self, index: Index) -> list[tuple[bytes, Term]]:
+    def committed_entries(self, index: Index) -> list[tuple[bytes, Term]]:
         """Return the committed entries up to ``index``, with the terms that committed them."""
         return self._committed[:index]
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """Note whether clocks keep within the bound that leases need (dissertation §6.4.1)."""
+        """Record a node's clock drift, given in parts per million.
+
+        Lease reads are no longer checked once the drift between two nodes has exceeded
+        ``clock_drift_max`` (dissertation §6.4.1).
+        """
         self._clock_ppm[node] = ppm
         rates = [1_000_000 + node_ppm for node_ppm in self._clock_ppm.values()]
         if max(rates) > min(rates) * (1 + self._drift_max):
             self._leases_hold = False
 
-    def replaced(self, node: NodeId) -> None:
-        """Note that the node continues with a new core, built from its previous state."""
-        self._seen[node] = _Seen()
+    def on_core_replaced(self, node: NodeId) -> None:
+        """Reset the observed in-memory state of a node whose core object has been replaced."""
+        self._seen[node] = _VolatileState()
 
-    def absent(self, node: NodeId) -> None:
-        """Check that a node that restarts without this log had never announced a term in it."""
+    def check_missing_log(self, node: NodeId) -> None:
+        """Check that a node may restart without any state for this Raft group.
+
+        That is valid only if the node had never announced a term in the group, or if a disk was
+        wiped.
+        """
         known = self._known[node]
-        assert self._void or not known.term, (
+        assert self._disk_wiped or not known.term, (
             f"Terms do not go back (Raft §5.1): {node} had announced term {known.term}, but "
             "has no term after a restart"
         )
         known.steps.clear()
 
     def started(self, node: NodeId, core: Core, durable_index: Index = 0) -> None:
-        """Check that a restarted node has everything it had let others know.
+        """Check that a restarted node still has the term, vote and entries it had announced.
 
-        What else is on its disk may show that entries up to ``durable_index`` were committed.
+        Other data on the node's disk may prove that entries were committed. ``durable_index`` is
+        the highest index for which that is the case.
         """
         assert isinstance(core, RaftCore), "expected a RaftCore"
-        self._seen[node] = _Seen()
-        if self._void:
+        self._seen[node] = _VolatileState()
+        if self._disk_wiped:
             return
         known, replica = self._known[node], core.replica
         for step in known.steps:
             # A snapshot may be durable before the commits that it covers are released.
             behind = max(0, max(replica.snapshots.index, durable_index) - step.first + 1)
             for index, data in enumerate(step.committed[:behind], step.first):
-                self._commits(node, step.token[0], index, data)
+                self._check_commit(node, step.token[0], index, data)
         known.steps.clear()
         assert replica.term >= known.term, (
             f"Terms do not go back (Raft §5.1): {node} had announced term {known.term}, but "
@@ -238,14 +254,14 @@ class RaftInvariants:
         )
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
-        """Note what a linearizable read has to see."""
+        """When a linearizable read is submitted, record the log index that it must observe."""
         if isinstance(body, control_pb2.CommandRequest) or not is_read(body):
             return
-        if self._read_as(body) is not DefaultRead.LOCAL:
+        if self._read_level(body) is not DefaultRead.LOCAL:
             # The same request may be sent again, and the answer may be to the first copy.
             self._read_floors.setdefault((node, id(body)), (self._acknowledged_index, body))
 
-    def _read_as(self, body: StorageRequest) -> DefaultRead:
+    def _read_level(self, body: StorageRequest) -> DefaultRead:
         match body.consistency:
             case storage_pb2.CONSISTENCY_LOCAL:
                 return DefaultRead.LOCAL
@@ -256,9 +272,13 @@ class RaftInvariants:
         return DefaultRead.LINEARIZABLE
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Step | None:
-        """Check the log; return what to check when the step is released."""
+        """Check a node's log after a simulation step.
+
+        Return the state that ``released`` must check once the step's effects have left the node, or
+        None if nothing needs checking.
+        """
         assert isinstance(core, RaftCore), "expected a RaftCore"
-        if self._void:
+        if self._disk_wiped:
             return None
         replica = core.replica
         log = replica.log
@@ -267,7 +287,7 @@ class RaftInvariants:
         truncated = replica.counters.truncated_entries
         if truncated != seen.truncated:
             seen.truncated = truncated
-            _only_conflicts_cut(node, core, effects)
+            _check_truncations(node, core, effects)
             # Where it was cut is not known here, but committed entries are never cut.
             seen.checked_index = min(seen.checked_index, replica.commit_index)
         if core.leader is not None:
@@ -277,11 +297,11 @@ class RaftInvariants:
                 f"Leader Append-Only (Raft §5.3): {node} truncated its log as leader of term "
                 f"{replica.term}"
             )
-            self._counts_what_is_stored(node, core.leader)
+            self._check_match_indexes(node, core.leader)
         last_index = log.last_index
         first = max(seen.checked_index, log.start_index) + 1
         if first <= last_index:
-            self._register(node, core, first, last_index)
+            self._check_log_matching(node, core, first, last_index)
         seen.checked_index = last_index
         open_changes = replica.configurations.open_changes
         assert open_changes <= 1, (
@@ -291,9 +311,9 @@ class RaftInvariants:
         commit_index, snapshots = replica.commit_index, replica.snapshots
         last = (last_index, log.last_term, snapshots.index)
         exposed = (replica.term, replica.vote, leads, commit_index, *last)
-        if exposed == seen.told:
+        if exposed == seen.last_token:
             return None
-        seen.told = exposed
+        seen.last_token = exposed
         # Entries that came with a snapshot are not in the log.
         first = max(seen.commit_index, log.start_index) + 1
         committed = [log.data_at(index) for index in range(first, commit_index + 1)]
@@ -305,17 +325,20 @@ class RaftInvariants:
         return step
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Check the vote, leadership and commits that others may now learn of."""
+        """Check the vote, leadership and commits of a step whose effects have left the node.
+
+        ``token`` is the value that ``stepped`` returned for that step.
+        """
         assert isinstance(core, RaftCore), "expected a RaftCore"
         assert isinstance(token, Step), "the token must come from this checker"
-        if self._void:
+        if self._disk_wiped:
             return
         term, vote, leads, commit_index, last_index, last_term, _ = token.token
         known = self._known[node]
         assert known.steps.popleft() is token, "steps must be released in order"
         known.last = (last_index, last_term)
         if leads and commit_index > known.committed:
-            self._majority_stores(node, core, commit_index)
+            self._check_stored_on_majority(node, core, commit_index)
         assert term >= known.term, (
             f"Terms do not go back (Raft §5.1): {node} went from term {known.term} to {term}"
         )
@@ -327,9 +350,9 @@ class RaftInvariants:
                 f"in term {term}"
             )
         if leads:
-            self._leads(node, core, term)
+            self._check_leadership(node, core, term)
         for index, data in enumerate(token.committed, token.first):
-            self._commits(node, term, index, data)
+            self._check_commit(node, term, index, data)
         assert commit_index <= len(self._committed), (
             "A snapshot stands for what was committed (dissertation §5): the snapshot of "
             f"{node} ends at {commit_index}, but only {len(self._committed)} entries were "
@@ -337,11 +360,14 @@ class RaftInvariants:
         )
         known.committed = max(known.committed, commit_index)
         if token.snapshot is not None:
-            self._state.check(node, token.snapshot)
+            self._state.check_snapshot(node, token.snapshot)
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """Check that a read is fresh; its value is checked in the history."""
-        if self._void or isinstance(result, OperationError | control_pb2.CommandResponse):
+        """Check that an acknowledged write is committed, and that a read is not stale.
+
+        Only log indexes are compared here. The history checkers verify the value that was read.
+        """
+        if self._disk_wiped or isinstance(result, OperationError | control_pb2.CommandResponse):
             return
         assert not isinstance(body, control_pb2.CommandRequest), "a command needs a CommandResponse"
         index = result.served.log_index
@@ -353,20 +379,20 @@ class RaftInvariants:
             self._acknowledged_index = max(self._acknowledged_index, index)
             return
         floor, _ = self._read_floors.pop((node, id(body)), (0, body))
-        if self._read_as(body) is DefaultRead.LEASE and not self._leases_hold:
+        if self._read_level(body) is DefaultRead.LEASE and not self._leases_hold:
             return
         assert index >= floor, (
             f"Linearizable reads see acknowledged writes (dissertation §6.4): {node} read "
-            f"{', '.join(keys_of(body))} at index {index}, but the write at index {floor} was "
+            f"{', '.join(request_keys(body))} at index {index}, but the write at index {floor} was "
             "acknowledged before the read began"
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
         """Stop checking if a disk was wiped: Raft does not tolerate that."""
         if wiped:
-            self._void = True
+            self._disk_wiped = True
 
-    def _counts_what_is_stored(self, node: NodeId, leader: Leader) -> None:
+    def _check_match_indexes(self, node: NodeId, leader: Leader) -> None:
         known = self._known
         for follower in leader.followers.values():
             stored = known[follower.node]
@@ -377,16 +403,23 @@ class RaftInvariants:
                 f"has them only up to {stored.last[0]}"
             )
 
-    def _majority_stores(self, node: NodeId, core: RaftCore, index: Index) -> None:
+    def _check_stored_on_majority(self, node: NodeId, core: RaftCore, index: Index) -> None:
         stored = {node: known.last[0] for node, known in self._known.items()}
-        configurations = core.replica.configurations.possible()
-        assert any(configuration.reached(stored) >= index for configuration in configurations), (
+        configurations = core.replica.configurations.possibly_active()
+        assert any(
+            configuration.highest_value_reached_by_quorum(stored) >= index
+            for configuration in configurations
+        ), (
             f"A majority stores what is committed (Raft §5.3): {node} committed entry "
             f"{index}, but the logs on disk end at {stored}"
         )
 
-    def _register(self, node: NodeId, core: RaftCore, first: Index, last: Index) -> None:
-        """Check Log Matching by induction: each entry is known by index and term."""
+    def _check_log_matching(self, node: NodeId, core: RaftCore, first: Index, last: Index) -> None:
+        """Check the Log Matching property for the entries at indexes ``first`` to ``last``.
+
+        Each entry, and the term of its predecessor, must equal those of the first entry that was
+        seen with the same index and term. The property follows by induction.
+        """
         log, entries = core.replica.log, self._entries
         previous_term = log.term_at(first - 1)
         for index in range(first, last + 1):
@@ -402,11 +435,12 @@ class RaftInvariants:
                 )
                 assert known.data is data or known.data == data, (
                     f"Log Matching (Raft §5.3): entry {index} of term {term} differs between "
-                    f"{known.node} ({_words(known.data)}) and {node} ({_words(data)})"
+                    f"{known.node} ({_describe_entry(known.data)}) and {node} "
+                    f"({_describe_entry(data)})"
                 )
             previous_term = term
 
-    def _leads(self, node: NodeId, core: RaftCore, term: Term) -> None:
+    def _check_leadership(self, node: NodeId, core: RaftCore, term: Term) -> None:
         first = self._leaders.get(term)
         if first == node:
             return
@@ -419,15 +453,15 @@ class RaftInvariants:
         for index, (_, committed_term) in enumerate(self._committed, 1):
             # A leadership may be released after later terms have committed more.
             if committed_term < term:
-                self._holds_committed(node, core, term, index)
+                self._check_leader_completeness(node, core, term, index)
 
-    def _commits(self, node: NodeId, term: Term, index: Index, data: bytes) -> None:
+    def _check_commit(self, node: NodeId, term: Term, index: Index, data: bytes) -> None:
         committed, newest = self._committed, self._newest_leader
         if index <= len(committed):
             expected = committed[index - 1][0]
             assert expected is data or expected == data, (
                 f"State Machine Safety (Raft §5.4.3): entry {index} was committed as "
-                f"{_words(expected)}, and {node} applies {_words(data)}"
+                f"{_describe_entry(expected)}, and {node} applies {_describe_entry(data)}"
             )
             return
         assert index == len(committed) + 1, f"{node} committed entry {index} before an earlier one"
@@ -435,21 +469,23 @@ class RaftInvariants:
         self._state.commit(index, data)
         if newest is not None and newest[0] > term:
             # The newest leader has a later term than this commit.
-            self._holds_committed(newest[1], newest[2], newest[0], index)
+            self._check_leader_completeness(newest[1], newest[2], newest[0], index)
 
-    def _holds_committed(self, node: NodeId, core: RaftCore, term: Term, index: Index) -> None:
+    def _check_leader_completeness(
+        self, node: NodeId, core: RaftCore, term: Term, index: Index
+    ) -> None:
         log, expected = core.replica.log, self._committed[index - 1][0]
         if index <= log.start_index:
             return  # snapshots are checked as a whole
         held = log.data_at(index) if index <= log.last_index else None
         assert held is expected or held == expected, (
             f"Leader Completeness (Raft §5.4.3): {node} leads term {term}, and at index {index} "
-            f"it holds {_words(held)} where {_words(expected)} was committed"
+            f"it holds {_describe_entry(held)} where {_describe_entry(expected)} was committed"
         )
 
 
-def _only_conflicts_cut(node: NodeId, core: RaftCore, effects: Sequence[Effect]) -> None:
-    """Check that every truncation put another entry in the place of the first dropped one."""
+def _check_truncations(node: NodeId, core: RaftCore, effects: Sequence[Effect]) -> None:
+    """Check that a node truncated its log only to replace an entry with a conflicting one."""
     for effect in effects:
         if not isinstance(effect, Observe) or not effect.event.HasField("log_truncated"):
             continue
@@ -458,12 +494,12 @@ def _only_conflicts_cut(node: NodeId, core: RaftCore, effects: Sequence[Effect])
         # Or an installed snapshot ends right before it, with a different entry.
         installed = log.start_index == from_index - 1 == core.replica.snapshots.index
         assert log.last_index >= from_index or installed, (
-            f"Only a conflict cuts a log (Raft figure 2): {node} truncated its log from index "
+            f"Truncate only on conflict (Raft figure 2): {node} truncated its log from index "
             f"{from_index} without appending a conflicting entry"
         )
 
 
-def _words(data: bytes | None) -> str:
+def _describe_entry(data: bytes | None) -> str:
     if data is None:
         return "nothing"
     entry = raft_pb2.Entry.FromString(data)
@@ -472,9 +508,9 @@ def _words(data: bytes | None) -> str:
         return f"a {kind or 'no-op'} of term {entry.term}"
     command = getattr(entry, kind)
     write_id = f"{command.write_id.client_id}:{command.write_id.sequence}"
-    return f"{kind} {', '.join(keys_of(command))} ({write_id}) of term {entry.term}"
+    return f"{kind} {', '.join(request_keys(command))} ({write_id}) of term {entry.term}"
 
 
 def invariants(settings: RaftSettings, nodes: tuple[NodeId, ...]) -> RaftInvariants:
-    """Return the watcher of one simulated cluster."""
+    """Create the invariant checker for one simulated cluster."""
     return RaftInvariants(settings, nodes)

@@ -12,9 +12,9 @@ from leader.raft.lease import Lease
 from leader.raft.log import Index
 from leader.raft.membership import Configuration, majority
 from leader.raft.progress import Progress, State
-from leader.raft.reads import Keys, Question, ReadRounds
+from leader.raft.reads import Keys, ReadIndexRequest, ReadRounds
 from leader.raft.replica import Replica
-from leader.raft.state_machine import write_response
+from leader.raft.state_machine import build_write_response
 from leader.raft.writes import Command
 from leader.v1 import raft_pb2
 from replication.errors import (
@@ -30,14 +30,16 @@ _Batch: TypeAlias = tuple[raft_pb2.RaftMessage, Index, int]  # the last index an
 
 
 class Leader:
-    """One node's leadership in one term.
+    """The leader role of one node in one term: replicates the log, commits and serves reads.
 
-    Everything that comes in between two calls of ``flush`` shares one message per follower, one
-    write to disk and one read round. ``flush`` lists the messages *before* the write, so followers
-    write at the same time as the leader (dissertation §10.2.1), and counts the leader's own copy at
-    once. That is sound: every conclusion drawn from the count (a reply, a commit index in a
-    message) is listed after the ``Persist``, and the host lets nothing overtake that. If the node
-    dies first, no other node or client has seen the conclusion.
+    All requests that arrive between two calls of ``flush`` share one message per follower, one disk
+    write and one round of leadership confirmation. ``flush`` queues the messages *before* the disk
+    write, so followers write in parallel with the leader (dissertation §10.2.1).
+
+    The leader counts its own copy towards the majority immediately. That is safe because every
+    effect that depends on the count (a reply, or a commit index in a message) is queued after the
+    ``Persist``, and the host performs it only once the write is durable. If the node crashes first,
+    no other node or client has seen such an effect.
     """
 
     def __init__(self, replica: Replica, now_ns: int) -> None:
@@ -46,7 +48,7 @@ class Leader:
         settings = replica.settings
         next_index = replica.log.last_index + 1
         self.followers: dict[NodeId, Progress] = {}
-        self._follow(next_index)
+        self._track_new_followers(next_index)
         self.reads = ReadRounds()
         self.lease = Lease(replica)
         self.commands = OperatorCommands(
@@ -59,7 +61,9 @@ class Leader:
         self._uncommitted_bytes = sum(
             len(log.data_at(index)) for index in range(replica.commit_index + 1, log.last_index + 1)
         )
-        self._staying: Configuration | None = None  # the last one checked: no node has to leave
+        self._checked_configuration: Configuration | None = (
+            None  # the last one checked: no node has to leave
+        )
         self._heartbeat_due_ns = now_ns
         self._quorum_due_ns = now_ns + settings.election_timeout_min_ns
         # The cluster's time continues from the last entry, by this node's clock.
@@ -68,7 +72,7 @@ class Leader:
         # the log is committed before the first read (Raft §8).
         self.noop_index = self._append(raft_pb2.Entry(term=replica.term))
 
-    def _follow(self, next_index: Index) -> None:
+    def _track_new_followers(self, next_index: Index) -> None:
         settings = self.replica.settings
         for member in self.replica.peers:
             if member not in self.followers:
@@ -81,13 +85,13 @@ class Leader:
                 )
 
     def _append_configuration(self, configuration: Configuration) -> Index:
-        """Append a configuration, which is in force at once (dissertation §4.1)."""
-        entry = raft_pb2.Entry(term=self.term, configuration=configuration.message())
+        """Append a configuration entry, which takes effect immediately (dissertation §4.1)."""
+        entry = raft_pb2.Entry(term=self.term, configuration=configuration.to_message())
         entry.cluster_time_ms = self._time_base_ms + self.replica.now_ns // MILLISECOND_NS
         data = entry.SerializeToString()
         self._uncommitted_bytes += len(data)
         index = self.replica.append(self.term, entry, data)
-        self._follow(index)
+        self._track_new_followers(index)
         return index
 
     def _last_time_ms(self) -> int:
@@ -101,11 +105,12 @@ class Leader:
     def submit_write(
         self, request_id: RequestId, body: Command, deadline_ns: int, extension: bytes = b""
     ) -> None:
-        """Append a write; it is answered once it is applied.
+        """Append a client's write to the log; the client gets its reply once it is applied.
 
-        ``extension`` is extra data for an extended state machine, stored in the entry.
+        ``extension`` is extra data for a subclass of the state machine, and is stored in the log
+        entry of a transaction.
         """
-        replica, refusal = self.replica, self.refusal()
+        replica, refusal = self.replica, self.write_rejection_error()
         if refusal is not None:
             replica.reply(request_id, refusal)
             return
@@ -122,8 +127,8 @@ class Leader:
         self._writes[index] = (request_id, type(body))
         self._write_deadlines.add(deadline_ns, index)
 
-    def refusal(self) -> Overloaded | None:
-        """Return the error for a new write, or None if writes are accepted."""
+    def write_rejection_error(self) -> Overloaded | None:
+        """Return the error with which to reject new writes, or None if they are accepted."""
         replica, settings = self.replica, self.replica.settings
         if self.commands.transfer is not None:
             # Otherwise the successor would never catch up (dissertation §3.10).
@@ -136,7 +141,10 @@ class Leader:
         return None
 
     def append_extension(self, command: bytes) -> None:
-        """Append a command for an extended state machine; no client waits for its outcome."""
+        """Append a log entry with an internal command for a subclass of the state machine.
+
+        No client waits for the outcome of such an entry.
+        """
         self._append(raft_pb2.Entry(term=self.term, extension=command))
 
     def submit_read(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
@@ -144,44 +152,53 @@ class Leader:
         self.reads.add(request_id, keys, deadline_ns)
 
     def submit_lease_read(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
-        """Answer a read by the lease (§6.4.1); without a valid one, confirm it like any other."""
+        """Serve a read locally if the leader lease is valid (dissertation §6.4.1).
+
+        Without a valid lease, the read waits until a majority confirms the leadership.
+        """
         replica = self.replica
-        if self.readable and self.lease.problem() is None:
+        if self.has_committed_in_term and self.lease.invalid_reason() is None:
             replica.counters.lease_reads += 1
             replica.reply(request_id, replica.read(keys))
         else:
             replica.counters.lease_reads_degraded += 1
             self.reads.add(request_id, keys, deadline_ns)
 
-    def submit_question(self, sender: NodeId, number: int) -> None:
+    def submit_read_index(self, sender: NodeId, number: int) -> None:
         """Queue a follower's ReadIndex request until leadership is confirmed (§6.4)."""
         deadline_ns = self.replica.now_ns + self.replica.settings.election_timeout_max_ns
-        self.reads.add_question(sender, number, deadline_ns)
+        self.reads.add_read_index(sender, number, deadline_ns)
 
     def submit_command(
         self, request_id: RequestId, request: control_pb2.CommandRequest, deadline_ns: int
     ) -> None:
-        """Begin an operator's command."""
-        self.commands.submit(request_id, request, deadline_ns, self.readable)
+        """Start an operator's command: a leadership transfer or a membership change."""
+        self.commands.submit(request_id, request, deadline_ns, self.has_committed_in_term)
 
     @property
-    def readable(self) -> bool:
-        """Whether an entry of this term is committed: only then is the commit index known (§8)."""
+    def has_committed_in_term(self) -> bool:
+        """Whether this leader has committed an entry of its own term.
+
+        Until it has, the leader does not know the true commit index (Raft §8).
+        """
         return self.replica.commit_index >= self.noop_index
 
     # Time.
 
     def flush(self, now_ns: int) -> None:
-        """Send followers what they lack, write to disk, and begin a read round if one is due."""
+        """Send new entries and heartbeats to the followers, and write new entries to disk.
+
+        If reads are waiting, this also starts a round of leadership confirmation.
+        """
         replica = self.replica
-        self.commands.tend()
-        readable = self.readable
+        self.commands.advance_command()
+        readable = self.has_committed_in_term
         heartbeat = now_ns >= self._heartbeat_due_ns
-        announce = heartbeat or (readable and self.reads.wants_round())
+        announce = heartbeat or (readable and self.reads.needs_confirmation_round())
         if announce:
             if self.reads.begin(with_reads=readable):
                 replica.counters.read_rounds += 1
-            self.lease.begin(self.reads.round)
+            self.lease.begin_round(self.reads.round)
         if heartbeat:
             self._heartbeat_due_ns = now_ns + replica.settings.heartbeat_ns
         batches: dict[Index, _Batch] = {}
@@ -190,20 +207,20 @@ class Leader:
             if announce or follower.next_index <= last_index or follower.install is not None:
                 self._replicate(follower, announce, batches)
         if replica.persist_log(replica.commit_index):
-            self._commit()
+            self._advance_commit_index()
         if announce:
             self._confirm_reads()
-        self.lease.tell()
+        self.lease.report_change()
 
-    def expire(self, now_ns: int) -> None:
-        """Answer the requests whose deadline has passed.
+    def expire_requests(self, now_ns: int) -> None:
+        """Fail the reads and writes whose deadline has passed with QuorumTimeout.
 
-        A write stays in the log and may still be committed: QuorumTimeout is indefinite.
+        The outcome of such a write is unknown: it stays in the log and may still be committed.
         """
-        for index in self._write_deadlines.due(now_ns):
+        for index in self._write_deadlines.take_expired(now_ns):
             request_id, _ = self._writes.pop(index)
             got = sum(progress.match_index >= index for progress in self.followers.values())
-            self._time_out(request_id, got)
+            self._reply_quorum_timeout(request_id, got)
         expired = self.reads.expire(now_ns)
         if not expired:
             return
@@ -215,16 +232,19 @@ class Leader:
             newest = self.reads.round
             got = sum(progress.round_confirmed >= newest for progress in self.followers.values())
         for request_id in expired:
-            self._time_out(request_id, got)
+            self._reply_quorum_timeout(request_id, got)
 
     def due_ns(self) -> int | None:
-        """Return when this leader next has something to do; None if it is alone and idle."""
+        """Return the time of this leader's next timer.
+
+        Return None if the leader has no followers and no pending requests.
+        """
         writes_ns = self._write_deadlines.next_ns() if self._writes else None
         reads_ns = self.reads.next_deadline_ns()
         if not self.followers:
             # The last flush may have begun its round before it committed the no-op, and so without
             # the reads. With no followers, no answer would lead to another flush.
-            round_ns = self.replica.now_ns if self.reads.wants_round() else None
+            round_ns = self.replica.now_ns if self.reads.needs_confirmation_round() else None
             return earliest(writes_ns, reads_ns, round_ns)
         transfer, checks = self.commands.transfer, self.replica.settings.check_quorum
         transfer_ns = None if transfer is None else transfer.due_ns
@@ -232,22 +252,25 @@ class Leader:
         return earliest(writes_ns, reads_ns, self._heartbeat_due_ns, transfer_ns, quorum_ns)
 
     def has_quorum(self, now_ns: int) -> bool:
-        """Return whether a majority answered within the last election timeout (check-quorum, §6.2).
+        """Return whether a majority responded within the last election timeout.
 
-        The result is kept until the moment when it can first change.
+        This is check-quorum (dissertation §6.2); with that setting off, the result is always True.
+        The result is cached until the earliest time at which it can change.
         """
         settings = self.replica.settings
         if not settings.check_quorum or now_ns < self._quorum_due_ns:
             return True
         heard_ns = {progress.node: progress.heard_ns for progress in self.followers.values()}
         heard_ns[self.replica.node] = now_ns
-        contact_ns = self.replica.configuration.reached(heard_ns)
+        contact_ns = self.replica.configuration.highest_value_reached_by_quorum(heard_ns)
         self._quorum_due_ns = contact_ns + settings.election_timeout_min_ns
         return now_ns < self._quorum_due_ns
 
     # Answers of followers.
 
-    def answered(self, now_ns: int, sender: NodeId, result: raft_pb2.AppendEntriesResult) -> None:
+    def on_append_response(
+        self, now_ns: int, sender: NodeId, result: raft_pb2.AppendEntriesResult
+    ) -> None:
         """Handle a follower's response to an AppendEntries of this term.
 
         A rejection confirms the leadership too: it only says that the logs differ.
@@ -260,16 +283,16 @@ class Leader:
             match_index = result.match_index
             assert match_index <= log.handed_index, "a follower cannot match an unsent entry"
             # One more copy of a committed entry changes nothing.
-            if follower.accepted(match_index) and match_index > self.replica.commit_index:
-                self._commit()
+            if follower.on_append_accepted(match_index) and match_index > self.replica.commit_index:
+                self._advance_commit_index()
             if follower.state is State.SNAPSHOT and follower.match_index >= log.start_index:
-                follower.end_install(follower.match_index)
+                follower.end_snapshot_transfer(follower.match_index)
         else:
-            next_index = 1 + log.last_not_above(result.hint_index, result.hint_term)
-            follower.refused(result.prev_log_index, next_index)
-        self._heard(follower, now_ns, result.round, result.clock_ns)
+            next_index = 1 + log.last_index_with_term_at_most(result.hint_index, result.hint_term)
+            follower.on_append_rejected(result.prev_log_index, next_index)
+        self._record_contact(follower, now_ns, result.round, result.clock_ns)
 
-    def took_chunk(
+    def on_snapshot_response(
         self, now_ns: int, sender: NodeId, result: raft_pb2.InstallSnapshotResult
     ) -> None:
         """Handle a follower's response to a snapshot chunk or to a progress query."""
@@ -278,32 +301,36 @@ class Leader:
             return
         install = follower.install
         of_this = install is not None and install.snapshot.header.index == result.index
-        if install is not None and of_this and install.take(result, self.reads.round):
-            follower.end_install(result.index)
-            compaction.tell_sent(self.replica, follower.node, install)
-            self._commit()
-        self._heard(follower, now_ns, result.round, result.clock_ns)
+        if install is not None and of_this and install.on_response(result, self.reads.round):
+            follower.end_snapshot_transfer(result.index)
+            compaction.report_snapshot_sent(self.replica, follower.node, install)
+            self._advance_commit_index()
+        self._record_contact(follower, now_ns, result.round, result.clock_ns)
 
-    def _heard(self, follower: Progress, now_ns: int, round_number: int, clock_ns: int) -> None:
+    def _record_contact(
+        self, follower: Progress, now_ns: int, round_number: int, clock_ns: int
+    ) -> None:
         follower.heard_ns = now_ns
-        self.lease.answered(follower.node, round_number, clock_ns)
+        self.lease.record_follower_clock(follower.node, round_number, clock_ns)
         if round_number > follower.round_confirmed:
             follower.round_confirmed = round_number
             self._confirm_reads()
 
     def step_down(self, successor: NodeId, term: int) -> None:
-        """Answer all waiting requests; ``successor`` leads ``term``, as far as this node knows.
+        """Fail all pending requests, because this node is no longer the leader.
 
-        Entries that no effect has mentioned yet are dropped, so their refusal is definite. A later
-        leader may commit or overwrite the others (LeadershipLost, indefinite).
+        ``successor`` is the leader of ``term``, or empty if it is unknown. Entries that were
+        neither sent nor written to disk are dropped, so those writes definitely failed (NotLeader).
+        A later leader may commit or overwrite the other entries, so their outcome is unknown
+        (LeadershipLost).
         """
         replica = self.replica
         replica.counters.step_downs += 1
         handed_index = replica.log.handed_index
         replica.log.truncate(handed_index + 1)
         if replica.configurations.truncate(handed_index + 1):
-            replica.tell_configuration()
-        self.lease.tell("the leader stepped down")
+            replica.report_configuration()
+        self.lease.report_change("the leader stepped down")
         for index, (request_id, _) in self._writes.items():
             if index > handed_index:
                 self._redirect(request_id, successor, term)
@@ -313,11 +340,15 @@ class Leader:
         for request_id in self.reads.abandon():
             self._redirect(request_id, successor, term)
 
-    def leave_if_removed(self) -> bool:
-        """Drop removed followers once that is committed; return whether to step down."""
+    def process_committed_removals(self) -> bool:
+        """Act on a committed removal of members; return whether this leader must step down.
+
+        The leader stops replicating to removed followers. If the leader itself was removed, it
+        starts a leadership transfer.
+        """
         replica = self.replica
         configuration = replica.configuration
-        if configuration is self._staying:
+        if configuration is self._checked_configuration:
             return False
         if replica.configurations.latest_index > replica.commit_index:
             return False
@@ -325,12 +356,12 @@ class Leader:
             # One last message tells it that its removal is committed.
             follower = self.followers.pop(node)
             if follower.install is None and follower.next_index > replica.log.start_index:
-                replica.send(node, self._message(follower.next_index))
+                replica.send(node, self._make_empty_append_message(follower.next_index))
         if replica.node in configuration.all_voters:
-            self._staying = configuration
+            self._checked_configuration = configuration
             return False
-        self.commands.leave()
-        return self.commands.left
+        self.commands.hand_over_after_removal()
+        return self.commands.may_step_down
 
     # Replication.
 
@@ -347,39 +378,40 @@ class Leader:
         announce: bool,
         batches: dict[Index, "_Batch"],
     ) -> None:
-        """Send what the flow control of ``follower`` allows; if ``announce``, at least a heartbeat.
+        """Send a follower as many entries or snapshot chunks as flow control allows.
 
-        ``batches`` has the messages of this flush by their first index: followers that are equally
-        far get the same object.
+        If ``announce`` is true and there is nothing to send, a heartbeat is sent. ``batches``
+        caches the messages of this flush by their first index, so that followers at the same
+        position share one message object.
         """
         replica = self.replica
         if follower.next_index <= replica.log.start_index or follower.install is not None:
-            compaction.advance(replica, follower, self.reads.round, announce)
+            compaction.send_snapshot_chunks(replica, follower, self.reads.round, announce)
             return
         last_index = replica.log.last_index
         while follower.next_index <= last_index and follower.may_send():
             batch = batches.get(follower.next_index)
             if batch is None:
-                batch = batches[follower.next_index] = self._batch(follower.next_index)
+                batch = batches[follower.next_index] = self._make_append_batch(follower.next_index)
             message, batch_last_index, size = batch
             replica.send(follower.node, message)
             replica.counters.appends_sent += 1
-            follower.sent(batch_last_index, size)
+            follower.record_sent(batch_last_index, size)
             announce = False
         if announce:
             replica.counters.heartbeats_sent += 1
-            replica.send(follower.node, self._message(follower.next_index))
+            replica.send(follower.node, self._make_empty_append_message(follower.next_index))
 
-    def _batch(self, next_index: Index) -> "_Batch":
+    def _make_append_batch(self, next_index: Index) -> "_Batch":
         settings = self.replica.settings
-        entries = self.replica.log.batch(
+        entries = self.replica.log.entries_batch(
             next_index, settings.append_entries_max, settings.append_bytes_max
         )
-        message = self._message(next_index)
+        message = self._make_empty_append_message(next_index)
         message.append_entries.entries.extend(entries)
         return message, next_index + len(entries) - 1, sum(map(len, entries))
 
-    def _message(self, next_index: Index) -> raft_pb2.RaftMessage:
+    def _make_empty_append_message(self, next_index: Index) -> raft_pb2.RaftMessage:
         replica = self.replica
         message = raft_pb2.RaftMessage(term=replica.term)
         append = message.append_entries
@@ -389,13 +421,13 @@ class Leader:
         append.round = self.reads.round
         return message
 
-    def _commit(self) -> None:
+    def _advance_commit_index(self) -> None:
         replica = self.replica
         if replica.log.handed_index == replica.commit_index:
             return
         match = {progress.node: progress.match_index for progress in self.followers.values()}
         match[replica.node] = replica.log.handed_index
-        index = replica.configuration.reached(match)
+        index = replica.configuration.highest_value_reached_by_quorum(match)
         if index > replica.commit_index and self.may_commit(index):
             total_size = 0
             for applied_index, size, outcome in replica.commit(index):
@@ -403,14 +435,15 @@ class Leader:
                 waiting = self._writes.pop(applied_index, None)
                 if waiting is not None:
                     request_id, command = waiting
-                    replica.reply(request_id, write_response(command, outcome, replica.node))
+                    replica.reply(request_id, build_write_response(command, outcome, replica.node))
             self._uncommitted_bytes -= total_size
 
     def may_commit(self, index: Index) -> bool:
-        """Return whether counting copies proves ``index`` committed (Raft §5.4.2, figure 8).
+        """Return whether the entry at ``index`` is committed once a majority stores it.
 
-        An entry of an earlier term can be on a majority and still be overwritten. An entry of this
-        term above it commits it.
+        That holds only for entries of the current term (Raft §5.4.2, figure 8). An entry of an
+        earlier term can be on a majority and still be overwritten. It is committed indirectly, by a
+        later entry of the current term.
         """
         return self.replica.log.term_at(index) == self.term
 
@@ -422,9 +455,9 @@ class Leader:
         }
         confirmed[self.replica.node] = self.reads.round
         replica = self.replica
-        round_number = replica.configuration.reached(confirmed)
+        round_number = replica.configuration.highest_value_reached_by_quorum(confirmed)
         for request_id, asked in self.reads.confirm(round_number):
-            if not isinstance(asked, Question):
+            if not isinstance(asked, ReadIndexRequest):
                 replica.reply(request_id, replica.read(asked))
                 continue
             index = raft_pb2.ReadIndexResult(number=asked.number, index=replica.commit_index)
@@ -432,7 +465,7 @@ class Leader:
             replica.send(asked.sender, answer)
         self.lease.confirm(confirmed, round_number)
 
-    def _time_out(self, request_id: RequestId, followers: int) -> None:
+    def _reply_quorum_timeout(self, request_id: RequestId, followers: int) -> None:
         needed = majority(len(self.replica.configuration.voters))
         self.replica.reply(request_id, QuorumTimeout(1 + followers, needed))
 

@@ -19,7 +19,11 @@ class _Round:
 
 @dataclass(slots=True)
 class _Clock:
-    """A follower's clock: pairs of (our earliest time for a reading, the reading)."""
+    """Reference readings of a follower's clock, used to detect that it runs too fast.
+
+    Each anchor is a pair: the earliest time on the leader's clock at which the reading can have
+    been taken, and the reading itself.
+    """
 
     anchor: tuple[int, int]
     next_anchor: tuple[int, int]
@@ -27,7 +31,7 @@ class _Clock:
 
 
 class Lease:
-    """The lease of one leader in one term, which lets it read by clock alone (§6.4.1).
+    """A leader lease, during which reads need no confirmation by a majority (§6.4.1).
 
     A node that has heard from a leader votes for no other for ``election_timeout_min``
     (check-quorum, §4.2.3), also after a restart. So when a majority has confirmed a round, no other
@@ -48,7 +52,7 @@ class Lease:
     def __init__(self, replica: Replica) -> None:
         settings = replica.settings
         self._replica = replica
-        self._told = False
+        self._reported_as_held = False
         self._drift = settings.clock_drift_max
         # Without check-quorum, nodes do not withhold their votes.
         self._enabled = settings.check_quorum
@@ -59,15 +63,19 @@ class Lease:
         self.confirmed_round = 0  # the number of the newest round that counts
         self._ended = False
 
-    def begin(self, number: int) -> None:
-        """Note that round ``number`` begins now, before its messages leave."""
+    def begin_round(self, number: int) -> None:
+        """Record the start time of heartbeat round ``number``, before its messages are sent."""
         if self._enabled:
             now = self._replica.now
             self._rounds[number] = _Round(now.monotonic_ns, now.wall_ns - now.monotonic_ns)
             self._rounds.pop(number - ROUNDS_REMEMBERED, None)
 
-    def answered(self, follower: NodeId, number: int, clock_ns: int) -> None:
-        """Note that a follower's clock showed ``clock_ns`` when it answered round ``number``."""
+    def record_follower_clock(self, follower: NodeId, number: int, clock_ns: int) -> None:
+        """Check a follower's clock for drift, using its response to heartbeat round ``number``.
+
+        ``clock_ns`` is the follower's clock reading in that response. A follower whose clock runs
+        too fast does not count towards the lease for a while.
+        """
         began = self._rounds.get(number)
         if began is None or not clock_ns:
             return
@@ -85,9 +93,11 @@ class Lease:
             clock.anchor, clock.next_anchor = clock.next_anchor, here
 
     def confirm(self, confirmed: dict[NodeId, int], round_number: int) -> None:
-        """Find the newest round that a majority with trustworthy clocks has confirmed.
+        """Renew the lease from the newest heartbeat round that a majority has confirmed.
 
-        It is at most ``round_number``, which a majority of all nodes has confirmed.
+        ``confirmed`` maps each node to the newest round that it has confirmed. Only nodes whose
+        clocks are trusted count. ``round_number`` is the newest round confirmed by a majority of
+        all nodes, and so is an upper bound.
         """
         if not self._rounds or round_number <= self.confirmed_round:
             return
@@ -97,13 +107,16 @@ class Lease:
             for node, number in confirmed.items()
             if node not in clocks or clocks[node].distrusted_until_ns <= now_ns
         }
-        number = self._replica.configuration.reached(trusted)
+        number = self._replica.configuration.highest_value_reached_by_quorum(trusted)
         if number > self.confirmed_round:
             self.confirmed_round = number
             self._confirmed = self._rounds.get(number, self._confirmed)
 
-    def lapse(self) -> None:
-        """Forget what was confirmed so far: this clock stood still (leader/sharded)."""
+    def invalidate(self) -> None:
+        """Discard the lease and all confirmations, because the leader's clock was paused.
+
+        Sharded Raft pauses the clocks of idle groups.
+        """
         self._confirmed = None
         self._rounds.clear()
         self._clocks.clear()
@@ -114,11 +127,11 @@ class Lease:
 
     @property
     def until_ns(self) -> int:
-        """When the lease ends unless it is renewed; 0 if there was none."""
+        """The time at which the lease expires unless renewed; 0 if it has not been confirmed."""
         return self._confirmed.began_ns + self.duration_ns if self._confirmed is not None else 0
 
-    def problem(self) -> str | None:
-        """Return why there is no valid lease, None if there is one."""
+    def invalid_reason(self) -> str | None:
+        """Return the reason why the lease is not valid, or None if it is valid."""
         now = self._replica.now
         if self._confirmed is None:
             return "no majority has confirmed the lease"
@@ -131,17 +144,20 @@ class Lease:
             return "the clock has jumped"
         return None
 
-    def tell(self, ended: str | None = None) -> None:
-        """Emit an event if the lease began or ended; ``ended`` is the reason it ended."""
+    def report_change(self, ended: str | None = None) -> None:
+        """Emit an event if the lease has become valid or invalid since the last event.
+
+        If ``ended`` is given, the lease is reported as invalid with that reason.
+        """
         replica = self._replica
-        problem = ended or self.problem()
-        if (problem is None) == self._told:
+        problem = ended or self.invalid_reason()
+        if (problem is None) == self._reported_as_held:
             return
-        self._told = problem is None
+        self._reported_as_held = problem is None
         event = event_pb2.LeaseChanged(
             held=problem is None,
             term=replica.term,
             until_ns=self.until_ns if problem is None else min(self.until_ns, replica.now_ns),
             reason=problem or "",
         )
-        replica.observe(event_pb2.Event(lease_changed=event))
+        replica.emit_event(event_pb2.Event(lease_changed=event))

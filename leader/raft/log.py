@@ -1,4 +1,4 @@
-"""The log of one node: entries that no snapshot has replaced yet, and how far they went to disk.
+"""The in-memory Raft log of one node, and the disk writes that persist it.
 
 Invariant (Log Matching, Raft §5.3): two logs with an entry of the same index and term are equal up
 to it. Entries are kept as the bytes that are sent and written, serialised once by the leader that
@@ -28,14 +28,15 @@ def log_key(index: Index) -> bytes:
 
 
 class Log:
-    """Entries ``start_index + 1`` to ``last_index``; a snapshot has the earlier ones (§5).
+    """A node's Raft log: the entries from ``start_index + 1`` to ``last_index``.
 
-    The entry at ``start_index`` is gone, but its term is kept, so that the next entry can be
-    matched. In a log that was never compacted both are 0.
+    Earlier entries have been replaced by a snapshot (dissertation §5). The term of the entry at
+    ``start_index`` is kept, so that the next entry can be matched. In a log that was never
+    compacted, that index and that term are 0.
 
-    Entries up to ``handed_index`` are in a Persist, in a list of effects that was returned or is
-    being filled. They may not be durable yet, but no conclusion drawn from them can leave the node
-    before they are (see the duties of a host in ``replication.protocol``).
+    Entries up to ``handed_index`` have been handed to the host in a ``Persist`` effect. They may
+    not be durable yet, but the host holds back every later effect until they are (see
+    ``replication.protocol``).
     """
 
     def __init__(self) -> None:
@@ -50,14 +51,20 @@ class Log:
         self.handed_bytes = 0  # of the entries up to ``handed_index``
 
     def term_at(self, index: Index) -> Term:
-        """Return the term of the entry at ``index``, from ``start_index`` to ``last_index``."""
-        assert index >= self.start_index, f"entry {index} is in a snapshot"
+        """Return the term of the entry at ``index``.
+
+        ``index`` must be between ``start_index`` and ``last_index``, inclusive.
+        """
+        assert index >= self.start_index, f"entry {index} was compacted into a snapshot"
         offset = index - self.start_index
         return self._terms[offset - 1] if offset else self._start_term
 
     def data_at(self, index: Index) -> bytes:
-        """Return the serialised entry at ``index``, from ``start_index + 1`` to ``last_index``."""
-        assert index > self.start_index, f"entry {index} is in a snapshot, or before the first"
+        """Return the serialised entry at ``index``.
+
+        ``index`` must be between ``start_index + 1`` and ``last_index``, inclusive.
+        """
+        assert index > self.start_index, f"entry {index} was compacted or precedes the first entry"
         return self._data[index - self.start_index - 1]
 
     def matches(self, index: Index, term: Term) -> bool:
@@ -65,16 +72,19 @@ class Log:
         return self.start_index <= index <= self.last_index and self.term_at(index) == term
 
     def is_up_to_date(self, last_index: Index, last_term: Term) -> bool:
-        """Return whether a log with this end is at least as up-to-date as ours (Raft §5.4.1)."""
+        """Return whether another node's log is at least as up-to-date as this one (Raft §5.4.1).
+
+        ``last_index`` and ``last_term`` describe the last entry of the other log.
+        """
         return (last_term, last_index) >= (self.last_term, self.last_index)
 
-    def last_not_above(self, index: Index, term: Term) -> Index:
-        """Return the last index, at most ``index``, whose term is at most ``term``.
+    def last_index_with_term_at_most(self, index: Index, term: Term) -> Index:
+        """Return the highest index up to ``index`` whose entry has a term of at most ``term``.
 
-        ``start_index`` stands for everything before it. After a refused AppendEntries both sides
-        skip entries that cannot match, those above the other's term at the same place. So a round
-        trip passes a whole term and not one entry (the optimisation at the end of Raft §5.3, made
-        two-sided).
+        Return ``start_index`` if no entry after it qualifies. After a rejected AppendEntries,
+        leader and follower both use this to skip entries that cannot match. Each round trip then
+        skips a whole term instead of one entry (the optimisation at the end of Raft §5.3, applied
+        on both sides).
         """
         end = max(0, min(index, self.last_index) - self.start_index)
         return self.start_index + bisect_right(self._terms, term, 0, end)
@@ -105,9 +115,10 @@ class Log:
         return dropped
 
     def compact(self, to_index: Index) -> list[Write]:
-        """Drop the entries up to ``to_index``, which a snapshot covers; return what to erase.
+        """Drop the entries up to ``to_index``, and return the disk writes that erase them.
 
-        Write that together with the snapshot, or after it.
+        A snapshot must cover those entries. Persist the returned writes together with that
+        snapshot, or after it.
         """
         assert self.start_index <= to_index <= self.handed_index, (
             "only written entries can be compacted"
@@ -120,8 +131,12 @@ class Log:
         del self._terms[:count]
         return self._start_writes()
 
-    def trailing_index(self, index: Index, entries: int, size: int) -> Index:
-        """Return the lowest index within ``entries`` entries and ``size`` bytes of ``index``."""
+    def compaction_index_keeping_tail(self, index: Index, entries: int, size: int) -> Index:
+        """Return the index up to which to compact so that some entries before ``index`` remain.
+
+        Counting back from ``index``, at most ``entries`` entries of ``size`` bytes in total are
+        kept.
+        """
         start = index
         while start > self.start_index and index - start < entries:
             size -= len(self.data_at(start))
@@ -131,7 +146,10 @@ class Log:
         return start
 
     def restart(self, index: Index, term: Term) -> list[Write]:
-        """Restart the log after a received snapshot; return the disk writes to go with it."""
+        """Empty the log so that it continues after a snapshot at ``index`` and ``term``.
+
+        Return the disk writes that must be persisted together with the snapshot.
+        """
         self._data.clear()
         del self._terms[:]
         self.start_index = self.last_index = self.handed_index = index
@@ -147,10 +165,13 @@ class Log:
             Put(META, LOG_START, start.SerializeToString()),
         ]
 
-    def batch(self, from_index: Index, entries_max: int, bytes_max: int) -> list[bytes]:
-        """Return entries from ``from_index`` on, within both limits but at least one if any is."""
+    def entries_batch(self, from_index: Index, entries_max: int, bytes_max: int) -> list[bytes]:
+        """Return the serialised entries from ``from_index`` on that fit into one message.
+
+        The first entry is included even if it is larger than ``bytes_max``.
+        """
         offset = from_index - self.start_index - 1
-        assert offset >= 0, f"entry {from_index} is in a snapshot"
+        assert offset >= 0, f"entry {from_index} was compacted into a snapshot"
         batch = self._data[offset : offset + entries_max]
         size = 0
         for count, data in enumerate(batch):
@@ -160,7 +181,7 @@ class Log:
         return batch
 
     def take_writes(self) -> list[Write]:
-        """Return the pending disk writes in order, and advance ``handed_index``."""
+        """Return the disk writes for all unsaved log changes, and mark the changes as written."""
         writes: list[Write] = []
         if self.handed_index == self.last_index and self._erase_from is None:
             return writes
@@ -177,17 +198,24 @@ class Log:
         return writes
 
     def restore(self, start: raft_pb2.LogStart, saved: Iterable[tuple[bytes, Term, bytes]]) -> None:
-        """Fill the empty log with (key, term, entry) as read from disk.
+        """Fill an empty log with the entries that were read from disk.
 
-        Raises CorruptStore if an entry is missing or a term falls.
+        ``saved`` yields (store key, term, serialised entry). Raises CorruptStore if an entry is
+        missing or the terms decrease.
         """
         self.start_index = self.last_index = start.index
         self._start_term = self.last_term = start.term
         for key, term, data in saved:
             if key != log_key(self.last_index + 1):
-                raise CorruptStore(f"log: expected index {self.last_index + 1}, found {key.hex()}")
+                raise CorruptStore(
+                    f"the stored log has a gap: expected index {self.last_index + 1}, "
+                    f"found key {key.hex()}"
+                )
             if term < self.last_term:
-                raise CorruptStore(f"log: term {term} follows {self.last_term} at {key.hex()}")
+                raise CorruptStore(
+                    f"terms decrease in the stored log: term {term} follows {self.last_term} "
+                    f"at key {key.hex()}"
+                )
             self.append(term, data)
             self.handed_bytes += len(data)
         self.handed_index = self.last_index

@@ -1,6 +1,6 @@
 """Cluster membership: quorum arithmetic, configurations, and membership changes.
 
-Nothing else in this package counts nodes.
+All of Raft's majority calculations are in this module.
 """
 
 from collections.abc import Mapping, Sequence
@@ -26,25 +26,29 @@ class Tally(Enum):
 
 
 def majority(voters: int) -> int:
-    """Return how many of ``voters`` are a majority. Any two majorities share a voter."""
+    """Return the size of the smallest majority in a cluster with ``voters`` voters."""
     return voters // 2 + 1
 
 
-def reached_by_majority(levels: Mapping[NodeId, int], voters: Sequence[NodeId]) -> int:
-    """Return the highest level that a majority of ``voters`` has reached; a silent voter has 0.
+def highest_value_reached_by_majority(
+    levels: Mapping[NodeId, int], voters: Sequence[NodeId]
+) -> int:
+    """Return the highest value that a majority of ``voters`` has reached or exceeded.
 
-    Levels may be match indices (the result may be committed, under the condition of Raft §5.4.2),
-    confirmed rounds (the last in which the leader still led, dissertation §6.4) or times of contact
-    (the last contact with a majority, §6.2).
+    ``levels`` maps each node to its value, and a missing voter counts as 0. For match indexes, the
+    result is the highest index that may be committed (subject to Raft §5.4.2). For heartbeat
+    rounds, it is the last round that confirmed the leadership (dissertation §6.4). For contact
+    times, it is the time of the last contact with a majority (§6.2).
     """
     ascending = sorted(map(levels.get, voters, repeat(0)))
     return ascending[(len(ascending) - 1) // 2]
 
 
 def tally(votes: Mapping[NodeId, bool], voters: Sequence[NodeId]) -> Tally:
-    """Return how an election among ``voters`` stands; a voter absent from ``votes`` is silent.
+    """Return whether an election among ``voters`` is won, lost or still pending.
 
-    Votes of other nodes do not count (Raft §5.2).
+    A voter that is missing from ``votes`` has not responded yet. Votes of nodes outside ``voters``
+    do not count (Raft §5.2).
     """
     needed = majority(len(voters))
     granted = sum(votes.get(voter, False) for voter in voters)
@@ -56,14 +60,14 @@ def tally(votes: Mapping[NodeId, bool], voters: Sequence[NodeId]) -> Tally:
 
 @dataclass(frozen=True)
 class Configuration:
-    """The voters and the learners of a cluster.
+    """The voters and the learners (non-voting members) of a cluster.
 
-    Voters change by joint consensus (dissertation §4.3), whatever the change: between the old
-    voters and the new ones is a configuration in which every decision needs a majority of both.
-    That is one entry more than changing one voter at a time (§4.1), and buys two things. A node is
-    replaced without an intermediate cluster of even size, which tolerates no more failures. And the
-    published proof holds without the amendment that single-server changes needed (Ongaro, raft-dev,
-    2015).
+    Every change of voters uses joint consensus (dissertation §4.3): it passes through a
+    configuration in which each decision needs a majority of both the old and the new voters. That
+    takes one more log entry than changing one voter at a time (§4.1), but has two advantages. A
+    node can be replaced without an intermediate cluster of even size, which tolerates no additional
+    failure. And the published proof holds without the amendment that single-server changes needed
+    (Ongaro, raft-dev, 2015).
     """
 
     voters: tuple[NodeId, ...]
@@ -71,11 +75,11 @@ class Configuration:
     learners: tuple[NodeId, ...] = ()
 
     @classmethod
-    def of(cls, message: raft_pb2.Configuration) -> "Configuration":
-        """Return the configuration in an entry or a snapshot."""
+    def from_message(cls, message: raft_pb2.Configuration) -> "Configuration":
+        """Build a configuration from its protobuf form in a log entry or a snapshot."""
         return cls(tuple(message.voters), tuple(message.outgoing), tuple(message.learners))
 
-    def message(self) -> raft_pb2.Configuration:
+    def to_message(self) -> raft_pb2.Configuration:
         """Return the protobuf form that entries and snapshots store."""
         return raft_pb2.Configuration(
             voters=self.voters, outgoing=self.outgoing, learners=self.learners
@@ -87,21 +91,31 @@ class Configuration:
 
     @cached_property
     def all_voters(self) -> tuple[NodeId, ...]:
-        """Every node whose vote counts, each once."""
+        """All voters without duplicates, including the outgoing voters in joint consensus."""
         return tuple(dict.fromkeys((*self.voters, *self.outgoing)))
 
     @cached_property
     def members(self) -> tuple[NodeId, ...]:
-        """Every node that should hold the log, each once."""
+        """All voters and learners, without duplicates."""
         return tuple(dict.fromkeys((*self.voters, *self.outgoing, *self.learners)))
 
-    def reached(self, levels: Mapping[NodeId, int]) -> int:
-        """Return the highest level that a majority has reached, in joint consensus of both sets."""
-        level = reached_by_majority(levels, self.voters)
-        return min(level, reached_by_majority(levels, self.outgoing)) if self.outgoing else level
+    def highest_value_reached_by_quorum(self, levels: Mapping[NodeId, int]) -> int:
+        """Return the highest value in ``levels`` that a majority of the voters has reached.
+
+        In joint consensus, majorities of both the old and the new voters must have reached it.
+        """
+        level = highest_value_reached_by_majority(levels, self.voters)
+        return (
+            min(level, highest_value_reached_by_majority(levels, self.outgoing))
+            if self.outgoing
+            else level
+        )
 
     def tally(self, votes: Mapping[NodeId, bool]) -> Tally:
-        """Return how an election stands; in joint consensus both sets must elect."""
+        """Return whether an election with these votes is won, lost or still pending.
+
+        In joint consensus, winning takes majorities of both the old and the new voters.
+        """
         result = tally(votes, self.voters)
         if not self.outgoing or result is Tally.LOST:
             return result
@@ -109,16 +123,17 @@ class Configuration:
         return result if other is Tally.WON else other
 
 
-class Configurations:
-    """The configurations of one log. The last one is in force, committed or not (§4.1).
+class ConfigurationHistory:
+    """The membership configurations in a node's log.
 
-    Earlier ones are kept as long as a conflict may cut the log and bring them back.
+    The latest configuration is in effect even before it is committed (dissertation §4.1). Earlier
+    ones are kept as long as a log truncation could put them back in effect.
     """
 
     def __init__(self, first: Configuration) -> None:
-        self._keep([(0, first)])
+        self._set_known([(0, first)])
 
-    def _keep(self, known: list[tuple[Index, Configuration]]) -> None:
+    def _set_known(self, known: list[tuple[Index, Configuration]]) -> None:
         # In order of index: the last committed one and any later ones. Index 0: from the start.
         self._known = known
         # These change rarely, and every step asks for them.
@@ -130,33 +145,36 @@ class Configurations:
         )
 
     def at(self, index: Index) -> Configuration:
-        """Return the configuration in force when the log ended at ``index``."""
+        """Return the configuration that was in effect at log index ``index``."""
         return next(
             configuration for since, configuration in reversed(self._known) if since <= index
         )
 
     def append(self, index: Index, configuration: Configuration) -> None:
-        """Put ``configuration``, appended at ``index``, in force."""
+        """Make ``configuration``, from the log entry at ``index``, the current configuration."""
         assert index > self.latest_index, "entries are appended in order"
-        self._keep([*self._known, (index, configuration)])
+        self._set_known([*self._known, (index, configuration)])
 
     def truncate(self, from_index: Index) -> bool:
-        """Go back to before ``from_index``; return whether that changes the one in force."""
+        """Drop the configurations at log index ``from_index`` and later.
+
+        Return whether the current configuration has changed as a result.
+        """
         if self.latest_index < from_index:
             return False
-        self._keep([item for item in self._known if item[0] < from_index])
+        self._set_known([item for item in self._known if item[0] < from_index])
         return True
 
-    def committed(self, index: Index) -> None:
-        """Forget the configurations that a cut can no longer bring back."""
+    def prune_committed(self, index: Index) -> None:
+        """Drop the configurations that were superseded at or before the commit index ``index``."""
         while len(self._known) > 1 and self._known[1][0] <= index:
-            self._keep(self._known[1:])
+            self._set_known(self._known[1:])
 
     def restart(self, index: Index, configuration: Configuration) -> None:
-        """Restart from the configuration of a snapshot."""
-        self._keep([(index, configuration)])
+        """Replace all known configurations with that of the snapshot at ``index``."""
+        self._set_known([(index, configuration)])
 
-    def possible(self) -> list[Configuration]:
+    def possibly_active(self) -> list[Configuration]:
         """Return the last committed configuration and those that may replace it."""
         return [configuration for _, configuration in self._known]
 
@@ -167,24 +185,26 @@ Command: TypeAlias = control_pb2.AddMember | control_pb2.RemoveMember | control_
 
 
 @dataclass(slots=True)
-class Change:
+class MembershipChange:
     """A change that an operator has asked for and that is in progress."""
 
     request_id: RequestId
     deadline_ns: int
-    words: str
+    summary: str
     target: Configuration
-    joins: NodeId = ""  # a new voter, which has to catch up first
+    joining_node: NodeId = ""  # a new voter, which has to catch up first
     rounds: int = 0
     round_index: Index = 0
     round_began_ns: int = 0
 
     def caught_up(self, match_index: Index, last_index: Index, now_ns: int, enough_ns: int) -> bool:
-        """Return whether the new voter is near enough; else begin the next round if one has ended.
+        """Return whether the joining node has caught up enough to become a voter.
 
-        A round copies what was in the log when it began. A node that needs less than an election
-        timeout for one is near enough not to delay the cluster (§4.2.1). Without rounds, a log that
-        grows as fast as it is copied would never be caught up with.
+        The node catches up in rounds, each of which replicates the entries that existed when the
+        round began. The node has caught up if it completes a round in less than ``enough_ns``, an
+        election timeout (dissertation §4.2.1). After a slower round, this call starts the next one.
+        Without rounds, a node would never catch up with a log that grows as fast as it is
+        replicated.
         """
         if self.rounds and match_index < self.round_index:
             return False
@@ -195,16 +215,20 @@ class Change:
         return False
 
     @property
-    def hopeless(self) -> bool:
+    def has_exceeded_rounds(self) -> bool:
         return self.rounds > CATCH_UP_ROUNDS_MAX
 
 
-def plan(
-    request_id: RequestId, deadline_ns: int, command: Command, now: Configuration
-) -> Change | InvalidRequest:
-    """Return the change that ``command`` asks for, or what is wrong with it."""
+def plan_change(
+    request_id: RequestId, deadline_ns: int, command: Command, current: Configuration
+) -> MembershipChange | InvalidRequest:
+    """Plan the membership change that ``command`` requests.
+
+    If the command is not valid for the ``current`` configuration, the error is returned instead of
+    raised.
+    """
     if isinstance(command, control_pb2.AddMember):
-        return _add(request_id, deadline_ns, command, now)
+        return _plan_add_member(request_id, deadline_ns, command, current)
     if isinstance(command, control_pb2.RemoveMember):
         leaves, joins, summary = command.node, "", f"{command.node} is no longer a member"
     elif not command.by:
@@ -212,47 +236,51 @@ def plan(
     else:
         leaves, joins = command.node, command.by
         summary = f"{joins} has replaced {leaves}"
-    if joins in now.voters and leaves not in now.members:
-        return Change(request_id, deadline_ns, summary, now)  # an earlier attempt did it
-    if leaves not in now.members:
-        return NoMember(leaves, ", ".join(now.members))
-    if joins and (joins in now.voters or leaves not in now.voters):
+    if joins in current.voters and leaves not in current.members:
+        return MembershipChange(
+            request_id, deadline_ns, summary, current
+        )  # an earlier attempt did it
+    if leaves not in current.members:
+        return NoMember(leaves, ", ".join(current.members))
+    if joins and (joins in current.voters or leaves not in current.voters):
         return InvalidRequest(
             f"{joins} cannot replace {leaves}: the old node must be a voter and the new one "
             "must not"
         )
-    voters = tuple(voter for voter in now.voters if voter != leaves)
+    voters = tuple(voter for voter in current.voters if voter != leaves)
     if joins:
         voters = (*voters, joins)
     if not voters:
         return InvalidRequest(f"{leaves} is the last voter and cannot be removed")
-    learners = tuple(learner for learner in now.learners if learner not in (leaves, joins))
-    return Change(request_id, deadline_ns, summary, Configuration(voters, (), learners), joins)
+    learners = tuple(learner for learner in current.learners if learner not in (leaves, joins))
+    return MembershipChange(
+        request_id, deadline_ns, summary, Configuration(voters, (), learners), joins
+    )
 
 
-def _add(
-    request_id: RequestId, deadline_ns: int, command: control_pb2.AddMember, now: Configuration
-) -> Change | InvalidRequest:
+def _plan_add_member(
+    request_id: RequestId, deadline_ns: int, command: control_pb2.AddMember, current: Configuration
+) -> MembershipChange | InvalidRequest:
     node = command.node
     if not node:
         return InvalidRequest("add_member needs a node")
     if command.learner:
-        if node in now.voters:
+        if node in current.voters:
             return InvalidRequest(f"{node} is a voter; remove it before adding it as a learner")
-        learners = tuple(dict.fromkeys((*now.learners, node)))
-        target = Configuration(now.voters, (), learners)
-        return Change(request_id, deadline_ns, f"{node} is a learner", target)
-    voters = tuple(dict.fromkeys((*now.voters, node)))
-    learners = tuple(learner for learner in now.learners if learner != node)
-    joins = "" if node in now.voters else node
+        learners = tuple(dict.fromkeys((*current.learners, node)))
+        target = Configuration(current.voters, (), learners)
+        return MembershipChange(request_id, deadline_ns, f"{node} is a learner", target)
+    voters = tuple(dict.fromkeys((*current.voters, node)))
+    learners = tuple(learner for learner in current.learners if learner != node)
+    joins = "" if node in current.voters else node
     target = Configuration(voters, (), learners)
-    return Change(request_id, deadline_ns, f"{node} is a voter", target, joins)
+    return MembershipChange(request_id, deadline_ns, f"{node} is a voter", target, joins)
 
 
-def next_step(change: Change, now: Configuration) -> Configuration:
-    """Return the next configuration to append on the way to the target."""
-    if change.joins and change.joins not in now.members:
-        return Configuration(now.voters, (), (*now.learners, change.joins))
-    if set(change.target.voters) == set(now.voters):
+def next_configuration(change: MembershipChange, current: Configuration) -> Configuration:
+    """Return the next configuration that the leader must append to carry out ``change``."""
+    if change.joining_node and change.joining_node not in current.members:
+        return Configuration(current.voters, (), (*current.learners, change.joining_node))
+    if set(change.target.voters) == set(current.voters):
         return change.target
-    return Configuration(change.target.voters, now.voters, change.target.learners)
+    return Configuration(change.target.voters, current.voters, change.target.learners)

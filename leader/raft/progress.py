@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from leader.raft.log import Index
-from leader.raft.snapshots import Complete
+from leader.raft.snapshots import CompleteSnapshot
 from leader.v1 import raft_pb2
 from replication.protocol import NodeId
 
@@ -21,7 +21,7 @@ class State(Enum):
                    far as the limits on what is in flight allow. A refusal (a message was lost or
                    overtaken) leads back to PROBE at ``match_index + 1``.
         SNAPSHOT   The leader's log no longer has what the follower lacks. A snapshot is sent
-                   (``Install``); when it is installed, PROBE begins at the next entry.
+                   (``SnapshotTransfer``); when it is installed, PROBE begins at the next entry.
 
     A heartbeat is an AppendEntries without entries at ``next_index``: it probes a silent follower
     again, and finds out if the last append of a burst was lost. In SNAPSHOT it is an
@@ -34,10 +34,14 @@ class State(Enum):
 
 
 @dataclass(slots=True)
-class Install:
-    """A snapshot on its way to one follower: go-back-N over its chunks."""
+class SnapshotTransfer:
+    """The progress of sending a snapshot to one follower.
 
-    snapshot: Complete
+    Several chunks may be in flight. After a lost chunk, sending resumes from that chunk
+    (go-back-N).
+    """
+
+    snapshot: CompleteSnapshot
     began_ns: int
     answered: bool = False  # the follower has said how much it has
     received: int = 0  # chunks that the follower has
@@ -47,7 +51,11 @@ class Install:
     _gone_back_to: int = -1
 
     def next_chunk(self) -> bytes | None:
-        """Return the chunk at ``position`` and advance; None if nothing may be sent now."""
+        """Return the next snapshot chunk to send, and count it as sent.
+
+        Return None if all chunks have been sent, or if the leader must first wait for a response
+        from the follower.
+        """
         chunks = self.snapshot.chunks
         end = min(self.received + CHUNKS_INFLIGHT_MAX, len(chunks))
         if not self.answered or self.position >= end:
@@ -57,8 +65,8 @@ class Install:
         self.bytes_sent += len(data)
         return data
 
-    def take(self, result: raft_pb2.InstallSnapshotResult, newest_round: int) -> bool:
-        """Handle a response; return whether the snapshot is installed."""
+    def on_response(self, result: raft_pb2.InstallSnapshotResult, newest_round: int) -> bool:
+        """Update the transfer from a follower's response; return whether it has all chunks."""
         # Asked after it had more. So it has dropped them, for a late chunk of an older snapshot or
         # for the state that a split has given it.
         dropped = result.received < self.received and result.round > self.received_round
@@ -77,7 +85,10 @@ class Install:
 
 
 class Progress:
-    """One follower. ``match_index < next_index`` always holds; ``match_index`` never falls."""
+    """The leader's record of one follower's replication progress and in-flight messages.
+
+    ``match_index`` never decreases, and is always less than ``next_index``.
+    """
 
     def __init__(
         self,
@@ -94,7 +105,7 @@ class Progress:
         self.round_confirmed = 0
         self.heard_ns = now_ns  # when it last answered this leader
         self._probing = False
-        self.install: Install | None = None  # in SNAPSHOT
+        self.install: SnapshotTransfer | None = None  # in SNAPSHOT
         # The last index and the size of each unanswered append.
         self._inflight: deque[tuple[Index, int]] = deque()
         self._inflight_bytes = 0
@@ -102,12 +113,16 @@ class Progress:
         self._inflight_bytes_max = inflight_bytes_max
 
     @property
-    def needed_from(self) -> Index:
-        """The index after which the follower lacks entries, once it has what is in flight."""
+    def needs_entries_after_index(self) -> Index:
+        """The log index after which the leader must keep entries for this follower.
+
+        This is the index of the snapshot that is being sent, or ``match_index`` if no snapshot is
+        being sent.
+        """
         return self.match_index if self.install is None else self.install.snapshot.header.index
 
     def may_send(self) -> bool:
-        """Return whether an append with entries may leave now."""
+        """Return whether flow control allows sending more entries to this follower now."""
         if self.state is State.PROBE:
             return not self._probing
         if self.state is State.SNAPSHOT:
@@ -117,7 +132,7 @@ class Progress:
             and self._inflight_bytes < self._inflight_bytes_max
         )
 
-    def sent(self, last_index: Index, size: int) -> None:
+    def record_sent(self, last_index: Index, size: int) -> None:
         """Note that entries ``next_index`` to ``last_index`` were sent."""
         if self.state is State.PROBE:
             self._probing = True
@@ -126,8 +141,11 @@ class Progress:
         self._inflight_bytes += size
         self.next_index = last_index + 1
 
-    def accepted(self, match_index: Index) -> bool:
-        """Note that the logs are equal up to ``match_index``; return whether it advanced."""
+    def on_append_accepted(self, match_index: Index) -> bool:
+        """Record that the follower's log matches the leader's up to ``match_index``.
+
+        Return whether that is further than the leader knew before.
+        """
         while self._inflight and self._inflight[0][0] <= match_index:
             self._inflight_bytes -= self._inflight.popleft()[1]
         if self.state is not State.SNAPSHOT:
@@ -141,15 +159,17 @@ class Progress:
         self.match_index = match_index
         return True
 
-    def refused(self, prev_index: Index, next_index: Index) -> bool:
-        """Note that the follower lacks the entry at ``prev_index``; False if the answer is stale.
+    def on_append_rejected(self, prev_index: Index, next_index: Index) -> bool:
+        """Move ``next_index`` back after the follower rejected an AppendEntries.
 
-        The logs can match before ``next_index`` at best; see ``Log.last_not_above``.
+        Return True if the rejection was handled, and False if it was outdated and ignored.
+        ``prev_index`` is the index of the entry that did not match. The ``next_index`` argument is
+        the highest index from which a retry can succeed (see ``Log.last_index_with_term_at_most``).
         """
         if self.state is State.REPLICATE:
             if prev_index <= self.match_index:
                 return False
-            self._probe()
+            self._enter_probe_state()
             self.next_index = self.match_index + 1
         elif self.state is State.SNAPSHOT:
             return False
@@ -160,22 +180,22 @@ class Progress:
         self._probing = False
         return True
 
-    def begin_install(self, snapshot: Complete, now_ns: int) -> Install:
-        """Begin to send ``snapshot``: the log does not go back far enough."""
-        self._probe()
+    def begin_snapshot_transfer(self, snapshot: CompleteSnapshot, now_ns: int) -> SnapshotTransfer:
+        """Start sending ``snapshot``, because the follower needs entries that were compacted."""
+        self._enter_probe_state()
         self.state = State.SNAPSHOT
         self.next_index = snapshot.header.index + 1
-        self.install = Install(snapshot, now_ns)
+        self.install = SnapshotTransfer(snapshot, now_ns)
         return self.install
 
-    def end_install(self, match_index: Index) -> None:
-        """Go on with the log from ``match_index``: the snapshot is installed or not needed."""
-        self._probe()
+    def end_snapshot_transfer(self, match_index: Index) -> None:
+        """End the snapshot transfer, and resume log replication after ``match_index``."""
+        self._enter_probe_state()
         self.install = None
         self.match_index = max(self.match_index, match_index)
         self.next_index = self.match_index + 1
 
-    def _probe(self) -> None:
+    def _enter_probe_state(self) -> None:
         self.state = State.PROBE
         self._probing = False
         self._inflight.clear()

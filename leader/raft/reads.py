@@ -14,10 +14,15 @@ Keys: TypeAlias = str | tuple[str, ...]  # what a read asks for: a key, or sever
 ReadResponse: TypeAlias = storage_pb2.GetResponse | storage_pb2.TransactResponse
 
 
-def read_from(get: Callable[[str], storage_pb2.Version | None], keys: Keys) -> ReadResponse:
-    """Return the stored version of one key or of several, tombstones included."""
+def build_read_response(
+    get: Callable[[str], storage_pb2.Version | None], keys: Keys
+) -> ReadResponse:
+    """Build the response to a read of one key or several, looking each up with ``get``.
+
+    Tombstones are included in the response.
+    """
     if not isinstance(keys, str):
-        answers = [read_from(get, key) for key in keys]
+        answers = [build_read_response(get, key) for key in keys]
         return storage_pb2.TransactResponse(reads=answers)  # type: ignore[arg-type]
     response = storage_pb2.GetResponse()
     version = get(keys)
@@ -27,66 +32,71 @@ def read_from(get: Callable[[str], storage_pb2.Version | None], keys: Keys) -> R
 
 
 @dataclass(slots=True)
-class Question:
-    """A follower's ReadIndex request: the index it must apply before it serves reads."""
+class ReadIndexRequest:
+    """A follower's request for the log index that it must apply before it serves a read."""
 
     sender: NodeId
     number: int
 
 
-Asked: TypeAlias = Keys | Question
+PendingRead: TypeAlias = Keys | ReadIndexRequest
 
 
 class ReadRounds:
-    """The reads of one leader in one term that wait for a confirmation of its leadership.
+    """Linearizable reads that wait for a majority to confirm that this node is still leader.
 
-    A leader may have been deposed without knowing. So it asks all followers "am I still the leader
-    of this term?" and answers a read when a majority has said yes to a question asked *after* the
-    read came in. Every AppendEntries has the number of the newest question and every answer repeats
-    it, also a refusal. All reads that wait when a round begins share it, so the cost per read falls
+    A leader may have been deposed without knowing it. So it serves a read only after a majority has
+    responded to a round of messages that was sent *after* the read arrived. Every AppendEntries
+    carries the number of the newest round, and every response repeats that number, even a
+    rejection. All reads that are waiting when a round begins share it, so the cost per read falls
     as the load grows.
 
-    ReadIndex has the leader note its commit index first. That needs no field here: an entry is
-    applied in the call that commits it, so the state at confirmation is at least as new.
+    In the ReadIndex algorithm, the leader first records its commit index. That is unnecessary here:
+    entries are applied as soon as they are committed, so the state at the time of confirmation is
+    at least as new.
     """
 
     def __init__(self) -> None:
         self.round = 0  # the newest round begun
-        self._asked: dict[RequestId, Asked] = {}
+        self._pending: dict[RequestId, PendingRead] = {}
         self._waiting: list[RequestId] = []  # for the next round
         self._rounds: deque[tuple[int, list[RequestId]]] = deque()
-        self._deadlines: Deadlines[RequestId] = Deadlines(self._asked)
-        self._questions = 0
+        self._deadlines: Deadlines[RequestId] = Deadlines(self._pending)
+        self._read_index_count = 0
 
     def add(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
-        """Let a read wait for the next round."""
-        self._asked[request_id] = keys
+        """Queue a client's read for the next round of leadership confirmation."""
+        self._pending[request_id] = keys
         self._waiting.append(request_id)
         self._deadlines.add(deadline_ns, request_id)
 
-    def add_question(self, sender: NodeId, number: int, deadline_ns: int) -> None:
-        """Let a follower's question wait for the next round."""
-        self._questions += 1
-        request_id = -self._questions  # the ids of requests are positive
-        self._asked[request_id] = Question(sender, number)
+    def add_read_index(self, sender: NodeId, number: int, deadline_ns: int) -> None:
+        """Queue a follower's ReadIndex request for the next round of leadership confirmation."""
+        self._read_index_count += 1
+        request_id = -self._read_index_count  # the ids of requests are positive
+        self._pending[request_id] = ReadIndexRequest(sender, number)
         self._waiting.append(request_id)
         self._deadlines.add(deadline_ns, request_id)
 
     @property
     def in_progress(self) -> bool:
-        """Whether reads wait for the confirmation of a round."""
+        """Whether a round of leadership confirmation is in progress for some reads."""
         return bool(self._rounds)
 
-    def wants_round(self) -> bool:
-        """Return whether reads wait and no round with reads is in progress.
+    def needs_confirmation_round(self) -> bool:
+        """Return whether a new round of leadership confirmation should start.
 
-        One round at a time makes batches: reads that arrive meanwhile share the next one. If a
-        round's messages are lost, the next heartbeat begins another.
+        That is the case if reads are queued and no round with reads is in progress. Running one
+        round at a time batches the reads that arrive in the meantime. If the messages of a round
+        are lost, the next heartbeat starts another round.
         """
         return bool(self._waiting) and not self._rounds
 
     def begin(self, with_reads: bool) -> bool:
-        """Begin a round, with the waiting reads if ``with_reads``; return whether it has any."""
+        """Start a round of leadership confirmation; return whether any reads wait for it.
+
+        The queued reads join the round only if ``with_reads`` is true.
+        """
         self.round += 1
         if not with_reads or not self._waiting:
             return False
@@ -94,122 +104,130 @@ class ReadRounds:
         self._waiting = []
         return True
 
-    def confirm(self, round_number: int) -> Iterator[tuple[RequestId, Asked]]:
+    def confirm(self, round_number: int) -> Iterator[tuple[RequestId, PendingRead]]:
         """Yield the reads of all rounds up to ``round_number``, which a majority has confirmed."""
         while self._rounds and self._rounds[0][0] <= round_number:
             for request_id in self._rounds.popleft()[1]:
-                asked = self._asked.pop(request_id, None)
+                asked = self._pending.pop(request_id, None)
                 if asked is not None:
                     yield request_id, asked
 
     def expire(self, now_ns: int) -> list[RequestId]:
-        """Drop what has passed its deadline, and return the requests of clients among it."""
-        expired = self._deadlines.due(now_ns)
+        """Drop the reads whose deadline has passed, and return their request IDs.
+
+        Expired ReadIndex requests of followers are dropped too, but are not returned.
+        """
+        expired = self._deadlines.take_expired(now_ns)
         for request_id in expired:
-            del self._asked[request_id]
+            del self._pending[request_id]
         if expired:
             # Without a majority no round is ever confirmed, and the leftovers must not pile up.
             self._waiting = [
-                request_id for request_id in self._waiting if request_id in self._asked
+                request_id for request_id in self._waiting if request_id in self._pending
             ]
             while self._rounds and not any(
-                request_id in self._asked for request_id in self._rounds[0][1]
+                request_id in self._pending for request_id in self._rounds[0][1]
             ):
                 self._rounds.popleft()
         return [request_id for request_id in expired if request_id > 0]
 
     def next_deadline_ns(self) -> int | None:
-        """Return when ``expire`` next has something to do."""
+        """Return the earliest deadline of a pending read, or None if no read is pending."""
         return self._deadlines.next_ns()
 
     def abandon(self) -> list[RequestId]:
-        """Drop everything, since the leader steps down; return the requests, oldest first."""
-        abandoned = [request_id for request_id in self._asked if request_id > 0]
-        self._asked.clear()
+        """Drop all pending reads; return the IDs of the client requests, oldest first."""
+        abandoned = [request_id for request_id in self._pending if request_id > 0]
+        self._pending.clear()
         self._waiting.clear()
         self._rounds.clear()
         return abandoned
 
 
 class FollowerReads:
-    """The linearizable reads that wait at a follower.
+    """The linearizable reads that are waiting at a follower.
 
-    It asks the leader, which treats the question like a read of its own and answers with its commit
-    index. The follower answers its reads once it has applied the log that far. One question covers
-    all reads that came in before it.
+    The follower sends a ReadIndex request to the leader, which confirms its leadership and responds
+    with its commit index. The follower serves its reads once it has applied the log up to that
+    index. One request covers all reads that arrived before it was sent.
     """
 
     def __init__(self, numbers: Iterator[int]) -> None:
-        self._numbers = numbers  # see ``begin_life``
+        self._numbers = numbers  # see ``begin_lifetime``
         self._number = 0  # of the newest question
         self._keys: dict[RequestId, Keys] = {}
         self._new: list[RequestId] = []  # for the next question
-        self._asked: deque[tuple[int, list[RequestId]]] = deque()
-        self._indexed: deque[tuple[Index, list[RequestId]]] = deque()
+        self._awaiting_index: deque[tuple[int, list[RequestId]]] = deque()
+        self._awaiting_apply: deque[tuple[Index, list[RequestId]]] = deque()
         self._deadlines: Deadlines[RequestId] = Deadlines(self._keys)
         self._repeat_due_ns = 0
 
     @property
     def idle(self) -> bool:
-        """Whether no read waits."""
-        return not (self._keys or self._asked or self._indexed)
+        """Whether this follower has no pending reads."""
+        return not (self._keys or self._awaiting_index or self._awaiting_apply)
 
     def add(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
-        """Let a read wait."""
+        """Queue a read until the leader has said which log index it must observe."""
         self._keys[request_id] = keys
         self._new.append(request_id)
         self._deadlines.add(deadline_ns, request_id)
 
-    def ask(self, now_ns: int, repeat_ns: int) -> int | None:
-        """Return the number of the question to ask now, None for none.
+    def next_request_number(self, now_ns: int, repeat_ns: int) -> int | None:
+        """Return the number of the ReadIndex request to send now, or None if none is due.
 
-        Like a leader's rounds: one question at a time, repeated until it is answered.
+        One request is outstanding at a time. It is repeated with a new number every ``repeat_ns``
+        until the leader responds.
         """
-        repeat = bool(self._asked) and now_ns >= self._repeat_due_ns
-        if not repeat and (not self._new or self._asked):
+        repeat = bool(self._awaiting_index) and now_ns >= self._repeat_due_ns
+        if not repeat and (not self._new or self._awaiting_index):
             return None
         self._number = next(self._numbers)
         self._repeat_due_ns = now_ns + repeat_ns
         if self._new:
-            self._asked.append((self._number, self._new))
+            self._awaiting_index.append((self._number, self._new))
             self._new = []
         return self._number
 
-    def answered(self, number: int, index: Index) -> None:
-        """Take the leader's answer to question ``number``, which covers earlier ones too.
+    def on_read_index(self, number: int, index: Index) -> None:
+        """Handle the leader's response to ReadIndex request ``number`` and all earlier ones.
 
-        Answers to requests from before a restart are ignored: its numbers are out of range.
+        Their reads can be served once the log is applied up to ``index``. Responses to requests
+        from before a restart are ignored, because their numbers are out of range.
         """
-        while self._asked and self._asked[0][0] <= number <= self._number:
-            self._indexed.append((index, self._asked.popleft()[1]))
+        while self._awaiting_index and self._awaiting_index[0][0] <= number <= self._number:
+            self._awaiting_apply.append((index, self._awaiting_index.popleft()[1]))
 
-    def ready(self, applied_index: Index) -> Iterator[tuple[RequestId, Keys]]:
-        """Yield the reads whose index is applied."""
-        while self._indexed and self._indexed[0][0] <= applied_index:
-            for request_id in self._indexed.popleft()[1]:
+    def take_ready_reads(self, applied_index: Index) -> Iterator[tuple[RequestId, Keys]]:
+        """Remove and yield the reads that can be served with the log applied this far."""
+        while self._awaiting_apply and self._awaiting_apply[0][0] <= applied_index:
+            for request_id in self._awaiting_apply.popleft()[1]:
                 keys = self._keys.pop(request_id, None)
                 if keys is not None:
                     yield request_id, keys
 
     def expire(self, now_ns: int) -> list[RequestId]:
         """Drop the reads whose deadline has passed, and return them."""
-        expired = self._deadlines.due(now_ns)
+        expired = self._deadlines.take_expired(now_ns)
         for request_id in expired:
             del self._keys[request_id]
         return expired
 
     def due_ns(self, leader_known: bool) -> int | None:
-        """Return when a read expires, or a question has to be repeated to a known leader."""
+        """Return when the next read expires or the ReadIndex request must be repeated.
+
+        The request is repeated only if ``leader_known`` is true. Return None if no read is pending.
+        """
         due_ns = self._deadlines.next_ns() if self._keys else None
-        if due_ns is None or not self._asked or not leader_known:
+        if due_ns is None or not self._awaiting_index or not leader_known:
             return due_ns
         return min(due_ns, self._repeat_due_ns)
 
     def abandon(self) -> list[RequestId]:
-        """Drop and return every read: this node leads, or knows no leader."""
+        """Drop all pending reads, and return their request IDs."""
         abandoned = list(self._keys)
         self._keys.clear()
         self._new.clear()
-        self._asked.clear()
-        self._indexed.clear()
+        self._awaiting_index.clear()
+        self._awaiting_apply.clear()
         return abandoned

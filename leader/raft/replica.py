@@ -6,12 +6,12 @@ from dataclasses import dataclass, fields
 from google.protobuf.message import DecodeError, Message
 
 from leader.raft.log import LOG_START, META, SPACE, Index, Log, Term
-from leader.raft.membership import Configuration, Configurations
-from leader.raft.reads import Keys, ReadResponse, read_from
+from leader.raft.membership import Configuration, ConfigurationHistory
+from leader.raft.reads import Keys, ReadResponse, build_read_response
 from leader.raft.settings import RaftSettings
 from leader.raft.snapshots import Snapshots
 from leader.raft.state_machine import MakeMachine, Outcome, StateMachine
-from leader.raft.writes import versions_of
+from leader.raft.writes import versions_written_by
 from leader.v1 import raft_pb2
 from replication.errors import CorruptStore, OperationError
 from replication.protocol import (
@@ -66,10 +66,10 @@ class Counters:
 
 
 class Replica:
-    """One member of the cluster, whatever its role.
+    """The state of one node that all its roles share, including its log and its stored keys.
 
-    All roles append to ``effects``, in the order in which they must be performed. The core hands
-    them out at the end of each call.
+    The roles queue messages, disk writes and replies in ``effects``, in the order in which the host
+    must perform them. The core returns that list at the end of each call.
     """
 
     def __init__(
@@ -81,7 +81,7 @@ class Replica:
         self.node = membership.node
         self.now = Instant(0, 0)  # the time of the present call
         self.now_ns = 0
-        self.configurations = Configurations(Configuration(membership.members))
+        self.configurations = ConfigurationHistory(Configuration(membership.members))
         self.settings = settings
         self.term: Term = 0
         self.vote: NodeId = ""  # this node's vote in ``term``
@@ -96,7 +96,7 @@ class Replica:
 
     @property
     def configuration(self) -> Configuration:
-        """The configuration in force."""
+        """The current membership configuration, which may not be committed yet."""
         return self.configurations.latest
 
     @property
@@ -106,12 +106,16 @@ class Replica:
 
     @property
     def may_campaign(self) -> bool:
-        """Whether this node votes, or may have to lead to finish a change (§4.2.2)."""
+        """Whether this node may start an election.
+
+        It may if it is a voter, or if its removal is not committed yet: it may then have to lead to
+        complete that change (dissertation §4.2.2).
+        """
         return self.node in self.configurations.voters
 
     @property
     def snapshot_due(self) -> bool:
-        """Whether enough was applied since the last snapshot for another one (§5.1.3)."""
+        """Whether enough entries have been applied to take a new snapshot (§5.1.3)."""
         settings, snapshots = self.settings, self.snapshots
         entries = self.machine.applied_index - snapshots.index
         return (
@@ -121,10 +125,10 @@ class Replica:
         )
 
     def load(self, saved: Saved) -> None:
-        """Restore the saved state. Raises CorruptStore if this code cannot have written it.
+        """Restore the state that was saved on disk; raise CorruptStore if it is inconsistent.
 
-        Entries up to the saved commit index are applied here, the rest when a leader says how far
-        the log is committed.
+        Entries up to the saved commit index are applied immediately. The others are applied when a
+        leader reports that they are committed.
         """
         try:
             state = raft_pb2.HardState.FromString(saved.get(META, HARD_STATE) or b"")
@@ -136,11 +140,15 @@ class Replica:
         self.term = state.term
         self.vote = state.vote
         if self.log.last_term > self.term:
-            raise CorruptStore(f"log has term {self.log.last_term}, the node is at {self.term}")
+            raise CorruptStore(
+                f"the stored log has an entry of term {self.log.last_term}, "
+                f"which is later than the node's stored term {self.term}"
+            )
         index = self.snapshots.index
         if not start.index <= index <= self.log.last_index:
             raise CorruptStore(
-                f"the snapshot is at {index}, the log has {start.index + 1} to "
+                f"the stored snapshot does not connect to the log: the snapshot is at {index}, "
+                f"but the log has entries {start.index + 1} to "
                 f"{self.log.last_index}"
             )
         commit_index = int.from_bytes(saved.get(META, COMMIT_INDEX) or b"", "big")
@@ -158,18 +166,21 @@ class Replica:
         complete = self.snapshots.complete
         if complete is not None:
             self.configurations.restart(
-                complete.header.index, Configuration.of(complete.header.configuration)
+                complete.header.index, Configuration.from_message(complete.header.configuration)
             )
         for key, data in saved.scan(SPACE):
             entry = raft_pb2.Entry.FromString(data)
             entries.append((key, entry.term, data))
             index = int.from_bytes(key, "big")
             if entry.HasField("configuration") and index > self.snapshots.index:
-                self.configurations.append(index, Configuration.of(entry.configuration))
+                self.configurations.append(index, Configuration.from_message(entry.configuration))
         self.log.restore(start, entries)
 
     def set_term(self, term: Term, vote: NodeId) -> None:
-        """Enter ``term`` or vote in the present one; durable before any later effect leaves."""
+        """Set the current term and this node's vote in it, and persist both.
+
+        The host makes them durable before it performs any later effect.
+        """
         assert term > self.term or (term == self.term and self.vote in ("", vote)), (
             "terms do not go back and a vote is cast once (Raft §5.2)"
         )
@@ -179,10 +190,10 @@ class Replica:
         self.effects.append(Persist([Put(META, HARD_STATE, state.SerializeToString())]))
 
     def persist_log(self, commit_index: Index) -> bool:
-        """Persist the log's pending changes; return whether there were any.
+        """Persist the log's unsaved changes; return whether there were any.
 
-        A new ``commit_index`` goes along. Losing it only slows down a restart, so it never causes a
-        write of its own.
+        ``commit_index`` is saved along with the changes. Losing it only slows down a restart, so it
+        never causes a disk write of its own.
         """
         writes = self.log.take_writes()
         if not writes:
@@ -194,9 +205,10 @@ class Replica:
         return True
 
     def commit(self, index: Index) -> Iterator[tuple[Index, int, Outcome]]:
-        """Commit up to ``index``; yield each entry's index, size and outcome as it is applied.
+        """Commit and apply the log entries up to ``index``.
 
-        The caller has to exhaust the iterator: only then is everything applied.
+        Yield (index, size in bytes, outcome) for each entry. Entries are applied lazily, so the
+        caller must exhaust the iterator.
         """
         assert self.commit_index <= index <= self.log.handed_index, (
             "the commit index must not decrease or pass the last entry sent to disk"
@@ -211,19 +223,23 @@ class Replica:
             yield entry_index, size, machine.apply(entry_index, raft_pb2.Entry.FromString(data))
         self.applied_bytes += total_size
         if before < self.configurations.latest_index <= index:
-            self.tell_configuration()
-        self.configurations.committed(index)
+            self.report_configuration()
+        self.configurations.prune_committed(index)
         incoming = self.snapshots.incoming
         if incoming is not None and incoming.header.index <= index:
-            self.effects.append(Persist(self.snapshots.forget_incoming()))
+            self.effects.append(Persist(self.snapshots.discard_incoming()))
 
     def append(self, term: Term, entry: raft_pb2.Entry, data: bytes) -> Index:
-        """Append an entry; a configuration is in force at once (dissertation §4.1)."""
+        """Append an entry to the log, and return its index.
+
+        ``data`` is the serialised ``entry``. A configuration entry takes effect immediately
+        (dissertation §4.1).
+        """
         index = self.log.append(term, data)
         self.counters.entries_appended += 1
         if entry.HasField("configuration"):
-            self.configurations.append(index, Configuration.of(entry.configuration))
-            self.tell_configuration()
+            self.configurations.append(index, Configuration.from_message(entry.configuration))
+            self.report_configuration()
         return index
 
     def truncate(self, from_index: Index) -> None:
@@ -231,10 +247,10 @@ class Replica:
         assert from_index > self.commit_index, "a committed entry is never removed (Raft §5.4)"
         dropped = self.log.truncate(from_index)
         if self.configurations.truncate(from_index):
-            self.tell_configuration()
-        self._tell_truncated(from_index, dropped)
+            self.report_configuration()
+        self._report_truncation(from_index, dropped)
 
-    def _tell_truncated(self, from_index: Index, dropped: list[bytes]) -> None:
+    def _report_truncation(self, from_index: Index, dropped: list[bytes]) -> None:
         self.counters.truncated_entries += len(dropped)
         event = event_pb2.LogTruncated(from_index=from_index, entries=len(dropped))
         for data in dropped:
@@ -242,12 +258,12 @@ class Replica:
             kind = entry.WhichOneof("command")
             if kind is not None and kind != "configuration":
                 event.write_ids.extend(
-                    version.write_id for _, version in versions_of(getattr(entry, kind))
+                    version.write_id for _, version in versions_written_by(getattr(entry, kind))
                 )
             event.last_term = entry.term
-        self.observe(event_pb2.Event(log_truncated=event))
+        self.emit_event(event_pb2.Event(log_truncated=event))
 
-    def install(self) -> None:
+    def install_snapshot(self) -> None:
         """Replace state and log by the received snapshot (dissertation §5, figure 5.3)."""
         incoming, writes = self.snapshots.install()
         header = incoming.header
@@ -255,15 +271,15 @@ class Replica:
         if self.log.last_index > header.index:
             # They follow an entry that the snapshot does not have: no leader committed them.
             behind = header.index + 1
-            self._tell_truncated(behind, self.log.truncate(behind))
+            self._report_truncation(behind, self.log.truncate(behind))
         writes += self.log.restart(header.index, header.term)
         writes.append(Put(META, COMMIT_INDEX, header.index.to_bytes(8, "big")))
         self.effects.append(Persist(writes))
         self._saved_commit_index = self.commit_index = header.index
         self.machine = incoming.machine
         self.applied_bytes = 0
-        self.configurations.restart(header.index, Configuration.of(header.configuration))
-        self.tell_configuration()
+        self.configurations.restart(header.index, Configuration.from_message(header.configuration))
+        self.report_configuration()
         self.counters.snapshots_installed += 1
         event = event_pb2.SnapshotInstalled(
             sender=incoming.sender,
@@ -271,9 +287,9 @@ class Replica:
             bytes=header.bytes,
             duration_ns=self.now_ns - incoming.began_ns,
         )
-        self.observe(event_pb2.Event(snapshot_installed=event))
+        self.emit_event(event_pb2.Event(snapshot_installed=event))
 
-    def tell_configuration(self) -> None:
+    def report_configuration(self) -> None:
         """Emit an event with the current configuration."""
         configuration, index = self.configuration, self.configurations.latest_index
         event = event_pb2.ConfigurationChanged(
@@ -283,15 +299,15 @@ class Replica:
             learners=configuration.learners,
             committed=index <= self.commit_index,
         )
-        self.observe(event_pb2.Event(configuration_changed=event))
+        self.emit_event(event_pb2.Event(configuration_changed=event))
 
     def read(self, keys: Keys) -> ReadResponse:
-        """Return this node's applied version of a key: a value, a tombstone, or nothing.
+        """Read one key or several from this node's applied state, and return the response.
 
-        Several keys are all read as of the same entry.
+        Each key yields a value, a tombstone or no version. All keys are read at the same log index.
         """
         self.counters.reads += 1
-        response = read_from(self.machine.get, keys)
+        response = build_read_response(self.machine.get, keys)
         served = response.served
         served.node = self.node
         served.term = self.term
@@ -299,15 +315,15 @@ class Replica:
         return response
 
     def send(self, to: NodeId, message: Message) -> None:
-        """Queue a message."""
+        """Queue a message to be sent to another node."""
         self.effects.append(Send(to, message))
 
     def reply(self, request_id: RequestId, result: Response | OperationError) -> None:
-        """Queue an answer to a client."""
+        """Queue the response or error for a client's request."""
         self.effects.append(Reply(request_id, result))
 
-    def observe(self, event: event_pb2.Event) -> None:
-        """Queue an event for the history."""
+    def emit_event(self, event: event_pb2.Event) -> None:
+        """Queue an event to be recorded in the history of the run."""
         self.effects.append(Observe(event))
 
     def take_effects(self) -> list[Effect]:

@@ -1,4 +1,4 @@
-"""Pending requests whose result depends on the leader."""
+"""Pending requests at a node that is not the leader: follower reads and leadership transfers."""
 
 from leader.raft.commands import Transfer
 from leader.raft.deadlines import earliest
@@ -7,29 +7,29 @@ from leader.raft.replica import Replica
 from leader.v1 import raft_pb2
 from replication.errors import Indefinite, NotLeader, QuorumTimeout
 from replication.protocol import (
-    Life,
     NodeId,
     Persist,
+    ProcessLifetime,
 )
 from replication.v1 import control_pb2, storage_pb2
 
 
 class NodeRequests:
-    """Requests that a node handles in any role: follower reads, and a transfer's outcome."""
+    """Tracks follower reads, and leadership transfers that wait for the election's result."""
 
-    def __init__(self, replica: Replica, life: Life) -> None:
+    def __init__(self, replica: Replica, life: ProcessLifetime) -> None:
         self._replica = replica
         self.reads = FollowerReads(life.numbers)
-        self._life: Life | None = life  # None once it is on disk
+        self._life: ProcessLifetime | None = life  # None once it is on disk
         self._transfer: Transfer | None = None
 
     def await_successor(self, transfer: Transfer) -> None:
-        """Answer a transfer when the new leader is known: this node no longer leads."""
+        """Hold the reply to a leadership transfer command until the new leader is known."""
         if transfer.request_id is not None:
             self._transfer = transfer
 
-    def leader_known(self, leader: NodeId) -> None:
-        """Answer a transfer, now that ``leader`` leads the present term."""
+    def on_new_leader(self, leader: NodeId) -> None:
+        """Reply to a pending leadership transfer command, now that ``leader`` has been elected."""
         transfer, self._transfer = self._transfer, None
         if transfer is None or transfer.request_id is None:
             return
@@ -46,19 +46,19 @@ class NodeRequests:
             replica.reply(transfer.request_id, missed)
 
     def redirect_reads(self, leader: NodeId) -> None:
-        """Refuse the waiting reads: this node leads, or knows no leader to ask."""
+        """Reject pending follower reads with NotLeader, naming ``leader`` (empty if unknown)."""
         for request_id in self.reads.abandon():
             self._replica.counters.redirects += 1
             self._replica.reply(request_id, NotLeader(leader, self._replica.term))
 
-    def tend(self, leader: NodeId) -> None:
-        """Ask ``leader`` if a question is due, and answer what is ready. Called in every flush."""
+    def process_follower_reads(self, leader: NodeId) -> None:
+        """Send ``leader`` a ReadIndex request if one is due, and serve the reads that are ready."""
         if self.reads.idle:
             return
         replica = self._replica
         applied_index = replica.machine.applied_index
         if leader and leader != replica.node:
-            number = self.reads.ask(replica.now_ns, replica.settings.heartbeat_ns)
+            number = self.reads.next_request_number(replica.now_ns, replica.settings.heartbeat_ns)
             if number is not None:
                 if self._life is not None:
                     # Written only now: a node that never asks never has to write it.
@@ -66,12 +66,12 @@ class NodeRequests:
                     self._life = None
                 question = raft_pb2.ReadIndex(number=number)
                 replica.send(leader, raft_pb2.RaftMessage(term=replica.term, read_index=question))
-        for request_id, keys in self.reads.ready(applied_index):
+        for request_id, keys in self.reads.take_ready_reads(applied_index):
             replica.counters.follower_reads += 1
             replica.reply(request_id, replica.read(keys))
 
     def expire(self) -> None:
-        """Answer the requests whose deadline has passed."""
+        """Fail the follower reads and the leadership transfer whose deadline has passed."""
         replica, now_ns = self._replica, self._replica.now_ns
         for request_id in self.reads.expire(now_ns):
             replica.reply(request_id, QuorumTimeout(0, 1))
@@ -82,7 +82,7 @@ class NodeRequests:
             replica.reply(transfer.request_id, Indefinite("TRANSFER_TIMEOUT", message))
 
     def due_ns(self, leader_known: bool) -> int | None:
-        """Return when ``expire`` or ``tend`` next has something to do."""
+        """Return the time of the next request deadline or ReadIndex retry, or None if idle."""
         due_ns = self.reads.due_ns(leader_known)
         if self._transfer is not None:
             due_ns = earliest(due_ns, self._transfer.due_ns)

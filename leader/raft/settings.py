@@ -1,4 +1,4 @@
-"""The settings of a Raft cluster, their limits, and its guarantees under them."""
+"""The settings of a Raft cluster, their validation, and the guarantees that they provide."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -24,19 +24,21 @@ class DefaultRead(StrEnum):
 class RaftSettings:
     """The settings of a Raft cluster, the same on all nodes.
 
-    An election timeout is drawn again for every wait (Raft §5.2). From Ongaro's dissertation are
-    ``pre_vote`` (§9.6), ``check_quorum`` (§6.2; a node that has heard its leader within
-    ``election_timeout_min`` refuses to vote, §4.2.3) and ``follower_reads`` (§6.4).
+    A new random election timeout is chosen for every wait (Raft §5.2). Three settings come from
+    Ongaro's dissertation: ``pre_vote`` (§9.6), ``check_quorum`` (§6.2) and ``follower_reads``
+    (§6.4). With ``check_quorum``, a node that has heard from its leader within
+    ``election_timeout_min`` also refuses to vote (§4.2.3).
 
     A lease (§6.4.1) lasts ``election_timeout_min / (1 + clock_drift_max)``. Without
-    ``check_quorum`` there is none, and a majority confirms such a read like any other.
+    ``check_quorum`` there are no leases, and a majority confirms a lease read like any other read.
 
-    For each place further back in ``priority`` a node waits longer before it stands for election,
-    by ``election_timeout_max - election_timeout_min``. Nodes that are not named come last.
+    Each position further down in ``priority`` makes a node wait ``election_timeout_max -
+    election_timeout_min`` longer before it starts an election. Nodes that are not listed come last.
 
-    A snapshot (§5) waits until the entries since the last one are as large as that was (§5.1.3), so
-    writing snapshots costs no more than writing the log. Entries that an active follower still
-    lacks are kept longer, up to four times ``snapshot_entries`` and ``snapshot_bytes``.
+    A new snapshot (§5) is taken only when the entries since the last snapshot are at least as large
+    as that snapshot (§5.1.3), so writing snapshots costs no more than writing the log. Entries that
+    an active follower still lacks are kept longer, up to four times ``snapshot_entries`` and
+    ``snapshot_bytes``.
     """
 
     heartbeat_ns: int = setting(50_000_000, "how often a leader sends a heartbeat")
@@ -111,13 +113,15 @@ class RaftSettings:
         needed_ns = HEARTBEATS_PER_ELECTION_TIMEOUT_MIN * self.heartbeat_ns
         if self.election_timeout_min_ns < needed_ns:
             yield (
-                f"election_timeout_min is {_ms(self.election_timeout_min_ns)}, expected at least "
-                f"{HEARTBEATS_PER_ELECTION_TIMEOUT_MIN} x heartbeat = {_ms(needed_ns)}"
+                f"election_timeout_min is {_format_ms(self.election_timeout_min_ns)}, expected at "
+                "least "
+                f"{HEARTBEATS_PER_ELECTION_TIMEOUT_MIN} x heartbeat = {_format_ms(needed_ns)}"
             )
         if self.election_timeout_max_ns <= self.election_timeout_min_ns:
             yield (
-                f"election_timeout_max is {_ms(self.election_timeout_max_ns)}, expected more than "
-                f"election_timeout_min = {_ms(self.election_timeout_min_ns)}"
+                f"election_timeout_max is {_format_ms(self.election_timeout_max_ns)}, expected "
+                "more than "
+                f"election_timeout_min = {_format_ms(self.election_timeout_min_ns)}"
             )
 
     def reads_locally(self, level: storage_pb2.Consistency.ValueType) -> bool:
@@ -128,21 +132,24 @@ class RaftSettings:
 
     @property
     def preferred(self) -> tuple[str, ...]:
-        """The nodes that ``priority`` names."""
+        """The preferred leaders from the ``priority`` setting, best first."""
         return tuple(name.strip() for name in self.priority.split(",") if name.strip())
 
     def rank(self, node: str) -> int:
-        """Return how many nodes ``priority`` puts before ``node``."""
+        """Return the position of ``node`` in the ``priority`` setting, where 0 is the best.
+
+        A node that is not listed ranks after all listed nodes.
+        """
         names = self.preferred
         return names.index(node) if node in names else len(names)
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings to show in column headings."""
+        """Return short phrases that describe these settings in a report's column heading."""
         features = {"no pre-vote": self.pre_vote, "no check-quorum": self.check_quorum}
         return [phrase for phrase, enabled in features.items() if not enabled]
 
     def unused(self) -> dict[str, str]:
-        """Return the settings that other settings disable, each with the reason."""
+        """Map each setting that has no effect in this configuration to the reason why."""
         names = () if self.sessions else ("session_timeout", "sessions_max")
         return dict.fromkeys(names, "used only with sessions = true")
 
@@ -183,5 +190,5 @@ def describe_guarantees(settings: RaftSettings, replicas: str = "the nodes") -> 
     return f"Writes are linearizable, reads may be stale, and {writes}."
 
 
-def _ms(duration_ns: int) -> str:
+def _format_ms(duration_ns: int) -> str:
     return f"{duration_ns / 1e6:g}ms"

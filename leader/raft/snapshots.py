@@ -1,4 +1,4 @@
-"""Snapshots of the state machine: taken, kept, received (dissertation §5).
+"""Taking, storing and receiving snapshots of the state machine (dissertation §5).
 
 Every node takes its own snapshots, whatever its role, and then drops the log entries that they
 cover. The node keeps serving meanwhile: the image is a shallow copy (versions and sessions are
@@ -30,7 +30,7 @@ CHUNK_GAP_NS = 5_000_000  # between two chunks, to leave time for other work
 
 
 def chunk_key(index: Index, number: int) -> bytes:
-    """Return the key of a chunk in the store."""
+    """Return the store key of chunk ``number`` of the snapshot at log index ``index``."""
     return index.to_bytes(8, "big") + number.to_bytes(4, "big")
 
 
@@ -40,7 +40,7 @@ def erase_snapshot(index: Index) -> Erase:
 
 
 @dataclass(slots=True)
-class Complete:
+class CompleteSnapshot:
     """A whole snapshot; its chunks are kept in memory to be sent to followers."""
 
     header: raft_pb2.Snapshot
@@ -48,7 +48,7 @@ class Complete:
 
 
 @dataclass(slots=True)
-class _Taking:
+class _SnapshotInProgress:
     header: raft_pb2.Snapshot  # its last three fields grow with the chunks
     rest: Iterator[bytes]
     began_ns: int
@@ -56,7 +56,7 @@ class _Taking:
 
 
 @dataclass(slots=True)
-class Incoming:
+class IncomingSnapshot:
     """A snapshot that is being received, and the state built from it so far."""
 
     header: raft_pb2.Snapshot
@@ -67,29 +67,36 @@ class Incoming:
 
 
 class Snapshots:
-    """The snapshots of one node. Methods that change the disk return the writes."""
+    """Manages a node's stored snapshot, and any snapshot that it is taking or receiving.
+
+    Methods do no I/O. They return the disk writes for the caller to persist.
+    """
 
     def __init__(self, settings: RaftSettings, make_machine: MakeMachine = StateMachine) -> None:
         self._settings = settings
         self._make_machine = make_machine
-        self.complete: Complete | None = None
+        self.complete: CompleteSnapshot | None = None
         self.index: Index = 0  # of the complete snapshot, 0 without one
         self.size = 0  # in bytes
-        self.incoming: Incoming | None = None
-        self._taking: _Taking | None = None
+        self.incoming: IncomingSnapshot | None = None
+        self._in_progress: _SnapshotInProgress | None = None
         # When to write the next chunk; None if no snapshot is being taken.
         self.due_ns: int | None = None
 
     def load(self, saved: Saved, now_ns: int) -> tuple[StateMachine, list[Write]]:
-        """Return the saved snapshot's state, empty if there is none, and what to erase.
+        """Restore the snapshots from disk, and return (state machine, cleanup writes).
 
-        Raises CorruptStore if chunks are missing or damaged.
+        The state machine is empty if there is no complete snapshot. The cleanup writes erase the
+        chunks of abandoned snapshots. Raises CorruptStore if chunks are missing or damaged.
         """
         found: dict[Index, list[bytes]] = {}
         for key, data in saved.scan(SPACE):
             chunks = found.setdefault(int.from_bytes(key[:8], "big"), [])
             if int.from_bytes(key[8:], "big") != len(chunks):
-                raise CorruptStore(f"snapshot: chunk {len(chunks)} is missing at {key.hex()}")
+                raise CorruptStore(
+                    f"chunk {len(chunks)} is missing from a stored snapshot; "
+                    f"found key {key.hex()} instead"
+                )
             chunks.append(data)
         machine = self._make_machine(self._settings)
         complete = saved.get(META, SNAPSHOT)
@@ -98,16 +105,16 @@ class Snapshots:
             chunks = found.pop(header.index, [])
             if (header.chunks, header.checksum) != (len(chunks), _checksum(chunks)):
                 raise CorruptStore(f"the chunks of the snapshot at {header.index} are damaged")
-            self._keep(Complete(header, chunks))
+            self._set_complete_snapshot(CompleteSnapshot(header, chunks))
             for data in chunks:
-                machine.restore(data)
-            machine.restored(header)
+                machine.restore_chunk(data)
+            machine.finish_restore(header)
         received = saved.get(META, INCOMING)
         if received is not None:
             header = raft_pb2.Snapshot.FromString(received)
             self._begin_incoming(header, "", now_ns)
             for data in found.pop(header.index, []):
-                self._take(data)
+                self._add_chunk(data)
         # The others were unfinished when the node stopped.
         return machine, [erase_snapshot(index) for index in found]
 
@@ -115,15 +122,18 @@ class Snapshots:
 
     def begin(self, header: raft_pb2.Snapshot, machine: StateMachine, now_ns: int) -> None:
         """Begin to take a snapshot of ``machine``; ``header`` describes the last applied entry."""
-        assert self._taking is None, "a snapshot is already being taken"
+        assert self._in_progress is None, "a snapshot is already being taken"
         assert self.incoming is None, "cannot take a snapshot while receiving one"
-        rest = machine.image().chunks(self._settings.snapshot_chunk_bytes)
-        self._taking = _Taking(header, rest, now_ns)
+        rest = machine.shallow_copy().chunks(self._settings.snapshot_chunk_bytes)
+        self._in_progress = _SnapshotInProgress(header, rest, now_ns)
         self.due_ns = now_ns
 
     def next_chunk(self, now_ns: int) -> list[Write] | None:
-        """Return the write of the next chunk, None if all are written."""
-        taking = self._taking
+        """Return the disk write for the next chunk of the snapshot that is being taken.
+
+        Return None once all chunks have been written.
+        """
+        taking = self._in_progress
         assert taking is not None, "no snapshot is being taken"
         data = next(taking.rest, None)
         if data is None:
@@ -137,31 +147,34 @@ class Snapshots:
         return [Put(SPACE, chunk_key(taking.header.index, number), data)]
 
     def finish(self) -> tuple[raft_pb2.Snapshot, int, list[Write]]:
-        """Make the snapshot valid. Return its header, when it was begun, and what to write."""
-        taking, self._taking, self.due_ns = self._taking, None, None
+        """Make the snapshot that was just taken the current one.
+
+        Return its header, its start time in ns, and the disk writes to persist.
+        """
+        taking, self._in_progress, self.due_ns = self._in_progress, None, None
         assert taking is not None, "no snapshot is being taken"
-        writes = self._replace(Complete(taking.header, taking.chunks))
+        writes = self._replace_stored_snapshot(CompleteSnapshot(taking.header, taking.chunks))
         return taking.header, taking.began_ns, writes
 
-    def _replace(self, complete: Complete) -> list[Write]:
+    def _replace_stored_snapshot(self, complete: CompleteSnapshot) -> list[Write]:
         writes: list[Write] = [Put(META, SNAPSHOT, complete.header.SerializeToString())]
         if self.complete is not None:
             writes.append(erase_snapshot(self.index))
-        self._keep(complete)
+        self._set_complete_snapshot(complete)
         return writes
 
-    def _keep(self, complete: Complete) -> None:
+    def _set_complete_snapshot(self, complete: CompleteSnapshot) -> None:
         self.complete = complete
         self.index, self.size = complete.header.index, complete.header.bytes
 
-    def abandon_taking(self) -> list[Write]:
-        """Give up the snapshot that is being taken: a newer one arrives."""
-        taking, self._taking, self.due_ns = self._taking, None, None
+    def abandon_in_progress(self) -> list[Write]:
+        """Abandon the snapshot that is being taken; return the disk writes that erase it."""
+        taking, self._in_progress, self.due_ns = self._in_progress, None, None
         return [erase_snapshot(taking.header.index)] if taking is not None else []
 
     # Receiving a snapshot.
 
-    def received(self, header: raft_pb2.Snapshot) -> int:
+    def chunks_received(self, header: raft_pb2.Snapshot) -> int:
         """Return how many chunks of this snapshot have arrived."""
         incoming = self.incoming
         return len(incoming.chunks) if incoming is not None and incoming.header == header else 0
@@ -169,41 +182,49 @@ class Snapshots:
     def receive(
         self, header: raft_pb2.Snapshot, number: int, data: bytes, sender: NodeId, now_ns: int
     ) -> list[Write]:
-        """Take chunk ``number`` if it is the next one; return what to write."""
+        """Accept chunk ``number`` of an incoming snapshot; return the disk writes to persist.
+
+        A chunk that arrives out of order is ignored.
+        """
         writes: list[Write] = []
         if self.incoming is None or self.incoming.header != header:
             if number != 0:
                 return []
-            writes += self.abandon_taking() + self.forget_incoming()
+            writes += self.abandon_in_progress() + self.discard_incoming()
             writes.append(Put(META, INCOMING, header.SerializeToString()))
             self._begin_incoming(header, sender, now_ns)
         assert self.incoming is not None, "no snapshot is being received"
         if number == len(self.incoming.chunks):
             writes.append(Put(SPACE, chunk_key(header.index, number), data))
-            self._take(data)
+            self._add_chunk(data)
             self.incoming.sender = sender
         return writes
 
     def _begin_incoming(self, header: raft_pb2.Snapshot, sender: NodeId, now_ns: int) -> None:
         machine = self._make_machine(self._settings)
-        self.incoming = Incoming(header, machine, sender, now_ns)
+        self.incoming = IncomingSnapshot(header, machine, sender, now_ns)
 
-    def _take(self, data: bytes) -> None:
+    def _add_chunk(self, data: bytes) -> None:
         assert self.incoming is not None, "no snapshot is being received"
-        self.incoming.machine.restore(data)
+        self.incoming.machine.restore_chunk(data)
         self.incoming.chunks.append(data)
 
-    def install(self) -> tuple[Incoming, list[Write]]:
-        """Make the received snapshot the valid one; return it and what to write."""
+    def install(self) -> tuple[IncomingSnapshot, list[Write]]:
+        """Make the fully received snapshot the current one.
+
+        Return the snapshot and the disk writes to persist.
+        """
         incoming, self.incoming = self.incoming, None
         assert incoming is not None, "no snapshot was received"
-        assert _checksum(incoming.chunks) == incoming.header.checksum, "bad snapshot checksum"
-        incoming.machine.restored(incoming.header)
-        writes = self._replace(Complete(incoming.header, incoming.chunks))
+        assert _checksum(incoming.chunks) == incoming.header.checksum, (
+            "the received snapshot has a wrong checksum"
+        )
+        incoming.machine.finish_restore(incoming.header)
+        writes = self._replace_stored_snapshot(CompleteSnapshot(incoming.header, incoming.chunks))
         return incoming, [*writes, _FORGET_INCOMING]
 
-    def forget_incoming(self) -> list[Write]:
-        """Drop an unfinished snapshot that is no longer needed."""
+    def discard_incoming(self) -> list[Write]:
+        """Discard a partly received snapshot; return the disk writes that erase it."""
         incoming, self.incoming = self.incoming, None
         if incoming is None:
             return []

@@ -27,7 +27,13 @@ from typing import TypeAlias
 
 from leader.raft.log import Index, Term
 from leader.raft.settings import RaftSettings
-from leader.raft.writes import Command, checks_of, conflict, holds, versions_of
+from leader.raft.writes import (
+    Command,
+    conflict_error,
+    passes_check,
+    preconditions_of,
+    versions_written_by,
+)
 from leader.v1 import raft_pb2
 from replication.errors import Indefinite, OperationError
 from replication.protocol import NodeId, StorageResponse
@@ -47,7 +53,7 @@ CHUNK_OVERHEAD_BYTES = 64  # roughly, of a key or a session in a snapshot
 
 @dataclass(slots=True)
 class Outcome:
-    """The result of a write, and the place of its entry."""
+    """The result of applying a write, with the term and index of its log entry."""
 
     term: Term
     index: Index
@@ -62,7 +68,7 @@ Session: TypeAlias = tuple[int, Outcome, int]
 
 
 class StateMachine:
-    """The state after entry ``applied_index``."""
+    """The key-value store and the client sessions that result from applying the Raft log."""
 
     def __init__(self, settings: RaftSettings) -> None:
         self.applied_index: Index = 0
@@ -79,7 +85,7 @@ class StateMachine:
 
     @property
     def sessions(self) -> int:
-        """The number of sessions."""
+        """The number of client sessions that are kept to deduplicate retried writes."""
         return len(self._sessions)
 
     def get(self, key: str) -> storage_pb2.Version | None:
@@ -93,30 +99,33 @@ class StateMachine:
 
     def apply(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
         """Apply the next entry and return its outcome."""
-        outcome = self._advance(index, entry)
+        outcome = self._advance_to_entry(index, entry)
         match entry.WhichOneof("command"):
             case "put":
-                return self._once(outcome, entry.put)
+                return self._apply_once(outcome, entry.put)
             case "delete":
-                return self._once(outcome, entry.delete)
+                return self._apply_once(outcome, entry.delete)
             case "compare_and_set":
-                return self._once(outcome, entry.compare_and_set)
+                return self._apply_once(outcome, entry.compare_and_set)
             case "transact":
-                return self._once(outcome, entry.transact)
+                return self._apply_once(outcome, entry.transact)
         return outcome  # a no-op or a configuration
 
-    def _advance(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
-        """Advance to the next entry, and expire the sessions that its timestamp ends."""
+    def _advance_to_entry(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
+        """Advance the applied index and the cluster time to ``entry``, and expire old sessions.
+
+        Return a default outcome for the entry, which the caller fills in.
+        """
         assert index == self.applied_index + 1, "entries are applied in order, each once"
         self.applied_index = index
         time_ms = entry.cluster_time_ms
         if time_ms > self.time_ms:
             self.time_ms = time_ms
             if time_ms >= self._expiry_due_ms:
-                self._expire()
+                self._expire_sessions()
         return Outcome(entry.term, index)
 
-    def image(self) -> "StateMachine":
+    def shallow_copy(self) -> "StateMachine":
         """Return a shallow copy of the current state; the shared values are never modified."""
         image = copy(self)
         image._versions = self._versions.copy()
@@ -124,9 +133,9 @@ class StateMachine:
         return image
 
     def chunks(self, chunk_bytes: int) -> Iterator[bytes]:
-        """Yield the state in parts of about ``chunk_bytes``, each a ``SnapshotChunk``.
+        """Yield the state as serialised ``SnapshotChunk`` messages of about ``chunk_bytes``.
 
-        There is at least one, so that an empty state can be sent too.
+        At least one chunk is yielded, so that an empty state can be sent too.
         """
         chunk, size = raft_pb2.SnapshotChunk(), 0
         for key, version in self._versions.items():
@@ -153,11 +162,11 @@ class StateMachine:
                 chunk, size = raft_pb2.SnapshotChunk(), 0
         yield chunk.SerializeToString()
 
-    def restore(self, data: bytes) -> None:
+    def restore_chunk(self, data: bytes) -> None:
         """Load one snapshot chunk into a state that is being restored."""
-        self._take(raft_pb2.SnapshotChunk.FromString(data))
+        self._load_chunk(raft_pb2.SnapshotChunk.FromString(data))
 
-    def _take(self, chunk: raft_pb2.SnapshotChunk) -> None:
+    def _load_chunk(self, chunk: raft_pb2.SnapshotChunk) -> None:
         for item in chunk.keys:
             self._versions[item.key] = item.version
         for session in chunk.sessions:
@@ -165,13 +174,13 @@ class StateMachine:
             last = (session.sequence, outcome, session.cluster_time_ms)
             self._sessions[session.client_id] = last
 
-    def restored(self, snapshot: raft_pb2.Snapshot) -> None:
-        """Finish a restore: all chunks are loaded, so this is the state at the snapshot's index."""
+    def finish_restore(self, snapshot: raft_pb2.Snapshot) -> None:
+        """Complete a restore by taking the applied index and the time from the snapshot header."""
         self.applied_index = snapshot.index
         self.time_ms = snapshot.cluster_time_ms
         self._expiry_due_ms = 0
 
-    def _once(self, outcome: Outcome, command: Command) -> Outcome:
+    def _apply_once(self, outcome: Outcome, command: Command) -> Outcome:
         write_id = command.write_id
         if self._deduplicates:
             client_id, sequence = write_id.client_id, write_id.sequence
@@ -188,15 +197,15 @@ class StateMachine:
             else:
                 sessions.move_to_end(client_id)
             sessions[client_id] = (sequence, outcome, self.time_ms)
-        key = self._objection(command)
+        key = self._find_conflict_key(command)
         if key is not None:
             outcome.conflict, outcome.conflict_key = True, key
             return outcome
-        for changed, version in versions_of(command):
+        for changed, version in versions_written_by(command):
             self._versions[changed] = version
         return outcome
 
-    def _expire(self) -> None:
+    def _expire_sessions(self) -> None:
         # The due time is only a lower bound (a session may have been used since), so a node that
         # got its sessions from a snapshot forgets them at the same entries.
         sessions, oldest_ms = self._sessions, self.time_ms
@@ -208,24 +217,27 @@ class StateMachine:
             del sessions[client_id]
         self._expiry_due_ms = oldest_ms + self._timeout_ms
 
-    def _objection(self, command: Command) -> str | None:
-        """Return a key that does not hold what ``command`` expects, None if it may go ahead."""
+    def _find_conflict_key(self, command: Command) -> str | None:
+        """Return the first key that fails a precondition of ``command``, or None if all pass."""
         if isinstance(command, storage_pb2.PutRequest):
             return None  # fast path: puts have no checks
-        for check in checks_of(command):
-            if not holds(check, self._versions.get(check.key)):
+        for check in preconditions_of(command):
+            if not passes_check(check, self._versions.get(check.key)):
                 return check.key
         return None
 
 
-def write_response(
+def build_write_response(
     command: type[Command], outcome: Outcome, node: NodeId
 ) -> StorageResponse | OperationError:
-    """Return the answer to a write of type ``command``, as ``node`` gives it."""
+    """Build the response or error that ``node`` sends to the client for a write's outcome.
+
+    ``command`` is the request type of the write, and determines the response type.
+    """
     if outcome.refusal is not None:
         return outcome.refusal
     if outcome.conflict:
-        return conflict(outcome.conflict_key)
+        return conflict_error(outcome.conflict_key)
     if outcome.superseded:
         return Indefinite("SUPERSEDED", "a later write by this client is already applied")
     response: WriteResponse

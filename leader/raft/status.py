@@ -6,7 +6,7 @@ from typing import NamedTuple
 from leader.raft.election import Candidacy
 from leader.raft.leader import Leader
 from leader.raft.replica import Replica
-from leader.raft.writes import versions_of
+from leader.raft.writes import versions_written_by
 from leader.v1 import raft_pb2
 from replication.protocol import (
     NodeId,
@@ -14,14 +14,17 @@ from replication.protocol import (
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 
-def status_of(
+def build_node_status(
     replica: Replica,
     known_leader: NodeId,
     leader: Leader | None,
     candidacy: Candidacy | None,
     peer_heard_ns: Mapping[NodeId, int],
 ) -> control_pb2.NodeStatus:
-    """Return the node's status. ``alive`` means heard from within an election timeout."""
+    """Build a node's status report: role, term, log indexes, peers and counters.
+
+    A peer is reported as alive if the node has heard from it within an election timeout.
+    """
     alive_ns = replica.settings.election_timeout_max_ns
     peers = []
     for peer in replica.peers:
@@ -58,13 +61,13 @@ class Ballot(NamedTuple):
     entries: list[tuple[int, int, str]]  # the last ones: index, term, and the write if it is one
 
 
-def ballot_of(replica: Replica, election_due_ns: int | None, entries: int) -> Ballot:
-    """Return the vote and the end of the log."""
+def build_ballot_view(replica: Replica, election_due_ns: int | None, entry_count: int) -> Ballot:
+    """Return a node's vote, election timer and last ``entry_count`` log entries for display."""
     log, found = replica.log, []
-    for index in range(max(log.start_index, log.last_index - entries) + 1, log.last_index + 1):
+    for index in range(max(log.start_index, log.last_index - entry_count) + 1, log.last_index + 1):
         entry = raft_pb2.Entry.FromString(log.data_at(index))
         kind = entry.WhichOneof("command")
-        ids = [] if kind in (None, "configuration") else versions_of(getattr(entry, kind))
+        ids = [] if kind in (None, "configuration") else versions_written_by(getattr(entry, kind))
         names = [f"{version.write_id.client_id}:{version.write_id.sequence}" for _, version in ids]
         found.append((index, entry.term, names[0] if names else ""))
     return Ballot(replica.vote, election_due_ns, replica.commit_index, found)
@@ -73,7 +76,7 @@ def ballot_of(replica: Replica, election_due_ns: int | None, entries: int) -> Ba
 def role_of(
     replica: Replica, leader: Leader | None, candidacy: Candidacy | None
 ) -> event_pb2.Role.ValueType:
-    """Return the node's role, given its leader and candidate state."""
+    """Return whether the node is a leader, candidate, pre-candidate, follower or learner."""
     if leader is not None:
         return event_pb2.ROLE_LEADER
     if candidacy is None:
@@ -82,7 +85,7 @@ def role_of(
     return event_pb2.ROLE_PRE_CANDIDATE if candidacy.pre_vote else event_pb2.ROLE_CANDIDATE
 
 
-def contents_of(replica: Replica) -> Iterator[control_pb2.KeyContents]:
+def list_key_contents(replica: Replica) -> Iterator[control_pb2.KeyContents]:
     """Yield each applied key with its version and the nodes that should store it."""
     owners = replica.configuration.members
     for key, version in replica.machine.items():

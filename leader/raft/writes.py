@@ -15,25 +15,28 @@ Command: TypeAlias = (
 Check: TypeAlias = storage_pb2.CompareAndSetRequest | storage_pb2.TransactCheck
 
 
-def checks_of(command: Command) -> Iterable[Check]:
+def preconditions_of(command: Command) -> Iterable[Check]:
     """Return the preconditions of a command; most commands have none."""
     if isinstance(command, storage_pb2.TransactRequest):
         return command.checks
     return (command,) if isinstance(command, storage_pb2.CompareAndSetRequest) else ()
 
 
-def holds(check: Check, version: storage_pb2.Version | None) -> bool:
-    """Return whether a key with this version holds what ``check`` expects."""
+def passes_check(check: Check, version: storage_pb2.Version | None) -> bool:
+    """Return whether a key's stored ``version`` has the value that ``check`` expects.
+
+    A missing or deleted key passes only a check that has no expected value.
+    """
     if version is None or version.tombstone:
         return not check.HasField("expected")
     return check.HasField("expected") and version.value == check.expected
 
 
-def conflict(key: str) -> Conflict:
+def conflict_error(key: str) -> Conflict:
     return Conflict(f"{key} does not hold the expected value", {"key": key})
 
 
-def versions_of(command: Command) -> Sequence[tuple[str, storage_pb2.Version]]:
+def versions_written_by(command: Command) -> Sequence[tuple[str, storage_pb2.Version]]:
     """Return the keys that a command changes, and their new versions.
 
     A delete leaves a tombstone: a read must be able to say which delete it saw.

@@ -1,4 +1,4 @@
-"""raftos 0.2.6, the published package, behind the same API.
+"""A backend that runs the third-party Raft package raftos 0.2.6 behind the storage API.
 
 It is not a core and cannot be simulated: its own timers and coroutines run on the host's event
 loop, and it writes its own files, which it never syncs. ``adapter`` connects it to the host.
@@ -27,6 +27,7 @@ Install it with ``uv sync --extra raftos``, which overrides its pins, or without
 
 from leader.raftos.adapter import RaftosCore, RaftosSettings, promises
 from leader.v1 import raftos_pb2
+from replication.compat import old_names
 from replication.protocol import Backend, Family
 from replication.v1 import storage_pb2
 
@@ -44,3 +45,6 @@ backend = Backend(
     promises=promises,
     hosted=True,
 )
+
+
+__getattr__ = old_names(__name__)

@@ -1,4 +1,4 @@
-"""Connects raftos to ``replication.protocol``: its settings, messages, requests and roles."""
+"""The adapter that runs raftos as a node, translating settings, messages, requests and roles."""
 
 import asyncio
 import base64
@@ -13,7 +13,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from leader.raft.state_machine import Outcome, write_response
+from leader.raft.state_machine import Outcome, build_write_response
 from leader.v1 import raftos_pb2
 from replication.errors import (
     ConfigError,
@@ -24,7 +24,7 @@ from replication.errors import (
     Overloaded,
     QuorumTimeout,
 )
-from replication.node.messages import event_of
+from replication.node.messages import wrap_event
 from replication.promises import Promises
 from replication.protocol import (
     Effect,
@@ -38,8 +38,8 @@ from replication.protocol import (
     Saved,
     Send,
     StorageResponse,
+    format_exact_duration,
     setting,
-    setting_duration,
 )
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
@@ -55,7 +55,7 @@ _ROLES = {
 
 @dataclass(frozen=True, slots=True)
 class RaftosSettings:
-    """The names and defaults of ``raftos.conf``."""
+    """The settings of a raftos cluster, with the same names and defaults as ``raftos.conf``."""
 
     heartbeat_interval_ns: int = setting(300_000_000, "interval between the leader's heartbeats")
     step_down_missed_heartbeats: int = setting(
@@ -78,8 +78,8 @@ class RaftosSettings:
             yield f"election_interval_spread is {self.election_interval_spread}, expected 2 or more"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings shown in column headers."""
-        return [f"heartbeat {setting_duration(self.heartbeat_interval_ns)}"]
+        """Return short phrases that describe these settings in a report's column heading."""
+        return [f"heartbeat {format_exact_duration(self.heartbeat_interval_ns)}"]
 
 
 def promises(settings: RaftosSettings, members: int) -> Promises:
@@ -95,7 +95,7 @@ def promises(settings: RaftosSettings, members: int) -> Promises:
     )
 
 
-class Server:
+class SocketlessNode:
     """Socket-free replacement for ``raftos.server.Node``, with the interface ``State`` needs."""
 
     def __init__(
@@ -110,22 +110,25 @@ class Server:
 
     @property
     def cluster_count(self) -> int:
-        """The number of other nodes, which is how raftos counts."""
+        """The number of nodes excluding this one, which is the cluster size that raftos expects."""
         return len(self.cluster)
 
     async def send(self, data: dict[str, Any], destination: str | tuple[str, int]) -> None:
-        """Send immediately and without delivery confirmation, like a datagram."""
+        """Send ``data`` to one node immediately and without confirmation, like a datagram."""
         name = destination.partition(":")[0] if isinstance(destination, str) else destination[0]
         self._send(name, data)
 
     def broadcast(self, data: dict[str, Any]) -> None:
-        """Send to all other nodes."""
+        """Send ``data`` to all other nodes."""
         for name, _ in self.cluster:
             self._send(name, data)
 
 
-def load(folder: Path, settings: RaftosSettings) -> tuple[Any, Any]:
-    """Return raftos's ``State`` class and serializer, configured; only one node per process."""
+def load_raftos(folder: Path, settings: RaftosSettings) -> tuple[Any, Any]:
+    """Import and configure raftos; return its ``State`` class and its serializer.
+
+    The configuration of raftos is global, so a process can run only one node.
+    """
     if not hasattr(asyncio.futures, "InvalidStateError"):
         setattr(asyncio.futures, "InvalidStateError", asyncio.InvalidStateError)  # noqa: B010
     try:
@@ -147,7 +150,7 @@ def load(folder: Path, settings: RaftosSettings) -> tuple[Any, Any]:
 
 
 class RaftosCore:
-    """One node; implements ``replication.protocol.HostedCore``."""
+    """One node that runs the raftos package; implements ``replication.protocol.HostedCore``."""
 
     def __init__(self, membership: Membership, settings: RaftosSettings, rng: Random) -> None:
         """Create a node; raftos draws its own timeouts, so ``rng`` is not used."""
@@ -155,10 +158,10 @@ class RaftosCore:
         self._settings = settings
         self._counters: Counter[str] = Counter()
         self._writes: deque[tuple[RequestId, Request]] = deque()  # the first is in progress
-        self._writing: asyncio.Task[None] | None = None
-        self._open: set[RequestId] = set()
-        self._told: tuple[event_pb2.Role.ValueType, int, NodeId] | None = None
-        self._heard = 0.0
+        self._write_task: asyncio.Task[None] | None = None
+        self._pending_requests: set[RequestId] = set()
+        self._reported_role: tuple[event_pb2.Role.ValueType, int, NodeId] | None = None
+        self._last_heartbeat_s = 0.0
 
     def attach(self, folder: Path, perform: Callable[[list[Effect]], None]) -> None:
         self._folder = folder / "raftos"
@@ -167,8 +170,8 @@ class RaftosCore:
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         """Start raftos, which then runs on its own timers."""
         self._loop = asyncio.get_running_loop()
-        state_type, self._serializer = load(self._folder, self._settings)
-        changed = self._changed
+        state_type, self._serializer = load_raftos(self._folder, self._settings)
+        changed = self._report_role_change
 
         class ObservedState(state_type):  # type: ignore[misc, valid-type]
             """Reports every role change; raftos calls ``set_leader`` on each one."""
@@ -178,26 +181,26 @@ class RaftosCore:
                 changed()
 
         self._state_type = ObservedState
-        self._state = ObservedState(Server(self._membership, self._loop, self._send))
-        self._watch_erasures()
-        self._heard = self._loop.time()
+        self._state = ObservedState(SocketlessNode(self._membership, self._loop, self._send))
+        self._watch_log_truncation()
+        self._last_heartbeat_s = self._loop.time()
         self._state.start()
-        self._changed()
+        self._report_role_change()
         return []
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Errors in raftos are logged, as they would be in a datagram callback."""
+        """Pass a peer's datagram to raftos; any exception that raftos raises is only logged."""
         assert isinstance(message, raftos_pb2.RaftosDatagram), "peers send only raftos datagrams"
         data = self._serializer.unpack(message.data)
         data["sender"] = (sender, PORT)
         if data.get("type") == "append_entries":
-            self._heard = self._loop.time()
+            self._last_heartbeat_s = self._loop.time()
         try:
             self._state.request_handler(data)
         except Exception as error:
             self._counters["handler_errors"] += 1
             log.warning("raftos raised %r on %s from %s", error, data.get("type"), sender)
-        self._changed()
+        self._report_role_change()
         return []
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
@@ -206,17 +209,17 @@ class RaftosCore:
             return [Reply(request_id, self._read(body))]
         if not isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
             return [Reply(request_id, InvalidRequest("raftos supports only get, put and delete"))]
-        if not self._leads():
+        if not self._is_leader():
             return [Reply(request_id, self._not_leader())]
         self._writes.append((request_id, request))
-        self._open.add(request_id)
+        self._pending_requests.add(request_id)
         left_ns = max(0, request.deadline_ns - now.monotonic_ns)
-        self._loop.call_later(left_ns / 1e9, self._expire, request_id)
+        self._loop.call_later(left_ns / 1e9, self._expire_write, request_id)
         self._write_next()
         return []
 
     def wake(self, now: Instant) -> list[Effect]:
-        """Return nothing: raftos has timers of its own."""
+        """Return no effects, because raftos runs its own timers."""
         return []
 
     def wake_at(self) -> int | None:
@@ -239,13 +242,13 @@ class RaftosCore:
             last_index=state_log.last_log_index,
             commit_index=state_log.commit_index,
             applied_index=state_log.last_applied,
-            keys=len(self._applied()),
+            keys=len(self._applied_records()),
             counters=dict(self._counters),
         )
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        for key, record in sorted(self._applied().items()):
-            version = _version(record)
+        for key, record in sorted(self._applied_records().items()):
+            version = _decode_version(record)
             version.ClearField("value")
             members = self._membership.members
             yield control_pb2.KeyContents(key=key, owners=members, versions=[version])
@@ -253,18 +256,18 @@ class RaftosCore:
     # Requests.
 
     def _read(self, body: storage_pb2.GetRequest) -> StorageResponse | OperationError:
-        if body.consistency != storage_pb2.CONSISTENCY_LOCAL and not self._leads():
+        if body.consistency != storage_pb2.CONSISTENCY_LOCAL and not self._is_leader():
             return self._not_leader()
         response = storage_pb2.GetResponse()
-        record = self._applied().get(body.key)
+        record = self._applied_records().get(body.key)
         if record is not None:
-            response.versions.append(_version(record))
+            response.versions.append(_decode_version(record))
         response.served.node = self._membership.node
         response.served.term = self._state.storage.term
         response.served.log_index = self._state.log.last_applied
         return response
 
-    def _applied(self) -> dict[str, Any]:
+    def _applied_records(self) -> dict[str, Any]:
         try:
             records: dict[str, Any] = self._state.state_machine._get_file_content()
         except FileNotFoundError:
@@ -273,10 +276,10 @@ class RaftosCore:
 
     def _write_next(self) -> None:
         """Start the next write if none is in progress, skipping writes past their deadline."""
-        while self._writing is None and self._writes:
+        while self._write_task is None and self._writes:
             request_id, request = self._writes[0]
-            if request_id in self._open:
-                self._writing = self._loop.create_task(self._write(request_id, request))
+            if request_id in self._pending_requests:
+                self._write_task = self._loop.create_task(self._write(request_id, request))
             else:
                 self._writes.popleft()
 
@@ -286,15 +289,15 @@ class RaftosCore:
             "only puts and deletes are queued"
         )
         index, term = self._state.log.last_log_index + 1, self._state.storage.term
-        await self._state_type.set_value(body.key, _record(body))
+        await self._state_type.set_value(body.key, _encode_write(body))
         self._writes.popleft()
-        self._writing = None
+        self._write_task = None
         outcome = Outcome(term, index)
-        self._reply(request_id, write_response(type(body), outcome, self._membership.node))
+        self._reply(request_id, build_write_response(type(body), outcome, self._membership.node))
         self._write_next()
 
-    def _expire(self, request_id: RequestId) -> None:
-        started = self._writing is not None and self._writes and self._writes[0][0] == request_id
+    def _expire_write(self, request_id: RequestId) -> None:
+        started = self._write_task is not None and self._writes and self._writes[0][0] == request_id
         if started:
             needed = len(self._membership.members) // 2 + 1
             self._reply(request_id, QuorumTimeout(1, needed))
@@ -302,8 +305,8 @@ class RaftosCore:
             self._reply(request_id, Overloaded("the previous write is still in progress"))
 
     def _reply(self, request_id: RequestId, result: StorageResponse | OperationError) -> None:
-        if request_id in self._open:
-            self._open.discard(request_id)
+        if request_id in self._pending_requests:
+            self._pending_requests.discard(request_id)
             self._perform([Reply(request_id, result)])
 
     def _not_leader(self) -> NotLeader:
@@ -316,7 +319,7 @@ class RaftosCore:
         datagram = raftos_pb2.RaftosDatagram(data=self._serializer.pack(data))
         self._perform([Send(to, datagram)])
 
-    def _leads(self) -> bool:
+    def _is_leader(self) -> bool:
         return self._role()[0] == event_pb2.ROLE_LEADER
 
     def _role(self) -> tuple[event_pb2.Role.ValueType, int, NodeId]:
@@ -325,33 +328,33 @@ class RaftosCore:
         term = self._state.storage.term if self._state.storage.exists("term") else 0
         return _ROLES[name], term, str(leader or "").partition(":")[0]
 
-    def _changed(self) -> None:
+    def _report_role_change(self) -> None:
         """Emit events if the role, the term or the leader has changed."""
         state = self._role()
-        if state == self._told:
+        if state == self._reported_role:
             return
-        before, self._told = self._told, state
+        before, self._reported_role = self._reported_role, state
         role, term, leader = state
         if role == event_pb2.ROLE_CANDIDATE:
-            silence_ns = int((self._loop.time() - self._heard) * 1e9)
+            silence_ns = int((self._loop.time() - self._last_heartbeat_s) * 1e9)
             started = event_pb2.ElectionStarted(term=term, silence_ns=silence_ns)
-            self._perform([Observe(event_of(started))])
+            self._perform([Observe(wrap_event(started))])
         changed = event_pb2.RoleChanged(role=role, term=term, leader=leader)
-        self._perform([Observe(event_of(changed))])
+        self._perform([Observe(wrap_event(changed))])
         if before is not None and before[0] == event_pb2.ROLE_LEADER != role:
-            self._abdicated(before[1])
+            self._fail_pending_writes(before[1])
 
-    def _abdicated(self, term: int) -> None:
-        """Answer waiting writes: raftos drops their futures when its leadership ends."""
-        if self._writing is not None:
-            self._writing.cancel()
-            self._writing = None
+    def _fail_pending_writes(self, term: int) -> None:
+        """Fail all pending writes, which raftos would never complete after losing leadership."""
+        if self._write_task is not None:
+            self._write_task.cancel()
+            self._write_task = None
             self._reply(self._writes.popleft()[0], LeadershipLost(term))
         while self._writes:
             self._reply(self._writes.popleft()[0], self._not_leader())
 
-    def _watch_erasures(self) -> None:
-        """Report committed entries that raftos erases from its log."""
+    def _watch_log_truncation(self) -> None:
+        """Hook into the raftos log to emit an event whenever it erases committed entries."""
         state_log = self._state.log
         erase = state_log.erase_from
 
@@ -365,16 +368,16 @@ class RaftosCore:
             event = event_pb2.LogTruncated(from_index=index, entries=len(dropped))
             for offset, entry in enumerate(dropped):
                 ((key, record),) = entry["command"].items()
-                write_id = _version(record).write_id
+                write_id = _decode_version(record).write_id
                 event.write_ids.append(write_id)
                 if offset < committed:
                     event.acknowledged.add(write_id=write_id, key=key)
-            self._perform([Observe(event_of(event))])
+            self._perform([Observe(wrap_event(event))])
 
         state_log.erase_from = erase_from
 
 
-def _record(body: storage_pb2.PutRequest | storage_pb2.DeleteRequest) -> dict[str, Any]:
+def _encode_write(body: storage_pb2.PutRequest | storage_pb2.DeleteRequest) -> dict[str, Any]:
     """Return a write as a JSON record that raftos can store."""
     record: dict[str, Any] = {"c": body.write_id.client_id, "s": body.write_id.sequence}
     if isinstance(body, storage_pb2.PutRequest):
@@ -382,7 +385,7 @@ def _record(body: storage_pb2.PutRequest | storage_pb2.DeleteRequest) -> dict[st
     return record
 
 
-def _version(record: dict[str, Any]) -> storage_pb2.Version:
+def _decode_version(record: dict[str, Any]) -> storage_pb2.Version:
     version = storage_pb2.Version(tombstone="v" not in record)
     version.write_id.client_id, version.write_id.sequence = record["c"], record["s"]
     version.value = base64.b64decode(record.get("v", ""))

@@ -45,16 +45,22 @@ from typing import Protocol
 from leader.raft.log import Index
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
-from leader.sharded.locks import Locked, Name, all_keys, name_of, step_of
-from leader.sharded.messaging import Letters
+from leader.sharded.locks import (
+    KeyLocked,
+    TransactionId,
+    make_transaction_message,
+    sorted_transaction_keys,
+    transaction_id_of,
+)
+from leader.sharded.messaging import TransactionOutbox
 from leader.v1.sharded_pb2 import Lock, RangeCommand, Transaction
 from replication.errors import NotLeader, OperationError, Overloaded
 from replication.protocol import NodeId, Reply, Request, RequestId, Response
 from replication.v1 import storage_pb2
 
 
-class Ask(Protocol):
-    """Submits a request to a group; ``extension`` is added to its log entry."""
+class SubmitToGroup(Protocol):
+    """A callback that submits a request to a Raft group, with extra data for its log entry."""
 
     def __call__(
         self, group: Group, request_id: RequestId, request: Request, extension: bytes = b""
@@ -62,163 +68,186 @@ class Ask(Protocol):
 
 
 @dataclass(slots=True)
-class Attempt:
+class PendingTransaction:
     """A cross-range transaction that this node coordinates."""
 
     group: Group
-    name: Name
+    name: TransactionId
     request: Request
     body: storage_pb2.TransactRequest
     locks: dict[str, Lock] = field(default_factory=dict)
     reads: dict[str, storage_pb2.Version] = field(default_factory=dict)
     conflict_key: str = ""  # key whose check failed in another range
-    closing: bool = False  # submitted to the coordinator's own range, which will reply
+    is_submitted: bool = False  # submitted to the coordinator's own range, which will reply
     decided_at: Index | None = None  # log index of the decision
 
     @property
-    def leads(self) -> bool:
+    def is_still_leader(self) -> bool:
         """Whether this node is still leader in the term in which the transaction began."""
         leader = self.group.core.leader
         return leader is not None and leader.term == self.name[1]
 
     @property
-    def open(self) -> bool:
+    def is_undecided(self) -> bool:
         """Whether the transaction can still be decided."""
         applied_index = self.group.machine.applied_index
-        return self.leads and (self.decided_at is None or applied_index < self.decided_at)
+        return self.is_still_leader and (self.decided_at is None or applied_index < self.decided_at)
 
     @property
-    def missing(self) -> list[str]:
+    def unlocked_keys(self) -> list[str]:
         """The keys of other ranges that are not locked yet, in order."""
         keys = self.group.keys
         assert keys is not None, "a leader has the state of its group"
-        return [key for key in all_keys(self.body) if key not in keys and key not in self.locks]
+        return [
+            key
+            for key in sorted_transaction_keys(self.body)
+            if key not in keys and key not in self.locks
+        ]
 
-    def step(self, kind: Transaction.Step.ValueType) -> Transaction:
-        """Return a step for all keys of other ranges."""
-        missing = (Lock(key=key) for key in self.missing)
-        return step_of(self.name, kind, [*self.locks.values(), *missing])
+    def build_message_for_participants(self, kind: Transaction.Step.ValueType) -> Transaction:
+        """Build a two-phase commit message for all the transaction's keys in other ranges."""
+        missing = (Lock(key=key) for key in self.unlocked_keys)
+        return make_transaction_message(self.name, kind, [*self.locks.values(), *missing])
 
 
 class Coordinator:
     """Coordinates the cross-range transactions whose first key is in a range this node leads."""
 
-    def __init__(self, groups: Groups, letters: Letters, heartbeat_ns: int, ask: Ask) -> None:
+    def __init__(
+        self, groups: Groups, outbox: TransactionOutbox, heartbeat_ns: int, submit: SubmitToGroup
+    ) -> None:
         self._groups = groups
-        self._letters = letters
+        self._outbox = outbox
         self._heartbeat_ns = heartbeat_ns
-        self._ask = ask
-        self._attempts: dict[RequestId, Attempt] = {}
+        self._submit = submit
+        self._pending: dict[RequestId, PendingTransaction] = {}
 
     # Client requests.
 
-    def begin(self, request_id: RequestId, request: Request) -> None:
+    def begin_transaction(self, request_id: RequestId, request: Request) -> None:
         """Start or resume a client's transaction."""
-        attempt = self._attempts.get(request_id)
+        attempt = self._pending.get(request_id)
         if attempt is not None:
-            self._go_on(attempt)
+            self._advance_transaction(attempt)
             return
         body, groups = request.body, self._groups
         assert isinstance(body, storage_pb2.TransactRequest), "the request must be a transaction"
-        keys = all_keys(body)
-        group = groups.of(keys[0])
+        keys = sorted_transaction_keys(body)
+        group = groups.group_for_key(keys[0])
         for key in keys:
-            if groups.of(key) is group:
-                group.load.note(key)
+            if groups.group_for_key(key) is group:
+                group.load.record_request(key)
         key_range = group.keys  # may end before a range that this node does not know
-        if groups.of(keys[-1]) is group and (key_range is None or keys[-1] in key_range):
-            self._ask(group, request_id, _reading(request, body, keys))
+        if groups.group_for_key(keys[-1]) is group and (key_range is None or keys[-1] in key_range):
+            self._submit(group, request_id, _request_for_range(request, body, keys))
             return
-        group.requests += 1
+        group.pending_requests += 1
         if group.core.leader is None:
-            self._refuse(group, request_id)
+            self._reply_not_leader(group, request_id)
             return
         groups.wake(group)
         name = (group.name, group.core.leader.term, request_id)
-        attempt = self._attempts[request_id] = Attempt(group, name, request, body)
-        self._go_on(attempt)
+        attempt = self._pending[request_id] = PendingTransaction(group, name, request, body)
+        self._advance_transaction(attempt)
 
-    def _refuse(self, group: Group, request_id: RequestId) -> None:
-        self._groups.take(group, [Reply(request_id, _not_leader(group))])
+    def _reply_not_leader(self, group: Group, request_id: RequestId) -> None:
+        self._groups.collect_effects(group, [Reply(request_id, _not_leader_error(group))])
 
-    def _go_on(self, attempt: Attempt, everybody: bool = False) -> None:
-        """Lock the next keys, or decide."""
+    def _advance_transaction(self, attempt: PendingTransaction, broadcast: bool = False) -> None:
+        """Request the transaction's next lock or, once no more are needed, submit its decision."""
         request_id, body = attempt.name[2], attempt.body
-        if attempt.closing:
+        if attempt.is_submitted:
             return
         keys = attempt.group.keys
-        if not attempt.leads or keys is None or all_keys(body)[0] not in keys:
-            self._refuse(attempt.group, request_id)
+        if (
+            not attempt.is_still_leader
+            or keys is None
+            or sorted_transaction_keys(body)[0] not in keys
+        ):
+            self._reply_not_leader(attempt.group, request_id)
             return
-        missing = attempt.missing
+        missing = attempt.unlocked_keys
         if missing and not attempt.conflict_key:
-            step = step_of(attempt.name, Transaction.STEP_PREPARE, [Lock(key=k) for k in missing])
+            step = make_transaction_message(
+                attempt.name, Transaction.STEP_PREPARE, [Lock(key=k) for k in missing]
+            )
             step.node = self._groups.node
             step.request.CopyFrom(body)
-            self._letters.to_leaders(step, everybody)
+            self._outbox.send_to_leaders(step, broadcast)
             return
-        attempt.closing = True
-        attempt.group.requests -= 1  # counted again when it is submitted below
-        own = [key for key in all_keys(body) if key not in attempt.locks]
-        request, extension = _reading(attempt.request, body, own), b""
+        attempt.is_submitted = True
+        attempt.group.pending_requests -= 1  # counted again when it is submitted below
+        own = [key for key in sorted_transaction_keys(body) if key not in attempt.locks]
+        request, extension = _request_for_range(attempt.request, body, own), b""
         if not body.reads:
-            decision = step_of(attempt.name, Transaction.STEP_COMMIT, attempt.locks.values())
+            decision = make_transaction_message(
+                attempt.name, Transaction.STEP_COMMIT, attempt.locks.values()
+            )
             if attempt.conflict_key:
                 decision.step = Transaction.STEP_REFUSED
                 decision.conflict_key = attempt.conflict_key
             attempt.decided_at = attempt.group.core.replica.log.last_index + 1
             extension = RangeCommand(transaction=decision).SerializeToString()
-        self._ask(attempt.group, request_id, request, extension)
+        self._submit(attempt.group, request_id, request, extension)
 
-    def answered(
+    def translate_result(
         self,
         group: Group,
         request_id: RequestId,
         body: storage_pb2.TransactRequest,
         result: Response | OperationError,
     ) -> Response | OperationError | None:
-        """Translate a range's result into the transaction's result; None if it continues."""
-        attempt, keys = self._attempts.get(request_id), group.keys
-        own = [key for key in all_keys(body) if attempt is None or key not in attempt.locks]
+        """Convert the result from the coordinator's own range into the result for the client.
+
+        Return None if the transaction must be retried, because a split has moved some of its keys.
+        """
+        attempt, keys = self._pending.get(request_id), group.keys
+        own = [
+            key
+            for key in sorted_transaction_keys(body)
+            if attempt is None or key not in attempt.locks
+        ]
         if isinstance(result, storage_pb2.TransactResponse) and body.reads:
-            locked_key = group.machine.transactions.met(own)
+            locked_key = group.machine.transactions.find_locked_key(own)
             if locked_key is not None:
-                return Locked(locked_key, writes=False)
+                return KeyLocked(locked_key, writes=False)
             if keys is not None and all(key in keys for key in own):
-                return _joined(body, own, result, {} if attempt is None else attempt.reads)
-            result = _not_leader(group)
-        leads = group.core.leader is not None and (attempt is None or attempt.leads)
+                return _merge_reads(body, own, result, {} if attempt is None else attempt.reads)
+            result = _not_leader_error(group)
+        leads = group.core.leader is not None and (attempt is None or attempt.is_still_leader)
         if isinstance(result, NotLeader) and leads and keys is not None and own[0] in keys:
             # A split has moved some keys to another range, but not the first one.
-            self.reopen(request_id)
+            self.reopen_transaction(request_id)
             return None
         return result
 
-    def reopen(self, request_id: RequestId) -> None:
-        """Reopen a transaction that its own range has not decided."""
-        attempt = self._attempts.get(request_id)
+    def reopen_transaction(self, request_id: RequestId) -> None:
+        """Mark a transaction as not submitted, so that it can be submitted to its range again."""
+        attempt = self._pending.get(request_id)
         if attempt is not None:
-            attempt.group.requests += 1
-            attempt.closing, attempt.decided_at = False, None
+            attempt.group.pending_requests += 1
+            attempt.is_submitted, attempt.decided_at = False, None
 
-    def end(self, request_id: RequestId, result: Response | OperationError) -> None:
+    def end_transaction(self, request_id: RequestId, result: Response | OperationError) -> None:
         """Send the outcome to the participants when the client gets its reply."""
-        attempt = self._attempts.get(request_id)
+        attempt = self._pending.get(request_id)
         if attempt is None:
             return
         indefinite = isinstance(result, OperationError) and not result.definite
         if indefinite and attempt.decided_at is not None:
             return  # This leader or the next may still commit it; the participants will ask.
-        del self._attempts[request_id]
+        del self._pending[request_id]
         decision = attempt.group.machine.transactions.decided.get(attempt.name)
-        self._letters.to_leaders(decision or attempt.step(Transaction.STEP_ABORT))
+        self._outbox.send_to_leaders(
+            decision or attempt.build_message_for_participants(Transaction.STEP_ABORT)
+        )
 
     # Messages from participants.
 
-    def prepared(self, step: Transaction) -> None:
+    def on_prepare_response(self, step: Transaction) -> None:
         """Handle a participant's response to PREPARE."""
-        attempt = self._attempts.get(step.number)
-        if attempt is None or attempt.name != name_of(step) or attempt.closing:
+        attempt = self._pending.get(step.number)
+        if attempt is None or attempt.name != transaction_id_of(step) or attempt.is_submitted:
             return
         before = len(attempt.locks)
         for lock in step.locks:
@@ -226,50 +255,63 @@ class Coordinator:
         attempt.reads.update((read.key, read.version) for read in step.reads)
         attempt.conflict_key = step.conflict_key
         if step.conflict_key or len(attempt.locks) > before:
-            self._go_on(attempt)
+            self._advance_transaction(attempt)
 
-    def asked(self, sender: NodeId, step: Transaction) -> None:
-        """Answer a participant's query for the outcome, if the outcome is certain."""
-        group = self._groups.named(step.group)
+    def on_outcome_query(self, sender: NodeId, step: Transaction) -> None:
+        """Tell a participant whether a transaction committed or aborted, if that is certain yet."""
+        group = self._groups.find_by_name(step.group)
         leader = None if group is None else group.core.leader
-        if group is None or leader is None or not leader.readable or leader.term < step.term:
+        if (
+            group is None
+            or leader is None
+            or not leader.has_committed_in_term
+            or leader.term < step.term
+        ):
             return
-        decision = group.machine.transactions.decided.get(name_of(step))
-        attempt = self._attempts.get(step.number)
-        answer = step_of(name_of(step), Transaction.STEP_ABORT, step.locks)
+        decision = group.machine.transactions.decided.get(transaction_id_of(step))
+        attempt = self._pending.get(step.number)
+        answer = make_transaction_message(
+            transaction_id_of(step), Transaction.STEP_ABORT, step.locks
+        )
         if decision is not None and any(lock in decision.locks for lock in step.locks):
             answer.step = Transaction.STEP_COMMIT
-        elif attempt is not None and attempt.name == name_of(step) and attempt.open:
+        elif (
+            attempt is not None and attempt.name == transaction_id_of(step) and attempt.is_undecided
+        ):
             return
-        self._letters.to(sender, answer)
+        self._outbox.send_to_node(sender, answer)
 
-    def done(self, step: Transaction) -> None:
+    def on_commit_applied(self, step: Transaction) -> None:
         """Record that a participant has applied the commit."""
-        group = self._groups.named(step.group)
-        if group is not None and name_of(step) in group.machine.transactions.decided:
-            self._letters.log(group, step)
+        group = self._groups.find_by_name(step.group)
+        if group is not None and transaction_id_of(step) in group.machine.transactions.decided:
+            self._outbox.append_to_log(group, step)
 
-    def tend(self) -> None:
+    def on_heartbeat(self) -> None:
         """On every heartbeat, expire transactions and resend prepares and decisions."""
         late_ns = self._groups.now.monotonic_ns + self._heartbeat_ns
-        for request_id, attempt in [*self._attempts.items()]:
-            if attempt.closing:
-                if attempt.decided_at is not None and not attempt.open:
-                    del self._attempts[request_id]  # the client already has a reply
-            elif attempt.leads and attempt.request.deadline_ns <= late_ns:
+        for request_id, attempt in [*self._pending.items()]:
+            if attempt.is_submitted:
+                if attempt.decided_at is not None and not attempt.is_undecided:
+                    del self._pending[request_id]  # the client already has a reply
+            elif attempt.is_still_leader and attempt.request.deadline_ns <= late_ns:
                 error = Overloaded(
                     "the transaction timed out waiting for locks or for a range leader"
                 )
-                self._groups.take(attempt.group, [Reply(request_id, error)])
-            elif attempt.missing or not attempt.leads:
-                self._go_on(attempt, everybody=True)
-        for group in self._groups.led:
+                self._groups.collect_effects(attempt.group, [Reply(request_id, error)])
+            elif attempt.unlocked_keys or not attempt.is_still_leader:
+                self._advance_transaction(attempt, broadcast=True)
+        for group in self._groups.led_groups:
             for decision in group.machine.transactions.decided.values():
-                self._letters.to_leaders(decision, everybody=True)
+                self._outbox.send_to_leaders(decision, broadcast=True)
 
 
-def _reading(request: Request, body: storage_pb2.TransactRequest, keys: Sequence[str]) -> Request:
-    """Return the request for one range: a read is limited to ``keys`` and made linearizable.
+def _request_for_range(
+    request: Request, body: storage_pb2.TransactRequest, keys: Sequence[str]
+) -> Request:
+    """Return the request to submit to one range; reads are limited to ``keys``.
+
+    Reads are also made linearizable, and writes are returned unchanged.
 
     Stale reads from ranges with different replication lag would not form a consistent snapshot.
     """
@@ -279,17 +321,21 @@ def _reading(request: Request, body: storage_pb2.TransactRequest, keys: Sequence
     return Request(storage_pb2.TransactRequest(reads=keys, consistency=level), request.deadline_ns)
 
 
-def _not_leader(group: Group) -> NotLeader:
+def _not_leader_error(group: Group) -> NotLeader:
     return NotLeader(group.core.known_leader, group.core.replica.term)
 
 
-def _joined(
+def _merge_reads(
     body: storage_pb2.TransactRequest,
     own: Sequence[str],
     answer: storage_pb2.TransactResponse,
     others: Mapping[str, storage_pb2.Version],
 ) -> storage_pb2.TransactResponse:
-    """Merge the reads of all ranges, in the order of the request."""
+    """Combine the reads from all ranges into one response, in the order of the request.
+
+    ``answer`` holds the results for ``own``, the keys in the coordinator's range. ``others`` holds
+    the versions that were read in the other ranges.
+    """
     read = dict(zip(own, answer.reads, strict=True))
     joined = storage_pb2.TransactResponse(served=answer.served)
     for key in body.reads:

@@ -1,6 +1,7 @@
 """One node of a sharded cluster: dispatches requests, messages and timers to its groups.
 
-All effects of a turn are batched (``outbox``) and returned by ``flush``.
+A turn is the batch of inputs between two calls of ``flush``. The effects of a turn are merged (see
+``outbox``) and returned by ``flush``.
 """
 
 from collections.abc import Iterable
@@ -16,15 +17,15 @@ from leader.raft.log import META
 from leader.sharded.coordinator import Coordinator
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
-from leader.sharded.handover import Handover
-from leader.sharded.locks import Locked, first_key
-from leader.sharded.maintenance import Upkeep
-from leader.sharded.members import Change, Members
-from leader.sharded.messaging import Letters
-from leader.sharded.outbox import join
+from leader.sharded.handover import LeadershipHandover
+from leader.sharded.locks import KeyLocked, first_key
+from leader.sharded.maintenance import GroupMaintenance
+from leader.sharded.members import MembershipChange, MembershipManager
+from leader.sharded.messaging import TransactionOutbox
+from leader.sharded.outbox import merge_effects
 from leader.sharded.participant import Participant
-from leader.sharded.peers import Peers
-from leader.sharded.queue import Queue
+from leader.sharded.peers import FailureDetector
+from leader.sharded.queue import LockWaitQueue
 from leader.sharded.settings import ShardedSettings
 from leader.v1 import sharded_pb2
 from leader.v1.sharded_pb2 import Transaction
@@ -49,13 +50,13 @@ from replication.protocol import (
     Response,
     Saved,
     StorageRequest,
-    begin_life,
+    begin_lifetime,
 )
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
-LEADING = ("append_entries", "install_snapshot")  # only a leader sends these
+LEADER_MESSAGE_KINDS = ("append_entries", "install_snapshot")  # only a leader sends these
 FIRST_KEYS = b"first_keys"
-COMMAND_NS = 5_000_000_000  # timeout of a node's internal commands to its groups
+COMMAND_TIMEOUT_NS = 5_000_000_000  # timeout of a node's internal commands to its groups
 
 
 class ShardedCore:
@@ -65,157 +66,185 @@ class ShardedCore:
     coordinator_type: ClassVar[type[Coordinator]] = Coordinator
 
     def __init__(self, membership: Membership, settings: ShardedSettings, rng: Random) -> None:
-        self.groups = self.groups_type(membership, settings, rng, self._answer)
+        self.groups = self.groups_type(membership, settings, rng, self._on_group_reply)
         self._node = membership.node
-        self._first_members = membership.members
+        self._initial_members = membership.members
         self._settings = settings
         self._rng = rng
         self._effects: list[Effect] = []  # of the node, not of a group
         self._requests: dict[RequestId, Request] = {}  # not answered yet
-        self._numbers = count(-1, -1)  # IDs of internal commands, all negative
-        self._change: Change | None = None
-        self._beats = False  # whether to send a node heartbeat in this turn
-        self._dismissals: list[tuple[NodeId, sharded_pb2.Members]] = []
+        self._internal_ids = count(-1, -1)  # IDs of internal commands, all negative
+        self._membership_change: MembershipChange | None = None
+        self._heartbeat_due = False  # whether to send a node heartbeat in this turn
+        self._removal_notices: list[tuple[NodeId, sharded_pb2.Members]] = []
 
     # The ``Core`` interface.
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        """See ``Core``. Raises CorruptStore when the state of a group contradicts itself."""
+        """Restore all Raft groups from disk and start them.
+
+        Raises CorruptStore if the saved state of a group is inconsistent.
+        """
         groups, settings = self.groups, self._settings
         groups.now = now
-        life = begin_life(saved, now.wall_ns)
-        self._life = life.number
+        life = begin_lifetime(saved, now.wall_ns)
+        self._boot_number = life.number
         # The stored initial ranges take precedence: the setting may have changed since.
         stored = saved.get(META, FIRST_KEYS)
         first_keys = settings.first_keys if stored is None else stored.decode().split(",")
         first_keys_record = Put(META, FIRST_KEYS, ",".join(first_keys).encode())
         self._effects.append(Persist([life.record, first_keys_record]))
-        others = [node for node in self._first_members if node != self._node]
-        self._peers = Peers(others, settings.election_timeout_min_ns, now.monotonic_ns)
-        self._handover = Handover(groups, self._numbers, self._command_group, self._reply)
-        self._members = Members(groups, self._peers, settings.replicas, self._command_group)
-        self._upkeep = Upkeep(groups, self._peers, settings, self._rng, self._command_group)
-        self._letters = Letters(groups, self._peers)
-        self._queue = Queue(groups)
-        self._participant = Participant(groups, self._letters, self._queue)
+        others = [node for node in self._initial_members if node != self._node]
+        self._peers = FailureDetector(others, settings.election_timeout_min_ns, now.monotonic_ns)
+        self._handover = LeadershipHandover(
+            groups, self._internal_ids, self._submit_internal_command, self._reply
+        )
+        self._members = MembershipManager(
+            groups, self._peers, settings.replicas, self._submit_internal_command
+        )
+        self._maintenance = GroupMaintenance(
+            groups, self._peers, settings, self._rng, self._submit_internal_command
+        )
+        self._transaction_outbox = TransactionOutbox(groups, self._peers)
+        self._lock_queue = LockWaitQueue(groups)
+        self._participant = Participant(groups, self._transaction_outbox, self._lock_queue)
         self._coordinator = self.coordinator_type(
-            groups, self._letters, settings.heartbeat_ns, self._ask
+            groups, self._transaction_outbox, settings.heartbeat_ns, self._submit_to_group
         )
         groups.start(saved, first_keys)
         return []
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """See ``Core``."""
+        """Dispatch the parts of a peer's message to the Raft groups.
+
+        The resulting effects are returned by the next ``flush``.
+        """
         assert isinstance(message, sharded_pb2.ShardedMessage), "expected a ShardedMessage"
         groups = self.groups
         groups.now = now
-        gone_ns = self._peers.heard(sender, message.life, now.monotonic_ns)
+        gone_ns = self._peers.record_contact(sender, message.life, now.monotonic_ns)
         if gone_ns is not None:
-            self._observe(event_pb2.Event(peer_trusted=event_pb2.PeerTrusted(peer=sender)))
-            groups.wake_led_by(sender, gone_ns)
-            groups.wake_led_by(self._node)  # the sender may need to catch up
+            self._emit_event(event_pb2.Event(peer_trusted=event_pb2.PeerTrusted(peer=sender)))
+            groups.wake_groups_led_by(sender, gone_ns)
+            groups.wake_groups_led_by(self._node)  # the sender may need to catch up
         for envelope in message.groups:
-            group = groups.heard_of(envelope.group, envelope.message)
+            group = groups.group_for_message(envelope.group, envelope.message)
             if group is None:
                 continue
             kind = envelope.message.WhichOneof("kind")
             if kind == "request_vote":
-                dismissal = self._members.answer(group, sender)
+                dismissal = self._members.removal_notice_for(group, sender)
                 if dismissal is not None:
-                    self._dismissals.append((sender, dismissal))
-            elif kind in LEADING:
-                group.dismissed = False
+                    self._removal_notices.append((sender, dismissal))
+            elif kind in LEADER_MESSAGE_KINDS:
+                group.is_removed = False
             groups.wake(group)
-            groups.take(group, group.core.receive(group.now(now), sender, envelope.message))
+            groups.collect_effects(
+                group, group.core.receive(group.now(now), sender, envelope.message)
+            )
         for members in message.members:
-            self._members.hear(members)
-            self._peers.note_led(sender, message.ranges_led)
+            self._members.on_members_message(members)
+            self._peers.record_ranges_led(sender, message.ranges_led)
         for step in message.transactions:
-            self._hear(sender, step)
+            self._on_transaction_step(sender, step)
         for notice in message.sleeps:
-            group = groups.named(notice.group)
-            if group is not None and not group.asleep and group.may_sleep(sender, notice):
+            group = groups.find_by_name(notice.group)
+            if group is not None and not group.is_asleep and group.may_sleep(sender, notice):
                 groups.put_to_sleep(group)
         return []
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        """See ``Core``."""
+        """Route a client request or operator command to its group.
+
+        The resulting effects are returned by the next ``flush``.
+        """
         self.groups.now = now
         if isinstance(request.body, control_pb2.CommandRequest):
-            self._command(request_id, request)
+            self._submit_operator_command(request_id, request)
         else:
             self._requests[request_id] = request
-            self._begin(request_id)
+            self._route_request(request_id)
         return []
 
     def wake(self, now: Instant) -> list[Effect]:
-        """See ``Core``."""
+        """Run the timers that are due: group timers, lock retries and periodic maintenance."""
         self.groups.now = now
-        self.groups.wake_due()
-        for step in self._letters.take_own():
-            self._hear(self._node, step)
-        self._queue.go_on()
-        if now.monotonic_ns >= self._upkeep.due_ns:
-            self._beats = not self._members.left or bool(self.groups.awake)
-            for node in self._peers.fallen_silent(now.monotonic_ns):
-                silent_ns = self._peers.unheard_ns(node, now.monotonic_ns)
+        self.groups.run_due_timers()
+        for step in self._transaction_outbox.take_local_steps():
+            self._on_transaction_step(self._node, step)
+        self._lock_queue.retry_ready_waiters()
+        if now.monotonic_ns >= self._maintenance.due_ns:
+            self._heartbeat_due = not self._members.is_outside_cluster or bool(
+                self.groups.awake_groups
+            )
+            for node in self._peers.detect_failures(now.monotonic_ns):
+                silent_ns = self._peers.time_since_contact_ns(node, now.monotonic_ns)
                 suspected = event_pb2.PeerSuspected(peer=node, silence_ns=silent_ns)
-                self._observe(event_pb2.Event(peer_suspected=suspected))
-                self.groups.wake_led_by(node, silent_ns)
-            self._members.follow()
-            self._upkeep.beat()
-            self._tend_change()
-            self._participant.tend()
-            self._coordinator.tend()
+                self._emit_event(event_pb2.Event(peer_suspected=suspected))
+                self.groups.wake_groups_led_by(node, silent_ns)
+            self._members.reconcile_placement()
+            self._maintenance.on_heartbeat()
+            self._poll_membership_change()
+            self._participant.on_heartbeat()
+            self._coordinator.on_heartbeat()
         return []
 
     def wake_at(self) -> int | None:
-        """See ``Core``."""
-        if self._letters.waiting or self._queue.ready:
+        """Return the monotonic time in ns of the next timer, or None if no timer is set."""
+        if self._transaction_outbox.has_local_steps or self._lock_queue.has_ready_waiters:
             return self.groups.now.monotonic_ns
-        return earliest(self._upkeep.due_ns, self.groups.due_ns)
+        return earliest(self._maintenance.due_ns, self.groups.due_ns)
 
     def flush(self, now: Instant) -> list[Effect]:
-        """See ``Core``. All effects are returned from here."""
+        """Return the merged effects of all groups since the last flush.
+
+        The other methods of this core only queue their effects.
+        """
         groups = self.groups
         groups.now = now
         turns = groups.flush()
-        self._participant.answer()
-        self._queue.look()
+        self._participant.send_prepare_results()
+        self._lock_queue.mark_ready_waiters()
         effects, self._effects = self._effects, []
-        dismissals, self._dismissals = self._dismissals, []
+        dismissals, self._removal_notices = self._removal_notices, []
         recipients: list[NodeId] = []
         heartbeat = None
-        if self._beats:
-            self._beats, recipients = False, [*self._peers]
+        if self._heartbeat_due:
+            self._heartbeat_due, recipients = False, [*self._peers]
             heartbeat = sharded_pb2.ShardedMessage(
-                members=[self._members.known], ranges_led=len(groups.led)
+                members=[self._members.latest_members], ranges_led=len(groups.led_groups)
             )
-        sleeps = self._upkeep.take_sleeps()
-        steps = self._letters.take()
-        return effects + join(turns, self._life, sleeps, recipients, heartbeat, dismissals, steps)
+        sleeps = self._maintenance.take_sleep_notices()
+        steps = self._transaction_outbox.take_remote_steps()
+        return effects + merge_effects(
+            turns, self._boot_number, sleeps, recipients, heartbeat, dismissals, steps
+        )
 
     def status(self) -> control_pb2.NodeStatus:
-        """See ``Core``. ``leader`` leads the range of the first key, ``term`` is the highest."""
+        """Return this node's status, aggregated over all its Raft groups.
+
+        The reported leader is that of the first range, and the reported term is the highest term of
+        any group.
+        """
         groups = [*self.groups]
         replicas = [group.core.replica for group in groups]
         counters = {"ranges": len(groups), "splits": self.groups.splits}
         for replica in replicas:
             for name, value in replica.counters.as_dict().items():
                 counters[name] = counters.get(name, 0) + value
-        counters["ranges_led"] = len(self.groups.led)
-        counters["ranges_asleep"] = sum(group.asleep for group in groups)
+        counters["ranges_led"] = len(self.groups.led_groups)
+        counters["ranges_asleep"] = sum(group.is_asleep for group in groups)
         leads = counters["ranges_led"] > 0
         return control_pb2.NodeStatus(
             node=self._node,
             backend="sharded",
             role=event_pb2.ROLE_LEADER if leads else event_pb2.ROLE_FOLLOWER,
-            serving=groups[0].holds
-            and all(group.core.known_leader for group in groups if group.holds),
+            serving=groups[0].is_member
+            and all(group.core.known_leader for group in groups if group.is_member),
             term=max(replica.term for replica in replicas),
             leader=groups[0].core.known_leader,
             peers=[
-                control_pb2.PeerStatus(node=peer, alive=peer not in self._peers.silent)
+                control_pb2.PeerStatus(node=peer, alive=peer not in self._peers.suspected)
                 for peer in self._peers
             ],
             keys=sum(len(replica.machine) for replica in replicas),
@@ -223,10 +252,13 @@ class ShardedCore:
         )
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        """See ``Core``: the applied state of this node. A key's owners list the leader first."""
+        """Yield the keys that this node has applied, with their versions and their replica nodes.
+
+        The leader of a key's range is listed first among its replicas.
+        """
         groups = [*self.groups]
         for group, following in zip_longest(groups, groups[1:]):
-            if not group.holds:
+            if not group.is_member:
                 continue
             leader = group.core.known_leader
             for item in group.core.contents():
@@ -235,8 +267,14 @@ class ShardedCore:
                     yield item
 
     def replication_progress(self, *, everything: bool) -> list[LogProgress]:
-        """See ``replication.node.progress``."""
-        written = (group for group, effects in self.groups.turns if Persist in map(type, effects))
+        """Return the last log position that this node has written to disk for each range.
+
+        If ``everything`` is false, only the ranges that wrote to disk in the last flush are
+        included.
+        """
+        written = (
+            group for group, effects in self.groups.turn_effects if Persist in map(type, effects)
+        )
         return [
             log._replace(key_range=(group.keys.start, group.keys.end))
             for group in (self.groups if everything else written)
@@ -246,102 +284,109 @@ class ShardedCore:
 
     # Client requests.
 
-    def _begin(self, request_id: RequestId) -> None:
-        """Start an operation, or retry it if it is still unanswered."""
+    def _route_request(self, request_id: RequestId) -> None:
+        """Route a pending request to the group for its key, or to the transaction coordinator."""
         request = self._requests.get(request_id)
         if request is None:
             return
         body = request.body
         if isinstance(body, storage_pb2.TransactRequest):
-            self._coordinator.begin(request_id, request)
+            self._coordinator.begin_transaction(request_id, request)
             return
         assert not isinstance(body, control_pb2.CommandRequest), (
             "operator commands are handled separately"
         )
-        group = self.groups.of(body.key)
-        group.load.note(body.key)
-        self._ask(group, request_id, request)
+        group = self.groups.group_for_key(body.key)
+        group.load.record_request(body.key)
+        self._submit_to_group(group, request_id, request)
 
-    def _hear(self, sender: NodeId, step: Transaction) -> None:
+    def _on_transaction_step(self, sender: NodeId, step: Transaction) -> None:
         match step.step:
             case Transaction.STEP_PREPARE:
                 self._participant.prepare(step)
             case Transaction.STEP_COMMIT | Transaction.STEP_ABORT:
-                self._participant.finish(sender, step)
+                self._participant.commit_or_abort(sender, step)
             case Transaction.STEP_ASK:
-                self._coordinator.asked(sender, step)
+                self._coordinator.on_outcome_query(sender, step)
             case Transaction.STEP_DONE:
-                self._coordinator.done(step)
+                self._coordinator.on_commit_applied(step)
             case _:
-                self._coordinator.prepared(step)
+                self._coordinator.on_prepare_response(step)
 
-    def _ask(
+    def _submit_to_group(
         self, group: Group, request_id: RequestId, request: Request, extension: bytes = b""
     ) -> None:
-        """Submit a request to a group. A sleeping follower that rejects it at once stays asleep."""
-        groups, slept = self.groups, group.asleep
+        """Submit a request to a Raft group, waking the group if it is asleep.
+
+        A follower that was asleep and rejects the request immediately goes back to sleep.
+        """
+        groups, slept = self.groups, group.is_asleep
         groups.wake(group)
-        group.requests += 1
-        group_request = Request(request.body, group.deadline_ns(request.deadline_ns))
-        groups.take(
+        group.pending_requests += 1
+        group_request = Request(request.body, group.to_group_time_ns(request.deadline_ns))
+        groups.collect_effects(
             group, group.core.submit(group.now(groups.now), request_id, group_request, extension)
         )
-        if slept and group.core.leader is None and not group.requests:
+        if slept and group.core.leader is None and not group.pending_requests:
             groups.put_to_sleep(group)
         else:
-            group.busy_ns = groups.now.monotonic_ns
+            group.last_active_ns = groups.now.monotonic_ns
 
-    def _answer(self, group: Group, reply: Reply) -> Effect | None:
-        """Return the reply for the client, or None if it is internal, deferred or retried."""
-        group.requests -= 1
+    def _on_group_reply(self, group: Group, reply: Reply) -> Effect | None:
+        """Handle a Raft group's reply, and return the reply to send to the client.
+
+        Return None if there is nothing to send now, because the request was an internal command,
+        has to wait, or is being retried.
+        """
+        group.pending_requests -= 1
         request_id, result = reply.request_id, reply.result
         if request_id < 0:
-            self._handover.moved(request_id, result)
+            self._handover.on_transfer_result(request_id, result)
             return None
         request = self._requests[request_id]
         if isinstance(result, control_pb2.CommandResponse):
             # The first range has the new members; the others follow.
-            self._change = Change(request_id, request.deadline_ns, result)
+            self._membership_change = MembershipChange(request_id, request.deadline_ns, result)
             del self._requests[request_id]
             return None
         if isinstance(request.body, control_pb2.CommandRequest):
             del self._requests[request_id]
             return reply
-        answer = self._meaning(group, request_id, request.body, result)
-        if isinstance(answer, Locked):
+        answer = self._translate_result(group, request_id, request.body, result)
+        if isinstance(answer, KeyLocked):
             late_ns = request.deadline_ns - self._settings.heartbeat_ns
             if self.groups.now.monotonic_ns < late_ns:
-                self._coordinator.reopen(request_id)
-                retry = partial(self._begin, request_id)
-                self._queue.add(request_id, answer.key, answer.writes, retry, late_ns)
+                self._coordinator.reopen_transaction(request_id)
+                retry = partial(self._route_request, request_id)
+                self._lock_queue.add_waiter(request_id, answer.key, answer.writes, retry, late_ns)
                 return None
             answer = Overloaded(answer.message)
         if answer is None:
-            self._begin(request_id)
+            self._route_request(request_id)
             return None
-        self._coordinator.end(request_id, answer)
+        self._coordinator.end_transaction(request_id, answer)
         if isinstance(answer, NotLeader):
-            if self.groups.of(first_key(request.body)) is not group:
-                self._begin(request_id)
+            if self.groups.group_for_key(first_key(request.body)) is not group:
+                self._route_request(request_id)
                 return None
             # A removed node may have raised its term since, which would override valid hints.
-            term = answer.term if group.holds else 0
-            answer = NotLeader(self._whom_to_ask(group, answer), term, group.name)
+            term = answer.term if group.is_member else 0
+            answer = NotLeader(self._redirect_target(group, answer), term, group.name)
         elif not isinstance(answer, OperationError):
             answer.served.first_key = group.name
         del self._requests[request_id]
         return Reply(request_id, answer)
 
-    def _meaning(
+    def _translate_result(
         self,
         group: Group,
         request_id: RequestId,
         body: StorageRequest,
         result: Response | OperationError,
     ) -> Response | OperationError | None:
-        """Translate a group's result into the client's result; None if the request continues."""
+        """Convert a group's result into the client's result; return None to retry the request."""
         if isinstance(body, storage_pb2.TransactRequest):
-            return self._coordinator.answered(group, request_id, body, result)
+            return self._coordinator.translate_result(group, request_id, body, result)
         key, keys = body.key, group.keys
         if isinstance(result, storage_pb2.GetResponse):
             if keys is None or key not in keys:
@@ -349,70 +394,74 @@ class ShardedCore:
                 leader = group.core.known_leader
                 result = NotLeader("" if leader == self._node else leader, group.core.replica.term)
             elif not self._settings.reads_locally(body.consistency):
-                locked_key = group.machine.transactions.met((key,))
-                return result if locked_key is None else Locked(key, writes=False)
+                locked_key = group.machine.transactions.find_locked_key((key,))
+                return result if locked_key is None else KeyLocked(key, writes=False)
         return result
 
-    def _whom_to_ask(self, group: Group, refusal: NotLeader) -> NodeId:
-        """Return the group's leader or, if this node is not a member, a live replica to ask."""
-        if group.holds:
+    def _redirect_target(self, group: Group, refusal: NotLeader) -> NodeId:
+        """Return the node to which a client should resend a request that this group rejected.
+
+        This is the group's leader or, if this node is not a member of the group, a live replica. It
+        is empty if no such node is known.
+        """
+        if group.is_member:
             return refusal.leader
-        owners = self._members.owners(group).voters
-        alive = [node for node in owners if node not in (self._node, *self._peers.silent)]
+        owners = self._members.placement_of(group).voters
+        alive = [node for node in owners if node not in (self._node, *self._peers.suspected)]
         return alive[0] if alive else ""
 
     # Operator commands, and this node's internal commands to its groups.
 
-    def _command(self, request_id: RequestId, request: Request) -> None:
+    def _submit_operator_command(self, request_id: RequestId, request: Request) -> None:
         command = request.body
         assert isinstance(command, control_pb2.CommandRequest), (
             "the request must be an operator command"
         )
         kind = command.WhichOneof("command")
         if kind == "transfer_leadership":
-            self._handover.begin(request_id, command.transfer_leadership.to)
-        elif self._change is not None or self._endangers(command):
+            self._handover.begin_transfer(request_id, command.transfer_leadership.to)
+        elif self._membership_change is not None or self._endangers_quorum(command):
             busy = Overloaded("a membership change is in progress: try again")
             self._reply(Reply(request_id, busy))
         else:
             self._requests[request_id] = request
-            self._ask(self.groups.first, request_id, request)
+            self._submit_to_group(self.groups.first, request_id, request)
 
-    def _endangers(self, command: control_pb2.CommandRequest) -> bool:
+    def _endangers_quorum(self, command: control_pb2.CommandRequest) -> bool:
         """Whether a range might lose its majority if the command removes a node."""
         removed = command.remove_member.node or command.replace_member.node
         leads = self.groups.first.core.leader is not None  # a follower redirects instead
-        return bool(removed) and leads and self._members.relies_on(removed)
+        return bool(removed) and leads and self._members.has_unfinished_change_with_voter(removed)
 
-    def _command_group(
+    def _submit_internal_command(
         self, group: Group, command: control_pb2.CommandRequest, number: RequestId | None = None
     ) -> None:
         """Submit an internal command to a group that this node leads."""
-        deadline_ns = self.groups.now.monotonic_ns + COMMAND_NS
-        number = next(self._numbers) if number is None else number
-        self._ask(group, number, Request(command, deadline_ns))
+        deadline_ns = self.groups.now.monotonic_ns + COMMAND_TIMEOUT_NS
+        number = next(self._internal_ids) if number is None else number
+        self._submit_to_group(group, number, Request(command, deadline_ns))
 
-    def _tend_change(self) -> None:
+    def _poll_membership_change(self) -> None:
         """Reply to the operator once all ranges have the new members, or at the deadline."""
-        change, groups = self._change, self.groups
+        change, groups = self._membership_change, self.groups
         if change is None:
             return
         result: Response | OperationError = change.response
         members = groups.first.core.replica.configuration.members
-        if self._node in members and not self._members.followed:
+        if self._node in members and not self._members.is_placement_complete:
             if groups.now.monotonic_ns < change.deadline_ns:
                 return
             result = Indefinite("CHANGE_NOT_DONE", "some ranges have not applied the change yet")
-        self._change = None
+        self._membership_change = None
         self._reply(Reply(change.request_id, result))
 
     def _reply(self, reply: Reply) -> None:
         self._effects.append(reply)
 
-    def _observe(self, event: event_pb2.Event) -> None:
+    def _emit_event(self, event: event_pb2.Event) -> None:
         self._effects.append(Observe(event))
 
 
 def create(membership: Membership, settings: ShardedSettings, rng: Random) -> ShardedCore:
-    """Create a sharded node; see ``Backend.create``."""
+    """Create the protocol core of one sharded Raft node."""
     return ShardedCore(membership, settings, rng)

@@ -14,23 +14,23 @@ from leader.sharded.ranges import KeyRange, RangeMachine
 from leader.v1 import sharded_pb2
 from replication.protocol import Effect, Instant, NodeId
 
-SAMPLE = 100  # number of recently requested keys; a range is split at their median
+KEY_SAMPLE_SIZE = 100  # number of recently requested keys; a range is split at their median
 
 
 class GroupLeader(Leader):
     """A leader whose heartbeats are triggered by its node, for all groups at once."""
 
-    def beat(self) -> None:
+    def schedule_heartbeat(self) -> None:
         """Send a heartbeat with the next flush."""
         self._heartbeat_due_ns = self.replica.now_ns
 
 
 class GroupCore(RaftCore):
-    """The core of one group."""
+    """The Raft core of one key range, whose heartbeats are triggered by the node."""
 
     leader_type = GroupLeader
 
-    def is_forgotten_learner(self, now: Instant) -> bool:
+    def is_orphaned_learner(self, now: Instant) -> bool:
         """Return whether this node is a non-voter that has lost contact with the leader."""
         silent_ns = now.monotonic_ns - self._last_contact_ns
         votes = self.replica.node in self.replica.configuration.all_voters
@@ -38,40 +38,44 @@ class GroupCore(RaftCore):
 
 
 @dataclass(slots=True)
-class Load:
+class RangeLoad:
     """The requests to a range since its load was last measured."""
 
     since_ns: int
     requests: int = 0
-    keys: deque[str] = field(default_factory=lambda: deque(maxlen=SAMPLE))
+    keys: deque[str] = field(default_factory=lambda: deque(maxlen=KEY_SAMPLE_SIZE))
 
-    def note(self, key: str) -> None:
-        """Count a request."""
+    def record_request(self, key: str) -> None:
+        """Count a request to the range, and add its key to the sample used to choose a split."""
         self.requests += 1
         self.keys.append(key)
 
-    def middle(self, keys: KeyRange) -> str | None:
-        """Return the key that splits the load in half, or None if one key has all of it."""
+    def median_key(self, keys: KeyRange) -> str | None:
+        """Return the median of the recently requested keys, as the point at which to split.
+
+        Return None if no key would divide the load, for example because all requests were for the
+        same key.
+        """
         requested = sorted(key for key in self.keys if key in keys)
         upper = [key for key in requested[len(requested) // 2 :] if key > requested[0]]
         return upper[0] if upper else None
 
 
 class Group:
-    """One group: named after the first key of its range."""
+    """This node's replica of the Raft group for one key range, named after its first key."""
 
     def __init__(self, name: str, core: GroupCore, now_ns: int) -> None:
         self.name = name
         self.core = core
         self.effects: list[Effect] = []  # of the current turn
-        self.requests = 0  # number of unanswered requests
-        self.load = Load(now_ns)
-        self.dismissed = False  # notified of its removal, and no leader contact since
+        self.pending_requests = 0  # number of unanswered requests
+        self.load = RangeLoad(now_ns)
+        self.is_removed = False  # notified of its removal, and no leader contact since
         self.rate = 0.0  # requests per second, as last measured by the leader
-        self.busy_ns = now_ns  # time of the last request or wake-up
+        self.last_active_ns = now_ns  # time of the last request or wake-up
         self._now = self._node_now = Instant(0, 0)
-        self._behind_ns = 0  # lag of this group's clock behind the node's
-        self._asleep_ns: int | None = None  # when it went to sleep; None while awake
+        self._clock_lag_ns = 0  # lag of this group's clock behind the node's
+        self._asleep_since_ns: int | None = None  # when it went to sleep; None while awake
 
     @property
     def machine(self) -> RangeMachine:
@@ -82,64 +86,71 @@ class Group:
 
     @property
     def keys(self) -> KeyRange | None:
-        """The range as this node has applied it; None if it has no state of the group yet."""
+        """The key range that this group covers, or None if this node has no state for it yet."""
         return self.machine.keys
 
     @property
-    def holds(self) -> bool:
-        """Whether this node is a member, as far as it knows."""
+    def is_member(self) -> bool:
+        """Whether this node is a member of the Raft group, as far as it knows."""
         replica = self.core.replica
-        return replica.node in replica.configuration.members and not self.dismissed
+        return replica.node in replica.configuration.members and not self.is_removed
 
     @property
-    def asleep(self) -> bool:
+    def is_asleep(self) -> bool:
         """Whether the group's clock is paused."""
-        return self._asleep_ns is not None
+        return self._asleep_since_ns is not None
 
     def now(self, node_now: Instant) -> Instant:
-        """Return the time of this group."""
-        assert self._asleep_ns is None, "a sleeping group must be woken before use"
+        """Convert the node's current time to this group's clock, which stops while it sleeps."""
+        assert self._asleep_since_ns is None, "a sleeping group must be woken before use"
         if node_now is not self._node_now:
             self._node_now = node_now
-            self._now = Instant(node_now.monotonic_ns - self._behind_ns, node_now.wall_ns)
+            self._now = Instant(node_now.monotonic_ns - self._clock_lag_ns, node_now.wall_ns)
         return self._now
 
-    def deadline_ns(self, node_ns: int) -> int:
+    def to_group_time_ns(self, node_ns: int) -> int:
         """Convert a time on the node's clock to this group's clock."""
-        return node_ns - self._behind_ns
+        return node_ns - self._clock_lag_ns
 
     def take_effects(self) -> list[Effect]:
-        """Empty the outbox and return what was in it."""
+        """Return the group's queued effects and empty the queue."""
         effects, self.effects = self.effects, []
         return effects
 
     def wake_at(self) -> int | None:
-        """Return the time of the group's next timer on the node's clock, or None."""
+        """Return when the group's next timer is due on the node's clock; None if idle or asleep."""
         due_ns = self.core.wake_at()
-        return None if due_ns is None or self.asleep else due_ns + self._behind_ns
+        return None if due_ns is None or self.is_asleep else due_ns + self._clock_lag_ns
 
     def sleep(self, now_ns: int) -> None:
-        """Pause the clock."""
-        self._asleep_ns = now_ns
+        """Pause the group's clock, so that none of its timers fire."""
+        self._asleep_since_ns = now_ns
 
     def wake(self, now_ns: int, silent_ns: int = 0) -> None:
-        """Resume the clock; the leader's node has been silent for the last ``silent_ns``."""
-        assert self._asleep_ns is not None, "only a sleeping group can be woken"
-        self._behind_ns += max(0, now_ns - self._asleep_ns - silent_ns)
-        self._asleep_ns = None
-        self.busy_ns = now_ns
-        if self.core.leader is not None:
-            self.core.leader.lease.lapse()
+        """Resume the group's paused clock.
 
-    def beat(self) -> None:
+        ``silent_ns`` is how long the leader's node has been silent. That time counts as elapsed, so
+        that a failed leader is replaced sooner.
+        """
+        assert self._asleep_since_ns is not None, "only a sleeping group can be woken"
+        self._clock_lag_ns += max(0, now_ns - self._asleep_since_ns - silent_ns)
+        self._asleep_since_ns = None
+        self.last_active_ns = now_ns
+        if self.core.leader is not None:
+            self.core.leader.lease.invalidate()
+
+    def schedule_heartbeat(self) -> None:
         """Send a heartbeat with the next flush, if this node is the leader."""
         if isinstance(self.core.leader, GroupLeader):
-            self.core.leader.beat()
+            self.core.leader.schedule_heartbeat()
 
-    def is_level(self, silent: set[NodeId]) -> bool:
-        """Return whether this leader is idle and all followers not in ``silent`` are caught up."""
+    def is_caught_up(self, silent: set[NodeId]) -> bool:
+        """Return whether this node leads the group, is idle, and its followers have all entries.
+
+        The followers in ``silent`` are suspected to be down, and are ignored.
+        """
         leader, replica = self.core.leader, self.core.replica
-        if leader is None or self.requests or leader.commands.transfer is not None:
+        if leader is None or self.pending_requests or leader.commands.transfer is not None:
             return False
         if self.machine.transactions:
             return False
@@ -149,22 +160,23 @@ class Group:
             for follower in leader.followers.values()
         )
 
-    def sleep_word(self) -> sharded_pb2.Sleep:
+    def sleep_notice(self) -> sharded_pb2.Sleep:
         """Return the notice that a leader sends to its followers when it goes to sleep."""
         replica = self.core.replica
         return sharded_pb2.Sleep(
             group=self.name, term=replica.term, commit_index=replica.commit_index
         )
 
-    def may_sleep(self, sender: NodeId, word: sharded_pb2.Sleep) -> bool:
-        """Return whether this follower has caught up with its leader, which is going to sleep.
+    def may_sleep(self, sender: NodeId, notice: sharded_pb2.Sleep) -> bool:
+        """Return whether this follower may sleep in response to its leader's sleep notice.
 
-        If not, it stays awake, times out, and wakes the leader by requesting votes.
+        It may if it has the leader's whole log and no pending requests. Otherwise it stays awake,
+        times out, and wakes the leader by requesting votes.
         """
         core, replica = self.core, self.core.replica
         return (
             core.known_leader == sender
-            and replica.term == word.term
-            and replica.commit_index == replica.log.last_index == word.commit_index
-            and not self.requests
+            and replica.term == notice.term
+            and replica.commit_index == replica.log.last_index == notice.commit_index
+            and not self.pending_requests
         )

@@ -11,15 +11,15 @@ from replication.v1 import control_pb2, storage_pb2
 
 
 @dataclass(slots=True)
-class _Asked:
+class _PendingTransfer:
     request_id: RequestId
     waiting: set[RequestId]  # transfers that the groups have not answered yet
-    groups: int  # number of transfers started
-    stay: int = 0  # number of transfers that failed
-    failed: OperationError | None = None  # error of the last failed transfer
+    started_count: int  # number of transfers started
+    failed_count: int = 0  # number of transfers that failed
+    last_error: OperationError | None = None  # error of the last failed transfer
 
 
-class Handover:
+class LeadershipHandover:
     """Runs one leadership transfer command at a time."""
 
     def __init__(
@@ -29,47 +29,59 @@ class Handover:
         command: Callable[[Group, control_pb2.CommandRequest, RequestId], None],
         reply: Callable[[Reply], None],
     ) -> None:
-        """``command`` submits a command to a group led here, with an ID from ``numbers``."""
-        self._groups = groups
-        self._numbers = numbers
-        self._command = command
-        self._reply = reply
-        self._asked: _Asked | None = None
+        """Set up the handling of leadership transfer commands.
 
-    def begin(self, request_id: RequestId, to: NodeId) -> None:
-        """Transfer every group that this node leads to ``to``, or if empty to the best follower."""
-        if self._asked is not None:
+        ``command`` submits a command to a group that this node leads, ``numbers`` supplies the
+        request IDs for such commands, and ``reply`` sends the result to the operator.
+        """
+        self._groups = groups
+        self._internal_ids = numbers
+        self._submit_command = command
+        self._reply = reply
+        self._pending: _PendingTransfer | None = None
+
+    def begin_transfer(self, request_id: RequestId, to: NodeId) -> None:
+        """Transfer the leadership of every group that this node leads to the node ``to``.
+
+        If ``to`` is empty, each group chooses its most up-to-date follower.
+        """
+        if self._pending is not None:
             self._reply(Reply(request_id, Overloaded("a leadership transfer is in progress")))
             return
-        leads = [] if to == self._groups.node else self._groups.led
-        groups = {next(self._numbers): group for group in leads}
-        self._asked = _Asked(request_id, set(groups), len(groups))
+        leads = [] if to == self._groups.node else self._groups.led_groups
+        groups = {next(self._internal_ids): group for group in leads}
+        self._pending = _PendingTransfer(request_id, set(groups), len(groups))
         transfer = control_pb2.TransferLeadership(to=to)
         for number, group in groups.items():
-            self._command(group, control_pb2.CommandRequest(transfer_leadership=transfer), number)
+            self._submit_command(
+                group, control_pb2.CommandRequest(transfer_leadership=transfer), number
+            )
         if not groups:
-            self._end(self._asked)
+            self._reply_to_operator(self._pending)
 
-    def moved(self, number: RequestId, result: Response | OperationError) -> None:
+    def on_transfer_result(self, number: RequestId, result: Response | OperationError) -> None:
         """Record the result of one group's transfer; reply to the operator after the last one."""
-        pending = self._asked
+        pending = self._pending
         if pending is None or number not in pending.waiting:
             return  # an internal command for leader balancing or membership
         pending.waiting.remove(number)
         if isinstance(result, OperationError):
-            pending.stay += 1
-            pending.failed = result
+            pending.failed_count += 1
+            pending.last_error = result
         if not pending.waiting:
-            self._end(pending)
+            self._reply_to_operator(pending)
 
-    def _end(self, asked: _Asked) -> None:
-        self._asked = None
-        moved = asked.groups - asked.stay
-        some = f"{moved} of " if asked.stay else ""
-        ranges = "range" if asked.groups == 1 else "ranges"
-        summary = f"{self._groups.node} transferred the leadership of {some}{asked.groups} {ranges}"
+    def _reply_to_operator(self, pending: _PendingTransfer) -> None:
+        self._pending = None
+        moved = pending.started_count - pending.failed_count
+        some = f"{moved} of " if pending.failed_count else ""
+        ranges = "range" if pending.started_count == 1 else "ranges"
+        summary = (
+            f"{self._groups.node} transferred the leadership "
+            f"of {some}{pending.started_count} {ranges}"
+        )
         served = storage_pb2.Served(node=self._groups.node)
         response = control_pb2.CommandResponse(served=served, words=summary)
         # An error must mean that nothing changed, so partial success is not one.
-        refusal = None if moved else asked.failed
-        self._reply(Reply(asked.request_id, refusal or response))
+        refusal = None if moved else pending.last_error
+        self._reply(Reply(pending.request_id, refusal or response))

@@ -37,7 +37,7 @@ class RangeState(CommittedState):
 
     @property
     def keys(self) -> KeyRange:
-        """The range after all committed entries."""
+        """The key range after all committed entries have been applied."""
         return self._ranges[-1][1]
 
     def keys_at(self, index: Index) -> KeyRange | None:
@@ -46,17 +46,17 @@ class RangeState(CommittedState):
         return ranges[-1] if ranges else None
 
     def commit(self, index: Index, data: bytes) -> None:
-        """Apply the next entry."""
+        """Apply the serialised committed entry at ``index`` to the expected state."""
         super().commit(index, data)
-        self._machine.transactions.take_answers()
+        self._machine.transactions.take_prepare_results()
         keys = self._machine.keys
         assert keys is not None, "the state machine must have a key range"
         if keys != self.keys:
             self._ranges.append((index, keys))
 
-    def _keys_of(self, entry: raft_pb2.Entry) -> Iterable[str]:
+    def _keys_changed_by(self, entry: raft_pb2.Entry) -> Iterable[str]:
         if entry.HasField("transact") or not entry.extension:
-            return super()._keys_of(entry)
+            return super()._keys_changed_by(entry)
         command = sharded_pb2.RangeCommand.FromString(entry.extension)
         return [lock.key for lock in command.transaction.locks]
 
@@ -65,9 +65,9 @@ class RangeState(CommittedState):
         keys = self.keys_at(index)
         return super().version_at(key, index) if keys is not None and key in keys else None
 
-    def take_births(self) -> list[tuple[Index, "RangeState"]]:
+    def take_splits(self) -> list[tuple[Index, "RangeState"]]:
         """Return the ranges that were split off this one, each with the index of its split."""
-        births = self._machine.take_births()
+        births = self._machine.take_splits()
         return [(birth.index, RangeState(self._settings, birth.machine)) for birth in births]
 
 
@@ -76,44 +76,48 @@ Token: TypeAlias = list[tuple[str, RaftCore, Step]]
 
 
 class ShardedInvariants:
-    """Checks one cluster; implements ``replication.simulation.invariants.Watcher``."""
+    """Checks one cluster; implements ``replication.simulation.invariants.InvariantWatcher``."""
 
     def __init__(self, settings: ShardedSettings, nodes: Sequence[NodeId]) -> None:
         self._settings = settings
         self._nodes = nodes
-        self._of: dict[str, RaftInvariants] = {}
+        self._checkers: dict[str, RaftInvariants] = {}
         self._states: dict[str, RangeState] = {}  # of the groups whose first state is committed
         self._cores: dict[tuple[NodeId, str], RaftCore] = {}
         # Keyed by node and ``id()`` of a read. The read is retained so that its id is not reused.
-        self._asked: dict[tuple[NodeId, int], tuple[RaftInvariants, RequestBody]] = {}
+        self._pending_reads: dict[tuple[NodeId, int], tuple[RaftInvariants, RequestBody]] = {}
         self._clock_ppm: dict[NodeId, int] = {}
-        self._void = False  # a disk was wiped
+        self._disk_wiped = False  # a disk was wiped
         names = settings.first_keys
         for name, end in zip(names, [*names[1:], None], strict=True):
             machine = RangeMachine(settings, KeyRange(name, end), raft_pb2.Configuration())
-            self._begin(name, RangeState(settings, machine), [])
+            self._register_range(name, RangeState(settings, machine), [])
 
-    def _named(self, name: str) -> RaftInvariants:
-        checker = self._of.get(name)
+    def _checker_for(self, name: str) -> RaftInvariants:
+        checker = self._checkers.get(name)
         if checker is None:
-            checker = self._of[name] = RaftInvariants(self._settings, self._nodes)
+            checker = self._checkers[name] = RaftInvariants(self._settings, self._nodes)
             for node, ppm in self._clock_ppm.items():
                 checker.clock_runs(node, ppm)
         return checker
 
-    def _begin(self, name: str, state: RangeState, committed: list[tuple[bytes, int]]) -> None:
+    def _register_range(
+        self, name: str, state: RangeState, committed: list[tuple[bytes, int]]
+    ) -> None:
         self._states[name] = state
-        self._named(name).inherit(committed, state)
+        self._checker_for(name).inherit_committed_entries(committed, state)
 
-    def _having(self, key: str) -> str:
+    def _owning_group(self, key: str) -> str:
         """Return the name of the group that owns ``key`` according to the committed state."""
         return max(name for name in self._states if name <= key)
 
-    def _look_for_births(self, name: str) -> None:
+    def _check_splits(self, name: str) -> None:
         state = self._states.get(name)
-        births = [] if state is None else state.take_births()
+        births = [] if state is None else state.take_splits()
         for index, child in births:
-            self._begin(child.keys.start, child, self._of[name].committed(index))
+            self._register_range(
+                child.keys.start, child, self._checkers[name].committed_entries(index)
+            )
         if births:
             ranges = [self._states[start].keys for start in sorted(self._states)]
             assert [keys.end for keys in ranges] == [*(keys.start for keys in ranges[1:]), None], (
@@ -121,28 +125,28 @@ class ShardedInvariants:
             )
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """See ``RaftInvariants``."""
+        """Pass a node's clock drift, in parts per million, to the checker of every Raft group."""
         self._clock_ppm[node] = ppm
-        for checker in self._of.values():
+        for checker in self._checkers.values():
             checker.clock_runs(node, ppm)
 
     def started(self, node: NodeId, core: Core) -> None:
         """Check that a starting node has lost nothing that it had exposed to others."""
         assert isinstance(core, ShardedCore), "expected a ShardedCore"
         groups = [*core.groups]
-        for name in sorted(self._of.keys() - {group.name for group in groups}):
-            self._of[name].absent(node)
+        for name in sorted(self._checkers.keys() - {group.name for group in groups}):
+            self._checkers[name].check_missing_log(node)
         for group in groups:
             self._cores[node, group.name] = group.core
-            shown = [self._shown_by(other, group.name) for other in groups]
-            self._named(group.name).started(node, group.core, max(shown))
-            self._look_for_births(group.name)
+            shown = [self._proven_commit_index(other, group.name) for other in groups]
+            self._checker_for(group.name).started(node, group.core, max(shown))
+            self._check_splits(group.name)
 
-    def _shown_by(self, group: Group, parent: str) -> Index:
-        """Return the index up to which the stored ``group`` proves that ``parent`` committed.
+    def _proven_commit_index(self, group: Group, parent: str) -> Index:
+        """Return the index up to which ``group`` on disk proves that ``parent`` had committed.
 
-        This applies to a group from a split that has not been visible outside its node; otherwise
-        the result is 0.
+        A group that was split off ``parent`` proves that the split was committed. This matters only
+        if the node restarted before others could see the split. In all other cases the result is 0.
         """
         state = self._states.get(parent)
         unknown = group.keys is not None and group.name not in self._states
@@ -150,37 +154,41 @@ class ShardedInvariants:
         return group.core.replica.snapshots.index if is_child else 0
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
-        """Record the state that a linearizable read must observe."""
+        """When a linearizable read is submitted, record the log index that it must observe."""
         if not isinstance(body, control_pb2.CommandRequest) and is_read(body):
-            checker = self._of[self._having(first_key(body))]
-            self._asked[node, id(body)] = checker, body
+            checker = self._checkers[self._owning_group(first_key(body))]
+            self._pending_reads[node, id(body)] = checker, body
             checker.submitted(node, body)
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Token | None:
-        """Check the logs; return the checks to run once the effects have left the node."""
+        """Check the log of each Raft group after a simulation step.
+
+        Return the state that ``released`` must check once the step's effects have left the node, or
+        None if nothing needs checking.
+        """
         assert isinstance(core, ShardedCore), "expected a ShardedCore"
         token: Token = []
         # Sorting by name puts each group after its parent.
-        for group, group_effects in sorted(core.groups.turns, key=lambda turn: turn[0].name):
-            invariants = self._named(group.name)
+        for group, group_effects in sorted(core.groups.turn_effects, key=lambda turn: turn[0].name):
+            invariants = self._checker_for(group.name)
             if self._cores.get((node, group.name)) is not group.core:
                 self._cores[node, group.name] = group.core
-                invariants.replaced(node)
+                invariants.on_core_replaced(node)
             step = invariants.stepped(node, group.core, group_effects)
             if step is not None:
                 token.append((group.name, group.core, step))
         return token or None
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Check the state that is now visible outside the node."""
+        """Check the votes, commits and splits of a step whose effects have left the node."""
         assert isinstance(token, list), "the token must come from this checker"
         for name, group_core, step in token:
-            self._of[name].released(node, group_core, step)
-            self._look_for_births(name)
+            self._checkers[name].released(node, group_core, step)
+            self._check_splits(name)
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
         """Check that the answering range owned the key, and that a read's result is valid."""
-        if self._void or isinstance(result, OperationError | control_pb2.CommandResponse):
+        if self._disk_wiped or isinstance(result, OperationError | control_pb2.CommandResponse):
             return
         assert not isinstance(body, control_pb2.CommandRequest), "a command needs a CommandResponse"
         name, index = result.served.first_key, result.served.log_index
@@ -190,16 +198,16 @@ class ShardedInvariants:
             f"Each key has one range: {node} served {key} from group {name!r}, which covered "
             f"only {keys} at index {index}"
         )
-        invariants, _ = self._asked.pop((node, id(body)), (self._of[name], body))
+        invariants, _ = self._pending_reads.pop((node, id(body)), (self._checkers[name], body))
         invariants.replied(node, body, result)
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
         """Stop checking after a disk is wiped, which is outside Raft's fault model."""
-        self._void = self._void or wiped
-        for checker in self._of.values():
+        self._disk_wiped = self._disk_wiped or wiped
+        for checker in self._checkers.values():
             checker.stopped(node, wiped)
 
 
 def invariants(settings: ShardedSettings, nodes: tuple[NodeId, ...]) -> ShardedInvariants:
-    """Return the watcher of one simulated cluster."""
+    """Create the invariant checker for one simulated cluster."""
     return ShardedInvariants(settings, nodes)

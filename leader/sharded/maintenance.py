@@ -15,84 +15,93 @@ transfers the leadership of its busiest range. Small differences are ignored to 
 from collections.abc import Callable
 from random import Random
 
-from leader.sharded.group import Group, Load
+from leader.sharded.group import Group, RangeLoad
 from leader.sharded.groups import Groups
-from leader.sharded.peers import Peers
+from leader.sharded.peers import FailureDetector
 from leader.sharded.settings import ShardedSettings
 from leader.v1 import sharded_pb2
 from replication.protocol import NodeId
 from replication.v1 import control_pb2
 
 
-class Upkeep:
+class GroupMaintenance:
     """Sends the groups' heartbeats, and decides on sleep, splits and leadership transfers."""
 
     def __init__(
         self,
         groups: Groups,
-        peers: Peers,
+        peers: FailureDetector,
         settings: ShardedSettings,
         rng: Random,
         command: Callable[[Group, control_pb2.CommandRequest], None],
     ) -> None:
-        """``command`` submits an internal command to a group that this node leads."""
+        """Schedule the first maintenance round and the first leader balancing.
+
+        ``command`` is the callback that submits an internal command to a group that this node
+        leads.
+        """
         now_ns = groups.now.monotonic_ns
         self._groups = groups
         self._peers = peers
         self._settings = settings
-        self._command = command
-        self._sleeps: dict[NodeId, list[sharded_pb2.Sleep]] = {}
+        self._submit_command = command
+        self._sleep_notices: dict[NodeId, list[sharded_pb2.Sleep]] = {}
         # Add jitter: nodes that balance at the same time might all choose the same target.
         self._balance_due_ns = now_ns + settings.balance_ns + rng.randrange(settings.balance_ns + 1)
         self.due_ns = now_ns
 
-    def take_sleeps(self) -> dict[NodeId, list[sharded_pb2.Sleep]]:
+    def take_sleep_notices(self) -> dict[NodeId, list[sharded_pb2.Sleep]]:
         """Return and clear the pending sleep notices, by peer."""
-        sleeps, self._sleeps = self._sleeps, {}
+        sleeps, self._sleep_notices = self._sleep_notices, {}
         return sleeps
 
-    def beat(self) -> None:
-        """Let every leader that is awake send a heartbeat, or go to sleep."""
+    def on_heartbeat(self) -> None:
+        """For each awake group that this node leads, send a heartbeat or put the group to sleep.
+
+        This also splits overloaded ranges and balances the leaders, when that is due.
+        """
         now_ns = self._groups.now.monotonic_ns
         self.due_ns = now_ns + self._settings.heartbeat_ns
-        for group in self._groups.awake:
+        for group in self._groups.awake_groups:
             leader = group.core.leader
             if leader is None:
                 continue
             if now_ns - group.load.since_ns >= self._settings.count_ns:
-                self._look_at_load(group, now_ns)
+                self._split_if_overloaded(group, now_ns)
             if self._may_sleep(group, now_ns):
                 for node in leader.followers:
-                    self._sleeps.setdefault(node, []).append(group.sleep_word())
+                    self._sleep_notices.setdefault(node, []).append(group.sleep_notice())
                 self._groups.put_to_sleep(group)
             else:
-                group.beat()
-                self._groups.take(group, [])
+                group.schedule_heartbeat()
+                self._groups.collect_effects(group, [])
         if self._settings.balance_ns and now_ns >= self._balance_due_ns:
             self._balance_due_ns = now_ns + self._settings.balance_ns
-            self._balance()
+            self._balance_leaders()
 
     def _may_sleep(self, group: Group, now_ns: int) -> bool:
         after_ns = self._settings.sleep_after_ns
-        return 0 < after_ns <= now_ns - group.busy_ns and group.is_level(self._peers.silent)
+        return 0 < after_ns <= now_ns - group.last_active_ns and group.is_caught_up(
+            self._peers.suspected
+        )
 
-    def _look_at_load(self, group: Group, now_ns: int) -> None:
+    def _split_if_overloaded(self, group: Group, now_ns: int) -> None:
         load, leader, keys = group.load, group.core.leader, group.keys
         assert leader is not None, "only a leader measures load"
         assert keys is not None, "a leader has the state of its group"
         group.rate = load.requests * 1e9 / (now_ns - load.since_ns)
-        group.load = Load(now_ns)
+        group.load = RangeLoad(now_ns)
         settings = self._settings
         if not 0 < settings.split_rate <= group.rate or len(self._groups) >= settings.ranges_max:
             return
-        at = load.middle(keys)
+        at = load.median_key(keys)
         if at is not None and leader.commands.transfer is None:
             leader.append_extension(sharded_pb2.RangeCommand(at=at).SerializeToString())
 
-    def _balance(self) -> None:
-        node, led = self._groups.node, self._groups.led
-        alive = (peer for peer in self._peers if peer not in self._peers.silent)
-        leads = {peer: self._peers.led_by(peer) for peer in alive}
+    def _balance_leaders(self) -> None:
+        node, led = self._groups.node, self._groups.led_groups
+        alive = (peer for peer in self._peers if peer not in self._peers.suspected)
+        leads = {peer: self._peers.ranges_led_by(peer) for peer in alive}
         leads[node] = len(led)
         threshold = len(led) - 1 - len(led) // 10  # a node below this gets one more
         if min(leads.values()) >= threshold:
@@ -103,5 +112,7 @@ class Upkeep:
             least = min(nodes, key=lambda voter: (leads[voter], voter), default=node)
             if leads[least] < threshold:
                 transfer = control_pb2.TransferLeadership(to=least)
-                self._command(group, control_pb2.CommandRequest(transfer_leadership=transfer))
+                self._submit_command(
+                    group, control_pb2.CommandRequest(transfer_leadership=transfer)
+                )
                 return

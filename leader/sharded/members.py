@@ -15,16 +15,18 @@ from hashlib import blake2b
 from leader.raft.membership import Configuration
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
-from leader.sharded.peers import Peers
+from leader.sharded.peers import FailureDetector
 from leader.v1 import sharded_pb2
 from replication.protocol import NodeId, RequestId
 from replication.v1 import control_pb2
 
-LOOK_NS = 1_000_000_000  # interval between checks of all groups, unless one is triggered
+PLACEMENT_CHECK_INTERVAL_NS = (
+    1_000_000_000  # interval between checks of all groups, unless one is triggered
+)
 
 
 @dataclass(slots=True)
-class Change:
+class MembershipChange:
     """A membership change that the first range has committed and the others have yet to adopt."""
 
     request_id: RequestId
@@ -32,7 +34,7 @@ class Change:
     response: control_pb2.CommandResponse
 
 
-def settled(group: Group) -> Configuration | None:
+def stable_configuration(group: Group) -> Configuration | None:
     """Return the configuration of a group, or None while it is changing."""
     replica = group.core.replica
     configuration = replica.configuration
@@ -40,13 +42,15 @@ def settled(group: Group) -> Configuration | None:
     return None if changing else configuration
 
 
-def step(now: Configuration, target: Configuration) -> control_pb2.CommandRequest | None:
-    """Return the next command that moves ``now`` towards ``target``, or None if none is needed."""
+def next_membership_command(
+    current: Configuration, target: Configuration
+) -> control_pb2.CommandRequest | None:
+    """Return the next command that moves ``current`` towards ``target``, if one is needed."""
     command = control_pb2.CommandRequest()
-    joins = [node for node in target.voters if node not in now.voters]
-    leaves = [node for node in now.voters if node not in target.voters]
-    extra_learners = [node for node in now.learners if node not in target.members]
-    learners = [node for node in target.learners if node not in now.members]
+    joins = [node for node in target.voters if node not in current.voters]
+    leaves = [node for node in current.voters if node not in target.voters]
+    extra_learners = [node for node in current.learners if node not in target.members]
+    learners = [node for node in target.learners if node not in current.members]
     if joins and leaves:
         command.replace_member.node, command.replace_member.by = leaves[0], joins[0]
     elif joins:
@@ -60,7 +64,7 @@ def step(now: Configuration, target: Configuration) -> control_pb2.CommandReques
     return command
 
 
-def owners(name: str, members: Configuration, replicas: int) -> Configuration:
+def target_placement(name: str, members: Configuration, replicas: int) -> Configuration:
     """Return the target placement of a range; any node can compute it (rendezvous hashing).
 
     When a node joins or leaves, only the ranges that it gains or held are moved. The first range is
@@ -75,138 +79,166 @@ def owners(name: str, members: Configuration, replicas: int) -> Configuration:
     return Configuration(tuple(sorted(members.voters, key=weight)[:replicas]))
 
 
-class Members:
+class MembershipManager:
     """This node's view of the membership, and the reconfiguration of the groups that it leads."""
 
     def __init__(
         self,
         groups: Groups,
-        peers: Peers,
+        peers: FailureDetector,
         replicas: int,
         command: Callable[[Group, control_pb2.CommandRequest], None],
     ) -> None:
-        """``command`` submits an internal command to a group that this node leads."""
-        self.known = sharded_pb2.Members()  # newest committed configuration of the first range
+        """Start without a known cluster membership.
+
+        ``replicas`` is the number of replicas per range, or 0 for one on every node. ``command`` is
+        the callback that submits an internal command to a group that this node leads.
+        """
+        self.latest_members = (
+            sharded_pb2.Members()
+        )  # newest committed configuration of the first range
         self._groups = groups
         self._peers = peers
         self._replicas = replicas
-        self._command = command
-        self._look_due_ns = 0
+        self._submit_command = command
+        self._check_due_ns = 0
 
     @property
-    def left(self) -> bool:
+    def is_outside_cluster(self) -> bool:
         """Whether this node is outside the cluster: removed, or not yet added."""
-        members = Configuration.of(self.known.configuration).members
+        members = Configuration.from_message(self.latest_members.configuration).members
         return bool(members) and self._groups.node not in members
 
-    def owners(self, group: Group) -> Configuration:
-        """Return the target placement of the group's range."""
-        return owners(group.name, Configuration.of(self.known.configuration), self._replicas)
+    def placement_of(self, group: Group) -> Configuration:
+        """Return the nodes that should hold a replica of the group's range."""
+        return target_placement(
+            group.name,
+            Configuration.from_message(self.latest_members.configuration),
+            self._replicas,
+        )
 
-    def hear(self, members: sharded_pb2.Members) -> None:
+    def on_members_message(self, members: sharded_pb2.Members) -> None:
         """Adopt a peer's configuration if it is newer, and note if it excludes this node."""
-        group = self._groups.named(members.group)
+        group = self._groups.find_by_name(members.group)
         if group is not None:
             newer = members.index > group.core.replica.configurations.latest_index
-            if newer and self._groups.node not in Configuration.of(members.configuration).members:
-                group.dismissed = True
+            if (
+                newer
+                and self._groups.node
+                not in Configuration.from_message(members.configuration).members
+            ):
+                group.is_removed = True
         if not members.group and (
-            members.index > self.known.index or not self.known.configuration.voters
+            members.index > self.latest_members.index
+            or not self.latest_members.configuration.voters
         ):
-            self.known, self._look_due_ns = members, 0
+            self.latest_members, self._check_due_ns = members, 0
 
-    def answer(self, group: Group, sender: NodeId) -> sharded_pb2.Members | None:
-        """Return the configuration to send to a non-member that requests a vote, otherwise None.
+    def removal_notice_for(self, group: Group, sender: NodeId) -> sharded_pb2.Members | None:
+        """Return the message that tells ``sender`` that it was removed from the group.
 
-        The sender ignores it if it knows a newer configuration.
+        This is the response to a vote request from a non-member. Return None if ``sender`` is a
+        member, or if this node cannot be sure of the membership. The sender ignores the message if
+        it knows a newer configuration.
         """
-        members = settled(group)
-        if members is None or sender in members.members or not group.holds:
+        members = stable_configuration(group)
+        if members is None or sender in members.members or not group.is_member:
             return None
-        return _message(group, members)
+        return _members_message(group, members)
 
-    def follow(self) -> None:
-        """Move the groups that this node leads towards their target placement."""
+    def reconcile_placement(self) -> None:
+        """Add and remove replicas of the groups this node leads, towards their target placement."""
         first = self._groups.first
         now_ns = self._groups.now.monotonic_ns
-        self._hear_first()
-        for group in self._groups.awake:
+        self._refresh_from_first_range()
+        for group in self._groups.awake_groups:
             # A peer that still needs this node's vote wakes the group with its request.
-            if group.dismissed and not group.requests:
+            if group.is_removed and not group.pending_requests:
                 self._groups.put_to_sleep(group)
-        cluster = Configuration.of(self.known.configuration)
-        if now_ns < self._look_due_ns or not cluster.voters:
+        cluster = Configuration.from_message(self.latest_members.configuration)
+        if now_ns < self._check_due_ns or not cluster.voters:
             # After a restart during a change the membership may be unknown, which is not the same
             # as empty.
             return
-        self._look_due_ns = now_ns + LOOK_NS
+        self._check_due_ns = now_ns + PLACEMENT_CHECK_INTERVAL_NS
         # A removed node may still lead a group: monitor it until another node takes over.
-        leaders = (group.core.known_leader for group in self._groups if group.holds)
+        leaders = (group.core.known_leader for group in self._groups if group.is_member)
         nodes = dict.fromkeys((*cluster.members, *leaders))
-        self._peers.keep((node for node in nodes if node not in ("", self._groups.node)), now_ns)
+        self._peers.set_monitored_nodes(
+            (node for node in nodes if node not in ("", self._groups.node)), now_ns
+        )
         for group in self._groups:
             # This node may have been removed while it was paused, and a sleeping group would never
             # find out.
-            follows = group.holds and group.core.leader is None
-            if follows and self._groups.node not in self.owners(group).members:
-                if group.asleep:
+            follows = group.is_member and group.core.leader is None
+            if follows and self._groups.node not in self.placement_of(group).members:
+                if group.is_asleep:
                     self._groups.wake(group)
-                elif group.core.is_forgotten_learner(group.now(self._groups.now)):
+                elif group.core.is_orphaned_learner(group.now(self._groups.now)):
                     # A learner requests no votes, so no peer reports its removal to it.
-                    group.dismissed = True
-        for group in self._groups.led:
-            members, target = settled(group), owners(group.name, cluster, self._replicas)
+                    group.is_removed = True
+        for group in self._groups.led_groups:
+            members, target = (
+                stable_configuration(group),
+                target_placement(group.name, cluster, self._replicas),
+            )
             if group is first or members == target:
                 continue
-            command = None if members is None else step(members, target)
+            command = None if members is None else next_membership_command(members, target)
             if members is None or command is not None:
-                self._look_due_ns = 0
+                self._check_due_ns = 0
             if command is not None:
-                self._command(group, command)
+                self._submit_command(group, command)
 
-    def _hear_first(self) -> None:
-        members = settled(self._groups.first)
+    def _refresh_from_first_range(self) -> None:
+        members = stable_configuration(self._groups.first)
         if members is not None:
-            self.hear(_message(self._groups.first, members))
+            self.on_members_message(_members_message(self._groups.first, members))
 
     @property
-    def followed(self) -> bool:
+    def is_placement_complete(self) -> bool:
         """Whether all groups have their target placement, as far as this node knows."""
-        return not self._lacks_groups and all(map(self._follows, self._groups))
+        return not self._is_missing_assigned_range and all(
+            map(self._has_target_placement, self._groups)
+        )
 
-    def relies_on(self, node: NodeId) -> bool:
+    def has_unfinished_change_with_voter(self, node: NodeId) -> bool:
         """Whether ``node`` is a voter of a group that has not yet adopted the last change.
 
         Such a group may be under-replicated, and lose its majority without ``node``.
         """
-        self._hear_first()
-        return self._lacks_groups or any(
-            node in group.core.replica.configuration.all_voters and not self._follows(group)
+        self._refresh_from_first_range()
+        return self._is_missing_assigned_range or any(
+            node in group.core.replica.configuration.all_voters
+            and not self._has_target_placement(group)
             for group in self._groups
         )
 
-    def _follows(self, group: Group) -> bool:
-        members = settled(group)
-        return not group.holds or (
-            members is not None and step(members, self.owners(group)) is None
+    def _has_target_placement(self, group: Group) -> bool:
+        members = stable_configuration(group)
+        return not group.is_member or (
+            members is not None
+            and next_membership_command(members, self.placement_of(group)) is None
         )
 
     @property
-    def _lacks_groups(self) -> bool:
+    def _is_missing_assigned_range(self) -> bool:
         """Whether a range is placed on this node but has not been replicated to it yet.
 
         The end of one range is the first key of the next, which is also the name of that group.
         """
-        cluster = Configuration.of(self.known.configuration)
-        names = {group.keys.end for group in self._groups if group.holds and group.keys is not None}
+        cluster = Configuration.from_message(self.latest_members.configuration)
+        names = {
+            group.keys.end for group in self._groups if group.is_member and group.keys is not None
+        }
         return any(
-            ((group := self._groups.named(name)) is None or group.keys is None)
-            and self._groups.node in owners(name, cluster, self._replicas).members
+            ((group := self._groups.find_by_name(name)) is None or group.keys is None)
+            and self._groups.node in target_placement(name, cluster, self._replicas).members
             for name in names
             if name is not None
         )
 
 
-def _message(group: Group, members: Configuration) -> sharded_pb2.Members:
+def _members_message(group: Group, members: Configuration) -> sharded_pb2.Members:
     index = group.core.replica.configurations.latest_index
-    return sharded_pb2.Members(group=group.name, index=index, configuration=members.message())
+    return sharded_pb2.Members(group=group.name, index=index, configuration=members.to_message())

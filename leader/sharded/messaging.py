@@ -2,72 +2,85 @@
 
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
-from leader.sharded.peers import Peers
+from leader.sharded.peers import FailureDetector
 from leader.v1.sharded_pb2 import RangeCommand, Transaction
 from replication.protocol import NodeId
 
 
-class Letters:
-    """Outbox of transaction steps, sent with the next flush.
+class TransactionOutbox:
+    """Queues two-phase commit messages (steps) until the next flush.
 
-    A step that a node sends to itself is delivered in its next turn. Only then is the state that
-    the step depends on durable, as it is when other nodes receive it.
+    A message that a node sends to itself is also delivered only after the flush. By then the state
+    that it depends on is durable, as it is when other nodes receive a message.
     """
 
-    def __init__(self, groups: Groups, peers: Peers) -> None:
+    def __init__(self, groups: Groups, peers: FailureDetector) -> None:
         self._groups = groups
         self._peers = peers
-        self._written: list[tuple[NodeId, Transaction]] = []
-        self._own: list[Transaction] = []
+        self._outgoing: list[tuple[NodeId, Transaction]] = []
+        self._local_steps: list[Transaction] = []
 
-    def to(self, node: NodeId, step: Transaction) -> None:
-        """Send a step to one node."""
-        self._written.append((node, step))
+    def send_to_node(self, node: NodeId, step: Transaction) -> None:
+        """Queue a two-phase commit message for one node."""
+        self._outgoing.append((node, step))
 
-    def to_leaders(self, step: Transaction, everybody: bool = False) -> None:
-        """Send a step to the leaders of its keys' ranges; broadcast it if one is unknown."""
-        self._to({self._leader(self._groups.of(lock.key)) for lock in step.locks}, step, everybody)
+    def send_to_leaders(self, step: Transaction, broadcast: bool = False) -> None:
+        """Queue a two-phase commit message for the leaders of the ranges that hold its keys.
 
-    def to_decider(self, step: Transaction) -> None:
-        """Send a step to the leader of the coordinating range."""
-        group = self._groups.named(step.group)
-        self._to({"" if group is None else self._leader(group)}, step)
+        The message goes to all nodes if ``broadcast`` is true or one of those leaders is unknown.
+        """
+        self._send_to_nodes(
+            {self._known_leader(self._groups.group_for_key(lock.key)) for lock in step.locks},
+            step,
+            broadcast,
+        )
 
-    def _to(self, nodes: set[NodeId], step: Transaction, everybody: bool = False) -> None:
-        if everybody or "" in nodes:
+    def send_to_coordinator(self, step: Transaction) -> None:
+        """Queue a two-phase commit message for the leader of the coordinating range."""
+        group = self._groups.find_by_name(step.group)
+        self._send_to_nodes({"" if group is None else self._known_leader(group)}, step)
+
+    def _send_to_nodes(
+        self, nodes: set[NodeId], step: Transaction, broadcast: bool = False
+    ) -> None:
+        if broadcast or "" in nodes:
             nodes = {self._groups.node, *self._peers}
         for node in sorted(nodes):
-            self.to(node, step)
+            self.send_to_node(node, step)
 
-    def _leader(self, group: Group) -> NodeId:
-        return group.core.known_leader if group.holds else ""
+    def _known_leader(self, group: Group) -> NodeId:
+        return group.core.known_leader if group.is_member else ""
 
-    def log(self, group: Group, step: Transaction) -> bool:
-        """Append a step to the log of a range; return False if this node cannot append now.
+    def append_to_log(self, group: Group, step: Transaction) -> bool:
+        """Append a two-phase commit message to a range's log; return whether it was appended.
 
-        In that case the step will be resent.
+        It is not appended if this node does not lead the range or is rejecting writes. The sender
+        then resends the message later.
         """
         leader = group.core.leader
-        if leader is None or leader.refusal() is not None:
+        if leader is None or leader.write_rejection_error() is not None:
             return False
         self._groups.wake(group)
         leader.append_extension(RangeCommand(transaction=step).SerializeToString())
-        self._groups.take(group, [])
+        self._groups.collect_effects(group, [])
         return True
 
-    def take(self) -> list[tuple[NodeId, Transaction]]:
-        """Empty the outbox: return the steps for other nodes, and queue those for this node."""
-        written, self._written = self._written, []
+    def take_remote_steps(self) -> list[tuple[NodeId, Transaction]]:
+        """Remove and return the queued messages for other nodes, as (recipient, message).
+
+        Messages that this node sent to itself are kept for ``take_local_steps``.
+        """
+        written, self._outgoing = self._outgoing, []
         node = self._groups.node
-        self._own += [step for to, step in written if to == node]
+        self._local_steps += [step for to, step in written if to == node]
         return [(to, step) for to, step in written if to != node]
 
     @property
-    def waiting(self) -> bool:
-        """Whether steps that this node sent to itself await delivery."""
-        return bool(self._own)
+    def has_local_steps(self) -> bool:
+        """Whether two-phase commit messages that this node sent to itself await delivery."""
+        return bool(self._local_steps)
 
-    def take_own(self) -> list[Transaction]:
-        """Return the steps that this node sent to itself before the last flush."""
-        own, self._own = self._own, []
+    def take_local_steps(self) -> list[Transaction]:
+        """Take the transaction messages this node sent itself before the last flush."""
+        own, self._local_steps = self._local_steps, []
         return own

@@ -1,24 +1,24 @@
-"""Batches the effects of all groups in a turn into one message per peer and a single write."""
+"""Merges the effects of all Raft groups into batched messages and a single disk write."""
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from leader.sharded.store import shared
+from leader.sharded.store import prefix_writes_with_group
 from leader.v1 import raft_pb2, sharded_pb2
 from replication.protocol import Effect, NodeId, Persist, Send, Write
 
 
-class Post:
-    """The messages of one turn, one for each receiver."""
+class MessageBatch:
+    """Outgoing messages of one flush, combined into a single message per recipient."""
 
-    def __init__(self, life: int) -> None:
-        self._life = life
+    def __init__(self, boot_number: int) -> None:
+        self._boot_number = boot_number
         self._messages: dict[NodeId, sharded_pb2.ShardedMessage] = {}
 
-    def to(self, node: NodeId) -> sharded_pb2.ShardedMessage:
+    def message_for(self, node: NodeId) -> sharded_pb2.ShardedMessage:
         """Return the message for ``node``, which the caller fills in."""
         message = self._messages.get(node)
         if message is None:
-            message = self._messages[node] = sharded_pb2.ShardedMessage(life=self._life)
+            message = self._messages[node] = sharded_pb2.ShardedMessage(life=self._boot_number)
         return message
 
     def effects(self) -> list[Effect]:
@@ -26,46 +26,49 @@ class Post:
         return [Send(node, message) for node, message in self._messages.items()]
 
 
-def join(
+def merge_effects(
     turns: Iterable[tuple[str, Sequence[Effect]]],
-    life: int,
+    boot_number: int,
     sleeps: Mapping[NodeId, Sequence[sharded_pb2.Sleep]],
-    everybody: Iterable[NodeId] = (),
+    heartbeat_recipients: Iterable[NodeId] = (),
     heartbeat: sharded_pb2.ShardedMessage | None = None,
-    dismissals: Iterable[tuple[NodeId, sharded_pb2.Members]] = (),
-    letters: Iterable[tuple[NodeId, sharded_pb2.Transaction]] = (),
+    removal_notices: Iterable[tuple[NodeId, sharded_pb2.Members]] = (),
+    transaction_steps: Iterable[tuple[NodeId, sharded_pb2.Transaction]] = (),
 ) -> list[Effect]:
-    """Merge the effects of the named groups, preserving the order that each group relies on.
+    """Merge the effects of several Raft groups into batched messages and one disk write.
 
-    Effects that precede a group's first write are emitted at once, so entries are replicated while
-    the leader writes them. The rest wait for the combined write: one sync for many groups. The
-    nodes in ``everybody`` get the node's ``heartbeat``, piggybacked on other messages if there are
-    any. ``dismissals`` notify nodes of their removal from a group; ``letters`` are transaction
-    steps.
+    ``turns`` holds the name and the effects of each group. Effects that precede a group's first
+    write are emitted before the combined write, so entries are replicated while the leader writes
+    them. The other effects follow the combined write, which needs one sync for all groups.
+
+    The nodes in ``heartbeat_recipients`` get this node's ``heartbeat``, piggybacked on other
+    messages if there are any. ``sleeps`` announces groups that go to sleep, ``removal_notices``
+    tells nodes that they were removed from a group, and ``transaction_steps`` holds two-phase
+    commit messages.
     """
     writes: list[Write] = []
-    before, after = Post(life), Post(life)
+    before, after = MessageBatch(boot_number), MessageBatch(boot_number)
     others_before: list[Effect] = []
     others_after: list[Effect] = []
     for name, effects in turns:
         post, others = before, others_before
         for effect in effects:
             if isinstance(effect, Persist):
-                writes += shared(name, effect.writes)
+                writes += prefix_writes_with_group(name, effect.writes)
                 post, others = after, others_after
             elif isinstance(effect, Send):
                 assert isinstance(effect.message, raft_pb2.RaftMessage), "expected a RaftMessage"
-                post.to(effect.to).groups.add(group=name, message=effect.message)
+                post.message_for(effect.to).groups.add(group=name, message=effect.message)
             else:
                 others.append(effect)
     for node, notices in sleeps.items():
-        after.to(node).sleeps.extend(notices)
-    for node in everybody:
-        before.to(node).MergeFrom(heartbeat or sharded_pb2.ShardedMessage())
-    for node, dismissal in dismissals:
-        after.to(node).members.append(dismissal)
-    for node, step in letters:
-        after.to(node).transactions.append(step)
+        after.message_for(node).sleeps.extend(notices)
+    for node in heartbeat_recipients:
+        before.message_for(node).MergeFrom(heartbeat or sharded_pb2.ShardedMessage())
+    for node, dismissal in removal_notices:
+        after.message_for(node).members.append(dismissal)
+    for node, step in transaction_steps:
+        after.message_for(node).transactions.append(step)
     result = others_before + before.effects()
     if writes:
         result.append(Persist(writes))

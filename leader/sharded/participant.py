@@ -5,9 +5,9 @@ from functools import partial
 
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
-from leader.sharded.locks import name_of, step_of
-from leader.sharded.messaging import Letters
-from leader.sharded.queue import Queue
+from leader.sharded.locks import make_transaction_message, transaction_id_of
+from leader.sharded.messaging import TransactionOutbox
+from leader.sharded.queue import LockWaitQueue
 from leader.v1.sharded_pb2 import Lock, Transaction
 from replication.protocol import NodeId
 
@@ -15,49 +15,57 @@ from replication.protocol import NodeId
 class Participant:
     """Prepares, commits and aborts transactions in the ranges that this node leads."""
 
-    def __init__(self, groups: Groups, letters: Letters, queue: Queue) -> None:
+    def __init__(self, groups: Groups, outbox: TransactionOutbox, queue: LockWaitQueue) -> None:
         self._groups = groups
-        self._letters = letters
+        self._outbox = outbox
         self._queue = queue
 
     def prepare(self, step: Transaction) -> None:
-        """Lock the step's keys in the range of its last key, if this node leads that range.
+        """Handle a PREPARE message: lock its keys in the range that holds its largest key.
 
-        Keys are thus locked in one global order, however the ranges have been split.
+        Nothing happens unless this node leads that range. Starting with the largest key locks all
+        keys in one global order, however the ranges have been split.
         """
-        group = self._groups.of(step.locks[-1].key)
-        locks, leader = self._here(step, group), group.core.leader
+        group = self._groups.group_for_key(step.locks[-1].key)
+        locks, leader = self._locks_in_range(step, group), group.core.leader
         if leader is None or not locks or locks[-1] != step.locks[-1]:
             return
-        part, name, keys = _of_range(step, locks), name_of(step), [lock.key for lock in locks]
+        part, name, keys = (
+            _restrict_message_to_locks(step, locks),
+            transaction_id_of(step),
+            [lock.key for lock in locks],
+        )
         if name not in group.machine.transactions.prepared:
             written = {write.key for write in step.request.writes}
-            claimed = (key for key in keys if self._queue.claimed(key, name))
-            key = group.machine.transactions.met(keys, written) or next(claimed, None)
+            claimed = (key for key in keys if self._queue.is_reserved(key, name))
+            key = group.machine.transactions.find_locked_key(keys, written) or next(claimed, None)
             if key is not None:
-                self._queue.add(name, key, key in written, partial(self.prepare, part))
+                self._queue.add_waiter(name, key, key in written, partial(self.prepare, part))
                 return
-        if self._letters.log(group, part):
-            self._queue.claim(name, keys, leader.term)
+        if self._outbox.append_to_log(group, part):
+            self._queue.reserve_keys(name, keys, leader.term)
             for key in keys:
-                group.load.note(key)
+                group.load.record_request(key)
 
-    def _here(self, step: Transaction, group: Group) -> list[Lock]:
-        """Return the step's locks in the group's range; none unless this node leads it."""
+    def _locks_in_range(self, step: Transaction, group: Group) -> list[Lock]:
+        """Return the message's locks in the group's key range; empty unless this node leads it."""
         keys = group.keys
         if group.core.leader is None or keys is None:
             return []
         return [lock for lock in step.locks if lock.key in keys]
 
-    def finish(self, sender: NodeId, step: Transaction) -> None:
-        """Log a commit or an abort, or acknowledge a commit that is already applied."""
-        name = name_of(step)
-        self._queue.drop(name)
-        for group in dict.fromkeys(self._groups.of(lock.key) for lock in step.locks):
-            locks = self._here(step, group)
+    def commit_or_abort(self, sender: NodeId, step: Transaction) -> None:
+        """Append a COMMIT or ABORT to the log of each affected range that this node leads.
+
+        If a range has already applied the commit, acknowledge it to ``sender`` instead.
+        """
+        name = transaction_id_of(step)
+        self._queue.remove_waiter(name)
+        for group in dict.fromkeys(self._groups.group_for_key(lock.key) for lock in step.locks):
+            locks = self._locks_in_range(step, group)
             prepared = group.machine.transactions.prepared.get(name)
-            if prepared is not None and prepared.is_meant(locks):
-                self._letters.log(group, _of_range(step, locks))
+            if prepared is not None and prepared.matches_locks(locks):
+                self._outbox.append_to_log(group, _restrict_message_to_locks(step, locks))
             elif (
                 locks
                 and step.step == Transaction.STEP_COMMIT
@@ -65,28 +73,32 @@ class Participant:
             ):
                 # This node has applied the PREPARE and the lock is gone, so the commit is applied
                 # too.
-                self._letters.to(sender, step_of(name, Transaction.STEP_DONE, locks))
+                self._outbox.send_to_node(
+                    sender, make_transaction_message(name, Transaction.STEP_DONE, locks)
+                )
 
-    def tend(self) -> None:
+    def on_heartbeat(self) -> None:
         """On every heartbeat, ask the coordinators for the outcome of prepared transactions."""
-        for group in self._groups.led:
+        for group in self._groups.led_groups:
             for name, prepared in group.machine.transactions.prepared.items():
-                self._letters.to_decider(step_of(name, Transaction.STEP_ASK, prepared.step.locks))
+                self._outbox.send_to_coordinator(
+                    make_transaction_message(name, Transaction.STEP_ASK, prepared.step.locks)
+                )
 
-    def answer(self) -> None:
-        """Send the results of the PREPARE entries that were applied in this turn."""
-        for group, _ in self._groups.turns:
-            for answer in group.machine.transactions.take_answers():
-                self._queue.settle(name_of(answer))
+    def send_prepare_results(self) -> None:
+        """Send the coordinators the results of the PREPARE entries applied in this flush."""
+        for group, _ in self._groups.turn_effects:
+            for answer in group.machine.transactions.take_prepare_results():
+                self._queue.release_keys(transaction_id_of(answer))
                 if group.core.leader is None:
                     continue
                 retry = answer.step == Transaction.STEP_PREPARE  # lost to a lock or a split
-                self._letters.to(self._groups.node if retry else answer.node, answer)
+                self._outbox.send_to_node(self._groups.node if retry else answer.node, answer)
 
 
-def _of_range(step: Transaction, locks: Iterable[Lock]) -> Transaction:
-    """Return a step for the keys of one range."""
-    part = step_of(name_of(step), step.step, locks)
+def _restrict_message_to_locks(step: Transaction, locks: Iterable[Lock]) -> Transaction:
+    """Return a copy of a two-phase commit message that contains only the given ``locks``."""
+    part = make_transaction_message(transaction_id_of(step), step.step, locks)
     part.node = step.node
     if step.HasField("request"):
         part.request.CopyFrom(step.request)

@@ -9,58 +9,63 @@ from replication.protocol import NodeId
 @dataclass(slots=True)
 class _Peer:
     heard_ns: int
-    life: int = 0  # identifies the peer's process lifetime; 0: no message received yet
+    boot_number: int = 0  # identifies the peer's process lifetime; 0: no message received yet
     ranges_led: int = 0
 
 
-class Peers:
-    """Liveness of the other nodes. Times are on this node's clock."""
+class FailureDetector:
+    """Suspects other nodes of having failed when no message arrives from them for a timeout."""
 
     def __init__(self, nodes: Iterable[NodeId], silence_ns: int, now_ns: int) -> None:
-        """A peer is suspected (``silent``) after ``silence_ns`` without a message."""
-        self._silence_ns = silence_ns
-        self._of: dict[NodeId, _Peer] = {}
-        self.silent: set[NodeId] = set()
-        self.keep(nodes, now_ns)
+        """Monitor ``nodes``, and suspect each after ``silence_ns`` without a message from it."""
+        self._timeout_ns = silence_ns
+        self._by_node: dict[NodeId, _Peer] = {}
+        self.suspected: set[NodeId] = set()
+        self.set_monitored_nodes(nodes, now_ns)
 
     def __iter__(self) -> Iterator[NodeId]:
-        return iter(self._of)
+        return iter(self._by_node)
 
-    def keep(self, nodes: Iterable[NodeId], now_ns: int) -> None:
+    def set_monitored_nodes(self, nodes: Iterable[NodeId], now_ns: int) -> None:
         """Monitor exactly ``nodes``, keeping the state of those that are already known."""
-        self._of = {node: self._of.get(node) or _Peer(now_ns) for node in nodes}
-        self.silent &= self._of.keys()
+        self._by_node = {node: self._by_node.get(node) or _Peer(now_ns) for node in nodes}
+        self.suspected &= self._by_node.keys()
 
-    def unheard_ns(self, node: NodeId, now_ns: int) -> int:
+    def time_since_contact_ns(self, node: NodeId, now_ns: int) -> int:
         """Return how long ``node`` has been silent."""
-        return now_ns - self._of[node].heard_ns
+        return now_ns - self._by_node[node].heard_ns
 
-    def heard(self, node: NodeId, life: int, now_ns: int) -> int | None:
-        """Record a message; return the gap if ``node`` was suspected or restarted, else None."""
-        peer = self._of.get(node)
+    def record_contact(self, node: NodeId, boot_number: int, now_ns: int) -> int | None:
+        """Record a message from ``node``, and detect whether it is back after an outage.
+
+        If the node was suspected or has restarted, return how long it was silent, in ns. Otherwise
+        return None.
+        """
+        peer = self._by_node.get(node)
         if peer is None:
             return None  # not a member
         gone_ns = now_ns - peer.heard_ns
-        gone = node in self.silent or peer.life not in (0, life)
-        self.silent.discard(node)
-        peer.heard_ns, peer.life = now_ns, life
+        gone = node in self.suspected or peer.boot_number not in (0, boot_number)
+        self.suspected.discard(node)
+        peer.heard_ns, peer.boot_number = now_ns, boot_number
         return gone_ns if gone else None
 
-    def note_led(self, node: NodeId, ranges: int) -> None:
+    def record_ranges_led(self, node: NodeId, ranges: int) -> None:
         """Note how many ranges a peer leads."""
-        if node in self._of:
-            self._of[node].ranges_led = ranges
+        if node in self._by_node:
+            self._by_node[node].ranges_led = ranges
 
-    def led_by(self, node: NodeId) -> int:
+    def ranges_led_by(self, node: NodeId) -> int:
         """Return how many ranges a peer last reported leading."""
-        return self._of[node].ranges_led if node in self._of else 0
+        return self._by_node[node].ranges_led if node in self._by_node else 0
 
-    def fallen_silent(self, now_ns: int) -> list[NodeId]:
+    def detect_failures(self, now_ns: int) -> list[NodeId]:
         """Return the peers that have become suspected since the last call."""
         suspected = [
             node
-            for node in self._of
-            if node not in self.silent and self.unheard_ns(node, now_ns) >= self._silence_ns
+            for node in self._by_node
+            if node not in self.suspected
+            and self.time_since_contact_ns(node, now_ns) >= self._timeout_ns
         ]
-        self.silent.update(suspected)
+        self.suspected.update(suspected)
         return suspected

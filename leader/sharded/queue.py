@@ -8,49 +8,57 @@ from leader.sharded.groups import Groups
 
 
 @dataclass(slots=True)
-class _Waiting:
+class _Waiter:
     key: str
     writes: bool
-    again: Callable[[], None]
-    late_ns: int | None  # when to retry even if the key is still locked
+    retry: Callable[[], None]
+    retry_by_ns: int | None  # when to retry even if the key is still locked
 
 
-class Queue:
-    """Waiters by name: a tuple for a transaction, a number for a request."""
+class LockWaitQueue:
+    """Requests and transactions that wait for a locked key, and are retried once it is free.
+
+    A waiter is named by its transaction ID (a tuple) or its request ID (a number).
+    """
 
     def __init__(self, groups: Groups) -> None:
         self._groups = groups
-        self._waiting: dict[Hashable, _Waiting] = {}
-        self._free: list[Callable[[], None]] = []
+        self._waiting: dict[Hashable, _Waiter] = {}
+        self._ready_retries: list[Callable[[], None]] = []
         # Keys about to be locked by a PREPARE of the given term that is logged but not yet applied.
-        self._claims: dict[str, tuple[Hashable, Term]] = {}
+        self._reservations: dict[str, tuple[Hashable, Term]] = {}
 
-    def add(
+    def add_waiter(
         self,
         name: Hashable,
         key: str,
         writes: bool,
-        again: Callable[[], None],
-        late_ns: int | None = None,
+        retry: Callable[[], None],
+        retry_by_ns: int | None = None,
     ) -> None:
-        """Call ``again`` in the turn after ``key`` becomes free, or after ``late_ns``."""
-        self._waiting[name] = _Waiting(key, writes, again, late_ns)
+        """Schedule ``retry`` to run once ``key`` is unlocked or ``retry_by_ns`` has passed."""
+        self._waiting[name] = _Waiter(key, writes, retry, retry_by_ns)
 
-    def drop(self, name: Hashable) -> None:
+    def remove_waiter(self, name: Hashable) -> None:
         """Remove a waiter, if present."""
         self._waiting.pop(name, None)
 
-    def claim(self, name: Hashable, keys: list[str], term: Term) -> None:
-        """Reserve ``keys``, so that other transactions wait until this PREPARE is applied."""
-        self._claims.update(dict.fromkeys(keys, (name, term)))
+    def reserve_keys(self, name: Hashable, keys: list[str], term: Term) -> None:
+        """Reserve ``keys`` for the transaction ``name`` until its PREPARE entry is applied.
 
-    def settle(self, name: Hashable) -> None:
+        Other transactions wait for reserved keys as if they were already locked.
+        """
+        self._reservations.update(dict.fromkeys(keys, (name, term)))
+
+    def release_keys(self, name: Hashable) -> None:
         """Release the keys that ``name`` has reserved."""
-        self._claims = {key: claim for key, claim in self._claims.items() if claim[0] != name}
+        self._reservations = {
+            key: claim for key, claim in self._reservations.items() if claim[0] != name
+        }
 
-    def claimed(self, key: str, name: Hashable) -> bool:
+    def is_reserved(self, key: str, name: Hashable) -> bool:
         """Return whether another transaction has reserved ``key`` in the current term."""
-        claim, leader = self._claims.get(key), self._groups.of(key).core.leader
+        claim, leader = self._reservations.get(key), self._groups.group_for_key(key).core.leader
         return (
             claim is not None
             and claim[0] != name
@@ -58,28 +66,31 @@ class Queue:
             and (claim[1] == leader.term)
         )
 
-    def look(self) -> None:
-        """Mark the waiters that can be retried. Called at the end of every turn."""
+    def mark_ready_waiters(self) -> None:
+        """Mark the waiters whose key is free or whose time is up; called in every flush."""
         now_ns = self._groups.now.monotonic_ns
         for name, waiter in [*self._waiting.items()]:
-            late = waiter.late_ns is not None and waiter.late_ns <= now_ns
-            if late or self._is_free(name, waiter):
+            late = waiter.retry_by_ns is not None and waiter.retry_by_ns <= now_ns
+            if late or self._is_unblocked(name, waiter):
                 del self._waiting[name]
-                self._free.append(waiter.again)
+                self._ready_retries.append(waiter.retry)
 
-    def _is_free(self, name: Hashable, each: _Waiting) -> bool:
-        transactions = self._groups.of(each.key).machine.transactions
-        if transactions.met((each.key,), (each.key,) if each.writes else ()) is not None:
+    def _is_unblocked(self, name: Hashable, waiter: _Waiter) -> bool:
+        transactions = self._groups.group_for_key(waiter.key).machine.transactions
+        if (
+            transactions.find_locked_key((waiter.key,), (waiter.key,) if waiter.writes else ())
+            is not None
+        ):
             return False
-        return not isinstance(name, tuple) or not self.claimed(each.key, name)
+        return not isinstance(name, tuple) or not self.is_reserved(waiter.key, name)
 
     @property
-    def ready(self) -> bool:
+    def has_ready_waiters(self) -> bool:
         """Whether any waiter is ready to be retried."""
-        return bool(self._free)
+        return bool(self._ready_retries)
 
-    def go_on(self) -> None:
+    def retry_ready_waiters(self) -> None:
         """Retry the ready waiters. The first one may lock the key again."""
-        retries, self._free = self._free, []
+        retries, self._ready_retries = self._ready_retries, []
         for retry in retries:
             retry()

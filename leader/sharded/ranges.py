@@ -24,8 +24,8 @@ from leader.raft.replica import HARD_STATE
 from leader.raft.settings import RaftSettings
 from leader.raft.snapshots import SNAPSHOT, SPACE, chunk_key
 from leader.raft.state_machine import Outcome, StateMachine
-from leader.raft.writes import Command, versions_of
-from leader.sharded.locks import Locked, Transactions, all_keys, name_of
+from leader.raft.writes import Command, versions_written_by
+from leader.sharded.locks import KeyLocked, Transactions, sorted_transaction_keys, transaction_id_of
 from leader.v1 import raft_pb2, sharded_pb2
 from replication.errors import NotLeader
 from replication.protocol import NodeId, Put
@@ -34,7 +34,7 @@ from replication.v1 import storage_pb2
 
 @dataclass(frozen=True, slots=True)
 class KeyRange:
-    """The keys from ``start`` (inclusive) to ``end`` (exclusive; None: unbounded)."""
+    """The keys from ``start`` up to but excluding ``end``; unbounded if ``end`` is None."""
 
     start: str
     end: str | None = None
@@ -44,8 +44,8 @@ class KeyRange:
 
 
 @dataclass(slots=True)
-class Birth:
-    """The upper part of a range that was split by the entry of ``term`` at ``index``."""
+class SplitResult:
+    """The state of the new range that a split creates, and the split's position in the log."""
 
     machine: "RangeMachine"
     term: Term
@@ -54,7 +54,7 @@ class Birth:
 
 
 class RangeMachine(StateMachine):
-    """The keys of one range."""
+    """The Raft state machine of one key range, with support for splits and transaction locks."""
 
     transactions_type: ClassVar[type[Transactions]] = Transactions
 
@@ -65,95 +65,101 @@ class RangeMachine(StateMachine):
         self._settings = settings
         self.keys = keys  # None: unknown until a snapshot arrives
         self._members = members
-        self._births: list[Birth] = []
+        self._splits: list[SplitResult] = []
         self.transactions = self.transactions_type()
 
-    def take_births(self) -> list[Birth]:
+    def take_splits(self) -> list[SplitResult]:
         """Return the ranges that were split off this one since the last call."""
-        births, self._births = self._births, []
+        births, self._splits = self._splits, []
         return births
 
     def apply(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
-        """Apply the next entry: a command of Raft's own state machine, or of a range."""
+        """Apply the next log entry, and return its outcome.
+
+        Ordinary entries are applied as in plain Raft. An entry with an extension is either a range
+        split or a step of two-phase commit.
+        """
         if not entry.extension:
             outcome = super().apply(index, entry)
             if entry.HasField("configuration"):
                 self._members = entry.configuration
             return outcome
-        outcome = self._advance(index, entry)
+        outcome = self._advance_to_entry(index, entry)
         command = sharded_pb2.RangeCommand.FromString(entry.extension)
         step = command.transaction
         if not command.HasField("transaction"):
-            self._split(command.at, entry.term)
+            self._apply_split(command.at, entry.term)
         elif entry.HasField("transact"):
-            return self._decide(outcome, entry.transact, step)
+            return self._apply_decision(outcome, entry.transact, step)
         elif step.step == sharded_pb2.Transaction.STEP_PREPARE:
-            self.transactions.prepare(index, step, self._here, self._versions)
+            self.transactions.prepare(index, step, self._key_range, self._versions)
         elif step.step == sharded_pb2.Transaction.STEP_DONE:
-            self.transactions.forget(step)
+            self.transactions.acknowledge_commit(step)
         else:
-            self.transactions.finish(step, self._here, self._versions)
+            self.transactions.commit_or_abort(step, self._key_range, self._versions)
         return outcome
 
     @property
-    def _here(self) -> KeyRange:
+    def _key_range(self) -> KeyRange:
         assert self.keys is not None, "a group without a key range cannot apply entries"
         return self.keys
 
-    def image(self) -> "RangeMachine":
-        """See ``StateMachine``."""
-        image = super().image()
+    def shallow_copy(self) -> "RangeMachine":
+        """Return a shallow copy of the keys, sessions and transactions, for taking a snapshot."""
+        image = super().shallow_copy()
         assert isinstance(image, RangeMachine), "the copy must be a RangeMachine"
         image.transactions = self.transactions.copy()
         return image
 
     def chunks(self, chunk_bytes: int) -> Iterator[bytes]:
-        """Yield the range, its transactions, then its keys; see ``StateMachine``."""
-        keys = sharded_pb2.KeyRange(start=self._here.start, end=self._here.end)
+        """Yield serialised snapshot chunks: the range's bounds, its transactions, then its keys."""
+        keys = sharded_pb2.KeyRange(start=self._key_range.start, end=self._key_range.end)
         yield raft_pb2.SnapshotChunk(extension=keys.SerializeToString()).SerializeToString()
-        for step in self.transactions.steps():
-            more = sharded_pb2.KeyRange(start=keys.start, end=self._here.end, transactions=[step])
+        for step in self.transactions.snapshot_steps():
+            more = sharded_pb2.KeyRange(
+                start=keys.start, end=self._key_range.end, transactions=[step]
+            )
             yield raft_pb2.SnapshotChunk(extension=more.SerializeToString()).SerializeToString()
         yield from super().chunks(chunk_bytes)
 
-    def restored(self, snapshot: raft_pb2.Snapshot) -> None:
-        """See ``StateMachine``."""
-        super().restored(snapshot)
+    def finish_restore(self, snapshot: raft_pb2.Snapshot) -> None:
+        """Complete a restore by taking the index, time and members from the snapshot header."""
+        super().finish_restore(snapshot)
         self._members = snapshot.configuration
 
-    def _take(self, chunk: raft_pb2.SnapshotChunk) -> None:
+    def _load_chunk(self, chunk: raft_pb2.SnapshotChunk) -> None:
         if chunk.extension:
             keys = sharded_pb2.KeyRange.FromString(chunk.extension)
             self.keys = KeyRange(keys.start, keys.end if keys.HasField("end") else None)
             for step in keys.transactions:
                 self.transactions.restore(step)
-        super()._take(chunk)
+        super()._load_chunk(chunk)
 
-    def _once(self, outcome: Outcome, command: Command) -> Outcome:
+    def _apply_once(self, outcome: Outcome, command: Command) -> Outcome:
         if isinstance(command, storage_pb2.TransactRequest):
-            objection = self._objection_to(all_keys(command), command, outcome.term)
+            objection = self._access_error(sorted_transaction_keys(command), command, outcome.term)
         elif self.keys is None or command.key not in self.keys:
             objection = NotLeader("", outcome.term)
-        elif self.transactions.met((command.key,), (command.key,)) is not None:
-            objection = Locked(command.key, writes=True)
+        elif self.transactions.find_locked_key((command.key,), (command.key,)) is not None:
+            objection = KeyLocked(command.key, writes=True)
         else:
-            return super()._once(outcome, command)
+            return super()._apply_once(outcome, command)
         if objection is None:
-            return super()._once(outcome, command)
+            return super()._apply_once(outcome, command)
         outcome.refusal = objection
         return outcome
 
-    def _objection_to(
+    def _access_error(
         self, keys: list[str], command: storage_pb2.TransactRequest, term: Term
-    ) -> NotLeader | Locked | None:
-        """Return the error that keeps a transaction from using ``keys`` here, or None."""
-        if any(key not in self._here for key in keys):
+    ) -> NotLeader | KeyLocked | None:
+        """Return an error if one of ``keys`` is locked or outside this range; otherwise None."""
+        if any(key not in self._key_range for key in keys):
             return NotLeader("", term)
         written = {write.key for write in command.writes}
-        locked_key = self.transactions.met(keys, written)
-        return None if locked_key is None else Locked(locked_key, locked_key in written)
+        locked_key = self.transactions.find_locked_key(keys, written)
+        return None if locked_key is None else KeyLocked(locked_key, locked_key in written)
 
-    def _decide(
+    def _apply_decision(
         self, outcome: Outcome, command: storage_pb2.TransactRequest, step: sharded_pb2.Transaction
     ) -> Outcome:
         """Commit a transaction: apply this range's part, and record the decision for the others.
@@ -163,27 +169,27 @@ class RangeMachine(StateMachine):
         """
         conflicts = step.step == sharded_pb2.Transaction.STEP_REFUSED
         locked = {lock.key for lock in step.locks}
-        keys = [key for key in all_keys(command) if key not in locked]
+        keys = [key for key in sorted_transaction_keys(command) if key not in locked]
         if conflicts:
             keys = keys[:1]
-        outcome.refusal = self._objection_to(keys, command, outcome.term)
+        outcome.refusal = self._access_error(keys, command, outcome.term)
         if outcome.refusal is not None:
             return outcome
         checks = [] if conflicts else [check for check in command.checks if check.key in keys]
         own = storage_pb2.TransactRequest(write_id=command.write_id, checks=checks)
-        first = super()._once(outcome, own)
+        first = super()._apply_once(outcome, own)
         if first is not outcome or outcome.superseded or outcome.conflict:
             return first  # a duplicate, superseded, or a check failed in this range
         if conflicts:
             outcome.conflict, outcome.conflict_key = True, step.conflict_key
             return outcome
-        for key, version in versions_of(command):
+        for key, version in versions_written_by(command):
             if key in keys:
                 self._versions[key] = version
-        self.transactions.decided[name_of(step)] = step
+        self.transactions.decided[transaction_id_of(step)] = step
         return outcome
 
-    def _split(self, at: str, term: Term) -> None:
+    def _apply_split(self, at: str, term: Term) -> None:
         keys = self.keys
         if keys is None or at not in keys or at == keys.start:
             return  # an earlier split has already moved this key
@@ -195,31 +201,33 @@ class RangeMachine(StateMachine):
         upper._versions = {key: version for key, version in self._versions.items() if key >= at}
         self._versions = {key: version for key, version in self._versions.items() if key < at}
         self.keys = KeyRange(keys.start, at)
-        upper.transactions.prepared = self.transactions.within(upper._here)
-        self.transactions.prepared = self.transactions.within(self.keys)
-        self._births.append(Birth(upper, term, self.applied_index, self._members))
+        upper.transactions.prepared = self.transactions.prepared_in_range(upper._key_range)
+        self.transactions.prepared = self.transactions.prepared_in_range(self.keys)
+        self._splits.append(SplitResult(upper, term, self.applied_index, self._members))
 
 
-def first_state(birth: Birth, chunk_bytes: int, promised: tuple[Term, NodeId]) -> list[Put]:
+def initial_disk_state(
+    split: SplitResult, chunk_bytes: int, term_and_vote: tuple[Term, NodeId]
+) -> list[Put]:
     """Return the initial disk state of a new group: a snapshot followed by an empty log.
 
-    ``promised`` is the term and the vote that this node already has in the group, because peers
-    applied the split earlier and requested its vote. Both must be preserved.
+    ``term_and_vote`` is the term and the vote that this node already has in the group, because
+    peers applied the split earlier and requested its vote. Both must be preserved.
     """
-    machine, index = birth.machine, birth.index
+    machine, index = split.machine, split.index
     chunks = list(machine.chunks(chunk_bytes))
     header = raft_pb2.Snapshot(
         index=index,
-        term=birth.term,
-        configuration=birth.members,
+        term=split.term,
+        configuration=split.members,
         cluster_time_ms=machine.time_ms,
         chunks=len(chunks),
         bytes=sum(map(len, chunks)),
     )
     for data in chunks:
         header.checksum = crc32(data, header.checksum)
-    term, vote = promised if promised[0] >= birth.term else (birth.term, "")
-    start = raft_pb2.LogStart(index=index, term=birth.term)
+    term, vote = term_and_vote if term_and_vote[0] >= split.term else (split.term, "")
+    start = raft_pb2.LogStart(index=index, term=split.term)
     return [
         Put(META, HARD_STATE, raft_pb2.HardState(term=term, vote=vote).SerializeToString()),
         Put(META, LOG_START, start.SerializeToString()),

@@ -38,7 +38,7 @@ class ShardedSettings(RaftSettings):
             if getattr(self, name) < 0:
                 yield f"{name.removesuffix('_ns')} is negative, expected 0 or more"
         if self.count_ns < 1:
-            yield f"count is {self.count_ns}, expected more than 0"
+            yield f"count (the window for request rates) is {self.count_ns}, expected more than 0"
         if self.ranges_max < len(self.first_keys):
             given = len(self.first_keys)
             yield f"ranges_max is {self.ranges_max}, but split_at creates {given} ranges"
@@ -49,7 +49,10 @@ class ShardedSettings(RaftSettings):
                 f"{HEARTBEATS_BEFORE_SLEEP} x heartbeat = {least_ns / 1e6:g}ms"
             )
         if self.priority:
-            yield f'priority is "{self.priority}", expected no value: every node leads some ranges'
+            yield (
+                f'priority is "{self.priority}", but sharded Raft does not support it, '
+                "because every node leads some ranges"
+            )
 
     @property
     def first_keys(self) -> list[str]:

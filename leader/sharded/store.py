@@ -9,11 +9,11 @@ from collections.abc import Iterable, Iterator
 from leader.raft import log, snapshots
 from replication.protocol import Erase, Put, Saved, Write
 
-SHARED = "groups-"  # prefix of shared spaces; the other spaces belong to the node
-LAST = b"\xff" * 16  # sorts after all keys of a group
+SHARED_SPACE_PREFIX = "groups-"  # prefix of shared spaces; the other spaces belong to the node
+MAX_KEY = b"\xff" * 16  # sorts after all keys of a group
 
 
-class Written:
+class InMemoryState:
     """In-memory saved state for a starting core; implements ``protocol.Saved``."""
 
     def __init__(self, writes: Iterable[Put] = ()) -> None:
@@ -26,7 +26,7 @@ class Written:
         self._spaces.setdefault(write.space, {})[write.key] = write.value
 
     def get(self, space: str, key: bytes) -> bytes | None:
-        """Return the value, or None."""
+        """Return the value stored under ``key`` in ``space``, or None if there is none."""
         return self._spaces.get(space, {}).get(key)
 
     def scan(self, space: str) -> Iterator[tuple[bytes, bytes]]:
@@ -34,27 +34,27 @@ class Written:
         return iter(sorted(self._spaces.get(space, {}).items()))
 
 
-def shared(group: str, writes: Iterable[Write]) -> list[Write]:
+def prefix_writes_with_group(group: str, writes: Iterable[Write]) -> list[Write]:
     """Translate the writes of a group into writes to the shared store."""
     name = group.encode()
     prefix = len(name).to_bytes(2, "big") + name
     result: list[Write] = []
     for write in writes:
-        space = SHARED + write.space
+        space = SHARED_SPACE_PREFIX + write.space
         if isinstance(write, Put):
             result.append(Put(space, prefix + write.key, write.value))
         else:
-            end = LAST if write.end is None else write.end
+            end = MAX_KEY if write.end is None else write.end
             result.append(Erase(space, prefix + write.start, prefix + end))
     return result
 
 
-def parts(saved: Saved) -> dict[str, Written]:
+def load_group_states(saved: Saved) -> dict[str, InMemoryState]:
     """Return the saved state of each group, by group name."""
-    by_group: dict[str, Written] = {}
+    by_group: dict[str, InMemoryState] = {}
     for space in (log.META, log.SPACE, snapshots.SPACE):
-        for key, value in saved.scan(SHARED + space):
+        for key, value in saved.scan(SHARED_SPACE_PREFIX + space):
             end = 2 + int.from_bytes(key[:2], "big")
-            part = by_group.setdefault(key[2:end].decode(), Written())
+            part = by_group.setdefault(key[2:end].decode(), InMemoryState())
             part.put(Put(space, key[end:], value))
     return by_group

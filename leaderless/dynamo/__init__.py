@@ -91,6 +91,7 @@ Differences from the paper (DeCandia et al., SOSP 2007):
 from leaderless.dynamo.core import DynamoCore
 from leaderless.dynamo.settings import DynamoSettings, promises
 from leaderless.v1 import dynamo_pb2
+from replication.compat import old_names
 from replication.protocol import Backend, Family
 from replication.v1 import storage_pb2
 
@@ -117,3 +118,6 @@ backend = Backend(
     ),
     promises=promises,
 )
+
+
+__getattr__ = old_names(__name__)

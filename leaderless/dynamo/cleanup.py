@@ -13,113 +13,137 @@ long ago, and might resurrect the key. So it is then dropped at once, unless it 
 
 from typing import Final
 
-from leaderless.dynamo.hints import Handoff
+from leaderless.dynamo.hints import HintedHandoff
 from leaderless.dynamo.node import Node
-from leaderless.dynamo.quorum import PendingLeftover
-from leaderless.dynamo.reads import digest_of
+from leaderless.dynamo.quorum import PendingUnownedKeyCheck
+from leaderless.dynamo.reads import versions_digest
 from leaderless.dynamo.settings import Purge, RingChanges
 from leaderless.v1 import dynamo_pb2
 from replication.protocol import Instant, NodeId
 from replication.values.versions import decode
 
-ASKED_MAX: Final = 256  # keys at a time
+CHECKS_IN_FLIGHT_MAX: Final = 256  # keys at a time
 
 
-class Leftovers:
-    """Hands off and drops the leftover copies of this node."""
+class UnownedKeyCleanup:
+    """Hands keys that this node no longer owns to their owners, then drops the local copies."""
 
-    def __init__(self, node: Node, handoff: Handoff) -> None:
+    def __init__(self, node: Node, handoff: HintedHandoff) -> None:
         self._node = node
         self._handoff = handoff
         # With eager ring changes others may still fetch them.
-        self._kept = node.settings.ring_changes is RingChanges.EAGER
-        self._purged = node.settings.purge is not Purge.NEVER
-        self._asked = 0
+        self._retains_leftovers = node.settings.ring_changes is RingChanges.EAGER
+        self._purges_tombstones = node.settings.purge is not Purge.NEVER
+        self._checks_in_flight = 0
 
-    def look(self) -> None:
-        """Queue the leftover copies for checking, after a start or a ring change."""
+    def queue_unowned_keys(self) -> None:
+        """Queue the stored keys that this node does not own, so that ``wake`` cleans them up."""
         node, keys = self._node, self._node.replica.keys()
-        node.released |= {key: None for key in keys if node.name not in node.ring.owners(key)}
-        node.released |= dict.fromkeys(node.stand_ins.keys())
+        node.cleanup_queue |= {key: None for key in keys if node.name not in node.ring.owners(key)}
+        node.cleanup_queue |= dict.fromkeys(node.fallback_store.keys())
 
-    def ring_changed(self) -> None:
-        """Queue the leftover copies; if tombstones are purged, drop those without hints at once."""
+    def on_ring_changed(self) -> None:
+        """Queue the keys that this node no longer owns for cleanup.
+
+        If tombstone purging is enabled, such keys are dropped at once unless they have hints.
+        """
         node = self._node
-        if self._purged and not self._kept:
+        if self._purges_tombstones and not self._retains_leftovers:
             for key in list(node.replica.keys()):
-                needed = node.name in node.ring.preference(key) or self._handoff.keeps(key)
-                if not needed and node.replica.is_written(key):
-                    node.forget(key, node.replica)
-        self.look()
+                needed = node.name in node.ring.preference_list(key) or self._handoff.has_hint(key)
+                if not needed and node.replica.is_flushed(key):
+                    node.drop_key(key, node.replica)
+        self.queue_unowned_keys()
 
-    def to_hand_over(self, key: str) -> bool:
-        """Return whether ``key`` is a leftover copy that its owners may still lack."""
+    def needs_handoff(self, key: str) -> bool:
+        """Return whether this node keeps ``key`` only because its owners may still lack it."""
         if self._node.name in self._node.ring.owners(key):
             return False
-        return self._handoff.keeps(key) or not (self._kept or self._purged)
+        return self._handoff.has_hint(key) or not (
+            self._retains_leftovers or self._purges_tombstones
+        )
 
     def wake_at(self) -> int | None:
-        """Return when to call ``wake``: at once, or None if there is nothing to do."""
-        return 0 if self._node.released and self._asked < ASKED_MAX else None
+        """Return 0 (wake at once) if a queued key can be checked now, otherwise None."""
+        return (
+            0
+            if self._node.cleanup_queue and self._checks_in_flight < CHECKS_IN_FLIGHT_MAX
+            else None
+        )
 
     def wake(self, now: Instant) -> None:
-        """Drop the queued copies, or compare them with the owners' first."""
+        """Process the queued keys that this node does not own.
+
+        Each key is first compared with its owners' copies. If tombstone purging is enabled, it is
+        dropped without that comparison.
+        """
         node, unwritten = self._node, []
-        while node.released and self._asked < ASKED_MAX:
-            key, _ = node.released.popitem()
-            if key in node.stand_ins and not self._handoff.keeps(key):
+        while node.cleanup_queue and self._checks_in_flight < CHECKS_IN_FLIGHT_MAX:
+            key, _ = node.cleanup_queue.popitem()
+            if key in node.fallback_store and not self._handoff.has_hint(key):
                 # It was delivered, and only buffered hints kept it, which a crash has lost.
-                node.forget(key, node.stand_ins)
-            if not self._may_go(key):
+                node.drop_key(key, node.fallback_store)
+            if not self._can_drop_key(key):
                 continue
-            if not self._purged:
-                self._ask(now, key)
-            elif node.replica.is_written(key):
-                node.forget(key, node.replica)
+            if not self._purges_tombstones:
+                self._query_owners(now, key)
+            elif node.replica.is_flushed(key):
+                node.drop_key(key, node.replica)
             else:
                 unwritten.append(key)  # an acknowledged write goes to disk first
-        node.released |= dict.fromkeys(unwritten)
+        node.cleanup_queue |= dict.fromkeys(unwritten)
 
-    def _may_go(self, key: str) -> bool:
+    def _can_drop_key(self, key: str) -> bool:
         node = self._node
-        stays = self._kept or node.name in node.ring.owners(key) or self._handoff.keeps(key)
+        stays = (
+            self._retains_leftovers
+            or node.name in node.ring.owners(key)
+            or self._handoff.has_hint(key)
+        )
         return key in node.replica and not stays
 
-    def _ask(self, now: Instant, key: str) -> None:
+    def _query_owners(self, now: Instant, key: str) -> None:
         node, owners = self._node, self._node.ring.owners(key)
-        self._asked += 1
-        item = PendingLeftover(key, node.replica.encoded(key), owners)
+        self._checks_in_flight += 1
+        item = PendingUnownedKeyCheck(key, node.replica.encoded_versions(key), owners)
         deadline_ns = now.monotonic_ns + node.settings.read_timeout_ns
-        number = node.pending.add(item, deadline_ns, self.answered)
+        number = node.pending.add(item, deadline_ns, self.drop_key_or_hint_owners)
         for owner in owners:
-            node.outbox.question(owner, len(key)).loads.add(number=number, key=key, digest=True)
+            node.outbox.request_batch(owner, len(key)).loads.add(
+                number=number, key=key, digest=True
+            )
 
-    def loaded(
-        self, now: Instant, owner: NodeId, loaded: dynamo_pb2.Loaded, item: PendingLeftover
+    def on_load_reply(
+        self, now: Instant, owner: NodeId, loaded: dynamo_pb2.Loaded, item: PendingUnownedKeyCheck
     ) -> None:
-        """Handle an owner's reply: compare digests, and the full versions if those differ."""
+        """Record whether ``owner`` has this node's copy of a key that is being cleaned up.
+
+        If the owner's digest differs, its full versions are requested and compared.
+        """
         node = self._node
-        if loaded.digest and loaded.digest != digest_of(item.encoded):
-            node.outbox.question(owner, len(item.key)).loads.add(number=loaded.number, key=item.key)
+        if loaded.digest and loaded.digest != versions_digest(item.encoded):
+            node.outbox.request_batch(owner, len(item.key)).loads.add(
+                number=loaded.number, key=item.key
+            )
             return
         theirs = decode(loaded.siblings)
         if loaded.digest or node.versioning.merge(theirs, decode(item.encoded)) is theirs:
-            item.lacking.discard(owner)
-        item.silent.discard(owner)
-        if not item.silent:
+            item.unconfirmed_owners.discard(owner)
+        item.unanswered_owners.discard(owner)
+        if not item.unanswered_owners:
             node.pending.remove(loaded.number)
-            self.answered(now, item)
+            self.drop_key_or_hint_owners(now, item)
 
-    def answered(self, now: Instant, item: PendingLeftover) -> None:
-        """Drop a copy if every owner has it; give the others hints."""
+    def drop_key_or_hint_owners(self, now: Instant, item: PendingUnownedKeyCheck) -> None:
+        """Drop the local copy if all owners have it; otherwise store hints for the others."""
         node, key = self._node, item.key
-        self._asked -= 1
-        if not self._may_go(key) or node.ring.owners(key) != item.owners:
+        self._checks_in_flight -= 1
+        if not self._can_drop_key(key) or node.ring.owners(key) != item.owners:
             return  # the copy stays, or a new ring has restarted the check
         for owner in item.owners:
-            if owner in item.lacking:
-                self._handoff.bring(now, owner, key)
-        if node.replica.encoded(key) != item.encoded:
-            node.released[key] = None
-        elif not item.lacking:
-            node.forget(key, node.replica)
+            if owner in item.unconfirmed_owners:
+                self._handoff.store_hint_ignoring_limits(now, owner, key)
+        if node.replica.encoded_versions(key) != item.encoded:
+            node.cleanup_queue[key] = None
+        elif not item.unconfirmed_owners:
+            node.drop_key(key, node.replica)

@@ -10,8 +10,8 @@ from random import Random
 from typing import Final, TypeAlias
 
 from leaderless.dynamo.node import Node
-from leaderless.dynamo.settings import Detection
-from leaderless.dynamo.swim import ALIVE, DEAD, Swim, Transition
+from leaderless.dynamo.settings import DetectorKind
+from leaderless.dynamo.swim import ALIVE, DEAD, MemberTransition, Swim
 from leaderless.v1 import dynamo_pb2
 from replication.protocol import NodeId
 from replication.v1 import event_pb2
@@ -30,66 +30,68 @@ class SilenceDetector:
         self, peers: Iterable[NodeId], heartbeat_ns: int, suspect_after_ns: int, now_ns: int
     ) -> None:
         # At the start every peer counts as just heard.
-        self._heard_ns = dict.fromkeys(peers, now_ns)
+        self._last_heard_ns = dict.fromkeys(peers, now_ns)
         self._suspected: dict[NodeId, None] = {}
         self._heartbeat_ns = heartbeat_ns
         self._suspect_after_ns = suspect_after_ns
-        self._called_ns = now_ns
-        self._check_ns = now_ns + suspect_after_ns
+        self._last_check_ns = now_ns
+        self._next_check_ns = now_ns + suspect_after_ns
         self._heartbeat_due_ns = now_ns
 
-    def alive(self, peer: NodeId) -> bool:
-        """Return whether ``peer`` was believed to be alive at the last ``check``."""
+    def is_alive(self, peer: NodeId) -> bool:
+        """Return whether ``peer`` was believed to be alive at the last ``detect_failures``."""
         return peer not in self._suspected
 
     def set_peers(self, peers: Iterable[NodeId], now_ns: int) -> None:
-        """Monitor these peers from now on; new ones count as just heard."""
-        self._heard_ns = {peer: self._heard_ns.get(peer, now_ns) for peer in peers}
-        self._suspected = {peer: None for peer in self._suspected if peer in self._heard_ns}
+        """Replace the set of monitored peers. New peers count as last heard at ``now_ns``."""
+        self._last_heard_ns = {peer: self._last_heard_ns.get(peer, now_ns) for peer in peers}
+        self._suspected = {peer: None for peer in self._suspected if peer in self._last_heard_ns}
 
-    def suspected(self) -> list[NodeId]:
+    def suspected_peers(self) -> list[NodeId]:
         """Return the peers that are not believed to be alive."""
         return list(self._suspected)
 
-    def heard(self, peer: NodeId, now_ns: int) -> bool:
+    def record_message(self, peer: NodeId, now_ns: int) -> bool:
         """Record a message from ``peer``; return whether it was suspected until now.
 
         A peer that is not monitored is never suspected.
         """
-        if peer not in self._heard_ns:
+        if peer not in self._last_heard_ns:
             return False
-        self._heard_ns[peer] = now_ns
+        self._last_heard_ns[peer] = now_ns
         if peer in self._suspected:
             del self._suspected[peer]
-            self._check_ns = min(self._check_ns, now_ns + self.silence_max_ns(peer))
+            self._next_check_ns = min(self._next_check_ns, now_ns + self.silence_max_ns(peer))
             return True
         return False
 
     def silence_max_ns(self, peer: NodeId) -> int:
-        """Return the silence after which ``peer`` is suspected."""
+        """Return how many nanoseconds ``peer`` may be silent before it is suspected."""
         return self._suspect_after_ns
 
-    def check(self, now_ns: int) -> list[tuple[NodeId, int]]:
+    def detect_failures(self, now_ns: int) -> list[tuple[NodeId, int]]:
         """Return the newly suspected peers, each with the duration of its silence."""
         # A running node is called at least once per heartbeat, since it wakes to send its own.
-        paused_ns = now_ns - self._called_ns - self._heartbeat_ns
-        self._called_ns = now_ns
+        paused_ns = now_ns - self._last_check_ns - self._heartbeat_ns
+        self._last_check_ns = now_ns
         if paused_ns > 0:
-            self._heard_ns = {peer: at_ns + paused_ns for peer, at_ns in self._heard_ns.items()}
-            self._check_ns += paused_ns
-        if now_ns < self._check_ns:
+            self._last_heard_ns = {
+                peer: at_ns + paused_ns for peer, at_ns in self._last_heard_ns.items()
+            }
+            self._next_check_ns += paused_ns
+        if now_ns < self._next_check_ns:
             return []
         suspected = []
         # Nothing can change before the peer that was heard longest ago is due.
-        for peer, heard_ns in self._heard_ns.items():
+        for peer, heard_ns in self._last_heard_ns.items():
             silence_ns = now_ns - heard_ns
             if silence_ns >= self.silence_max_ns(peer) and peer not in self._suspected:
                 self._suspected[peer] = None
                 suspected.append((peer, silence_ns))
-        self._check_ns = min(
+        self._next_check_ns = min(
             (
                 at_ns + self.silence_max_ns(peer)
-                for peer, at_ns in self._heard_ns.items()
+                for peer, at_ns in self._last_heard_ns.items()
                 if peer not in self._suspected
             ),
             default=now_ns + self._suspect_after_ns,
@@ -97,22 +99,25 @@ class SilenceDetector:
         return suspected
 
     def heartbeat_due(self, now_ns: int) -> bool:
-        """Return whether to send a heartbeat now, at most one however late this call is."""
+        """Return True if a heartbeat is due now, and schedule the next one.
+
+        Heartbeats that were missed because this call is late are not made up for.
+        """
         if now_ns < self._heartbeat_due_ns:
             return False
         self._heartbeat_due_ns = now_ns + self._heartbeat_ns
         return True
 
     def wake_at(self) -> int:
-        """Return when to call ``check`` and ``heartbeat_due`` again."""
-        return min(self._heartbeat_due_ns, self._check_ns)
+        """Return the time at which to call ``detect_failures`` and ``heartbeat_due`` again."""
+        return min(self._heartbeat_due_ns, self._next_check_ns)
 
 
 SAMPLES_MAX: Final = 1000
-GAPS_ACCEPTED_MAX: Final = 10  # in heartbeats; after a longer gap the peer was down, not slow
+GAP_HEARTBEATS_MAX: Final = 10  # in heartbeats; after a longer gap the peer was down, not slow
 
 
-class _Gaps:
+class _HeartbeatGaps:
     """The latest gaps between heartbeats of one peer."""
 
     def __init__(self, first_ns: int) -> None:
@@ -146,145 +151,157 @@ class PhiDetector(SilenceDetector):
         self, peers: Iterable[NodeId], heartbeat_ns: int, threshold: float, now_ns: int
     ) -> None:
         self._threshold = threshold
-        self._first_ns = 2 * heartbeat_ns  # a conservative first estimate, as in Cassandra
+        self._initial_gap_ns = 2 * heartbeat_ns  # a conservative first estimate, as in Cassandra
         peers = list(peers)
-        self._gaps = {peer: _Gaps(self._first_ns) for peer in peers}
-        self._sampled_ns = dict.fromkeys(peers, now_ns)
-        super().__init__(peers, heartbeat_ns, self._limit_ns(heartbeat_ns), now_ns)
+        self._gaps = {peer: _HeartbeatGaps(self._initial_gap_ns) for peer in peers}
+        self._last_sample_ns = dict.fromkeys(peers, now_ns)
+        super().__init__(peers, heartbeat_ns, self._timeout_for_mean_gap_ns(heartbeat_ns), now_ns)
 
-    def _limit_ns(self, mean_ns: float) -> int:
+    def _timeout_for_mean_gap_ns(self, mean_ns: float) -> int:
         return round(self._threshold * log(10) * mean_ns)
 
     def phi(self, peer: NodeId, now_ns: int) -> float:
         """Return the suspicion level (phi) of ``peer`` for its current silence."""
-        return (now_ns - self._heard_ns[peer]) / self._gaps[peer].mean_ns / log(10)
+        return (now_ns - self._last_heard_ns[peer]) / self._gaps[peer].mean_ns / log(10)
 
     def set_peers(self, peers: Iterable[NodeId], now_ns: int) -> None:
         peers = list(peers)
         super().set_peers(peers, now_ns)
-        self._gaps = {peer: self._gaps.get(peer) or _Gaps(self._first_ns) for peer in peers}
-        self._sampled_ns = {peer: self._sampled_ns.get(peer, now_ns) for peer in peers}
+        self._gaps = {
+            peer: self._gaps.get(peer) or _HeartbeatGaps(self._initial_gap_ns) for peer in peers
+        }
+        self._last_sample_ns = {peer: self._last_sample_ns.get(peer, now_ns) for peer in peers}
 
-    def heard(self, peer: NodeId, now_ns: int) -> bool:
-        gap_ns = now_ns - self._sampled_ns.get(peer, now_ns)  # 0 if it is not monitored
+    def record_message(self, peer: NodeId, now_ns: int) -> bool:
+        gap_ns = now_ns - self._last_sample_ns.get(peer, now_ns)  # 0 if it is not monitored
         if gap_ns >= self._heartbeat_ns // 2:
-            self._sampled_ns[peer] = now_ns
-            if gap_ns <= GAPS_ACCEPTED_MAX * self._heartbeat_ns:
+            self._last_sample_ns[peer] = now_ns
+            if gap_ns <= GAP_HEARTBEATS_MAX * self._heartbeat_ns:
                 self._gaps[peer].add(gap_ns)
-        return super().heard(peer, now_ns)
+        return super().record_message(peer, now_ns)
 
-    def check(self, now_ns: int) -> list[tuple[NodeId, int]]:
-        suspected = super().check(now_ns)
+    def detect_failures(self, now_ns: int) -> list[tuple[NodeId, int]]:
+        suspected = super().detect_failures(now_ns)
         # Means change with every heartbeat, so check again after the next.
-        self._check_ns = min(self._check_ns, now_ns + self._heartbeat_ns)
+        self._next_check_ns = min(self._next_check_ns, now_ns + self._heartbeat_ns)
         return suspected
 
     def silence_max_ns(self, peer: NodeId) -> int:
-        """Return the silence after which ``peer`` is suspected, by its own mean gap."""
-        return self._limit_ns(self._gaps[peer].mean_ns)
+        """Return how many nanoseconds ``peer`` may be silent, given its mean heartbeat gap."""
+        return self._timeout_for_mean_gap_ns(self._gaps[peer].mean_ns)
 
 
 class SwimDetector(Swim):
-    """SWIM behind the interface of ``SilenceDetector``.
+    """Adapts the SWIM gossip protocol to the failure detector interface of the node.
 
-    A peer is dead if it has not refuted a suspicion in time; until then it counts as alive. Only
-    gossip can clear a suspicion, not an ordinary message: the peer itself has to refute it.
+    A suspected peer counts as alive until its time to refute the suspicion has run out. Only the
+    peer's refutation, spread by gossip, clears a suspicion. An ordinary message does not.
     """
 
     def __init__(self, node: Node, rng: Random, now_ns: int) -> None:
-        super().__init__(node.name, node.peers, node.settings, rng, now_ns, node.numbers)
+        super().__init__(node.name, node.peers, node.settings, rng, now_ns, node.request_numbers)
         self._node = node
-        self._died: list[tuple[NodeId, int]] = []  # since the last ``check``
-        self._returned: dict[NodeId, int] = {}  # incarnations of returned peers, until heard
-        self._suspected_life: dict[NodeId, int | None] = {}
-        self.greet()
-        self._let_out()
+        self._newly_dead: list[tuple[NodeId, int]] = []  # since the last ``check``
+        self._returned_incarnations: dict[
+            NodeId, int
+        ] = {}  # incarnations of returned peers, until heard
+        self._lifetime_when_suspected: dict[NodeId, int | None] = {}
+        self.announce_join()
+        self._drain_outputs()
 
-    def alive(self, peer: NodeId) -> bool:
+    def is_alive(self, peer: NodeId) -> bool:
         """Return whether ``peer`` may be alive. A suspected peer still counts as alive."""
         return self.state(peer) != DEAD
 
-    def suspected(self) -> list[NodeId]:
+    def suspected_peers(self) -> list[NodeId]:
         """Return the peers that are believed to be dead."""
-        return self.dead()
+        return self.dead_peers()
 
-    def heard(self, peer: NodeId, now_ns: int) -> bool:
-        """Return True for the first message of a peer that is known to be back.
+    def record_message(self, peer: NodeId, now_ns: int) -> bool:
+        """Return True if this is the first message from ``peer`` since it came back from dead.
 
-        Only that message shows whether the peer was restarted meanwhile.
+        The refutation is reported only now, because only this message shows whether the peer was
+        restarted meanwhile.
         """
-        if peer not in self._returned or peer not in self._members:
+        if peer not in self._returned_incarnations or peer not in self._members:
             return False
-        incarnation = self._returned.pop(peer)
-        self._tell_refuted(peer, incarnation, was_dead=True)
+        incarnation = self._returned_incarnations.pop(peer)
+        self._report_refutation(peer, incarnation, was_dead=True)
         return True
 
     def receive(self, now_ns: int, sender: NodeId, gossip: dynamo_pb2.Gossip) -> None:
         """Handle a gossip message from another node."""
         super().receive(now_ns, sender, gossip)
-        self._let_out()
+        self._drain_outputs()
 
-    def check(self, now_ns: int) -> list[tuple[NodeId, int]]:
-        """Return the peers declared dead since the last call, by this node or by others."""
+    def detect_failures(self, now_ns: int) -> list[tuple[NodeId, int]]:
+        """Return the peers declared dead since the last call, by this node or by others.
+
+        Each peer comes with the time in ns that it had spent in its previous state.
+        """
         if now_ns >= self.wake_at():
             self.tick(now_ns)
-            self._let_out()
-        died, self._died = self._died, []
+            self._drain_outputs()
+        died, self._newly_dead = self._newly_dead, []
         return died
 
     def heartbeat_due(self, now_ns: int) -> bool:
-        """Return False: probes take the place of heartbeats."""
+        """Always return False, because SWIM sends probes instead of heartbeats."""
         return False
 
-    def _let_out(self) -> None:
+    def _drain_outputs(self) -> None:
         previous: dynamo_pb2.Gossip | None = None
-        for peer, gossip in self.sends:
+        for peer, gossip in self.outgoing:
             if gossip is not previous:  # the large join message is wrapped once for all its peers
                 previous, message = gossip, dynamo_pb2.DynamoMessage(gossip=gossip)
             self._node.outbox.send(peer, message)
-        self.sends = []
+        self.outgoing = []
         for transition in self.transitions:
-            self._tell(transition)
+            self._report_transition(transition)
         self.transitions = []
-        for peer, incarnation in self.lives:
-            self._node.observe(event_pb2.IncarnationLearned(peer=peer, incarnation=incarnation))
-        self.lives = []
+        for peer, incarnation in self.learned_incarnations:
+            self._node.emit_event(event_pb2.IncarnationLearned(peer=peer, incarnation=incarnation))
+        self.learned_incarnations = []
 
-    def _tell(self, transition: Transition) -> None:
+    def _report_transition(self, transition: MemberTransition) -> None:
         peer, incarnation = transition.node, transition.incarnation
         if transition.state == DEAD:
-            self._returned.pop(peer, None)
-            self._suspected_life.setdefault(peer, self._node.lives.get(peer))
-            self._died.append((peer, transition.after_ns))
-        elif transition.before == DEAD:
-            self._returned[peer] = incarnation
+            self._returned_incarnations.pop(peer, None)
+            self._lifetime_when_suspected.setdefault(peer, self._node.peer_lifetime_ids.get(peer))
+            self._newly_dead.append((peer, transition.previous_duration_ns))
+        elif transition.previous_state == DEAD:
+            self._returned_incarnations[peer] = incarnation
         elif transition.state == ALIVE:
-            self._tell_refuted(peer, incarnation, was_dead=False)
-        elif transition.before == ALIVE:
-            self._suspected_life[peer] = self._node.lives.get(peer)
-            raised = event_pb2.SuspicionRaised(peer=peer, incarnation=incarnation, by=transition.by)
-            self._node.observe(raised)
+            self._report_refutation(peer, incarnation, was_dead=False)
+        elif transition.previous_state == ALIVE:
+            self._lifetime_when_suspected[peer] = self._node.peer_lifetime_ids.get(peer)
+            raised = event_pb2.SuspicionRaised(
+                peer=peer, incarnation=incarnation, by=transition.suspected_by
+            )
+            self._node.emit_event(raised)
 
-    def _tell_refuted(self, peer: NodeId, incarnation: int, *, was_dead: bool) -> None:
-        same_life = self._suspected_life.pop(peer, None) == self._node.lives.get(peer)
+    def _report_refutation(self, peer: NodeId, incarnation: int, *, was_dead: bool) -> None:
+        same_life = self._lifetime_when_suspected.pop(
+            peer, None
+        ) == self._node.peer_lifetime_ids.get(peer)
         if same_life:
             self._node.counters["false_suspicions"] += 1
         refuted = event_pb2.SuspicionRefuted(
             peer=peer, incarnation=incarnation, was_dead=was_dead, same_life=same_life
         )
-        self._node.observe(refuted)
+        self._node.emit_event(refuted)
 
 
-Detector: TypeAlias = SilenceDetector | SwimDetector
+FailureDetector: TypeAlias = SilenceDetector | SwimDetector
 
 
-def make_detector(node: Node, rng: Random, now_ns: int) -> Detector:
+def make_detector(node: Node, rng: Random, now_ns: int) -> FailureDetector:
     """Return the failure detector that the settings ask for."""
     settings, heartbeat_ns = node.settings, node.settings.heartbeat_ns
     match settings.detector:
-        case Detection.SWIM:
+        case DetectorKind.SWIM:
             return SwimDetector(node, Random(rng.getrandbits(64)), now_ns)
-        case Detection.PHI:
+        case DetectorKind.PHI:
             return PhiDetector(node.peers, heartbeat_ns, settings.phi_threshold, now_ns)
-        case Detection.SILENCE:
+        case DetectorKind.SILENCE:
             return SilenceDetector(node.peers, heartbeat_ns, settings.suspect_after_ns, now_ns)

@@ -24,61 +24,69 @@ from replication.values.versions import Siblings
 
 SPACE: Final = "hints"
 PAGE_BYTES: Final = 64 * 1024
-PAGE_NS: Final = 50_000_000  # limits a page to this long at the set rate: client traffic waits
+PAGE_DURATION_NS: Final = (
+    50_000_000  # limits a page to this long at the set rate: client traffic waits
+)
 PAGE_HINTS: Final = 128
-CHECK_NS: Final = 200_000_000
+CHECK_INTERVAL_NS: Final = 200_000_000
 
 
 @dataclass(slots=True)
 class Hint:
-    """A key for which a target has missed writes."""
+    """A record that another node has missed writes of one key and must be sent them later."""
 
     stored_wall_ns: int  # when the first was missed
-    missed: int = 0  # number of the last missed write, 0 if it was before a restart
+    last_missed_write: int = 0  # number of the last missed write, 0 if it was before a restart
 
 
 @dataclass(slots=True)
-class Target:
-    """The hints for one node."""
+class HintsForNode:
+    """The hints that this node stores for one target node, and their delivery progress."""
 
     hints: dict[str, Hint] = field(default_factory=dict)  # by key, oldest first
     in_flight: int = 0
-    next_ns: int = 0  # of the next page
+    next_page_ns: int = 0  # of the next page
     page_hints: int = 0  # acknowledged hints of the page in flight
     page_bytes: int = 0
 
 
-class Handoff:
-    """Stores and replays the hints of this node."""
+class HintedHandoff:
+    """Stores hints for writes that other nodes missed, and delivers them when they return."""
 
     def __init__(self, node: Node, members: int) -> None:
         self._node = node
-        self._sources = max(1, members - 1)  # nodes that may replay to one target at the same time
-        self._targets: defaultdict[NodeId, Target] = defaultdict(Target)
-        self._of_key: Counter[str] = Counter()
-        self._changes: dict[tuple[NodeId, str], None] = {}  # not on disk yet
+        self._sender_count = max(
+            1, members - 1
+        )  # nodes that may replay to one target at the same time
+        self._targets: defaultdict[NodeId, HintsForNode] = defaultdict(HintsForNode)
+        self._hint_count_by_key: Counter[str] = Counter()
+        self._unwritten_hints: dict[tuple[NodeId, str], None] = {}  # not on disk yet
         self._buffered: dict[tuple[NodeId, str], None] = {}  # on disk later
-        self._check_ns = 0
-        self._flush_ns = 0
+        self._next_check_ns = 0
+        self._next_flush_ns = 0
 
-    def keeps(self, key: str) -> bool:
+    def has_hint(self, key: str) -> bool:
         """Return whether this node stores a hint for ``key``."""
-        return key in self._of_key
+        return key in self._hint_count_by_key
 
     def load(self, saved: Saved) -> None:
-        """Restore the saved hints. The versions are in the node's replicas."""
+        """Restore the hints from disk. A hint only names a key; the values are stored apart."""
         records = []
         for name, value in saved.scan(SPACE):
             target, _, key = name.decode().partition("\0")
             records.append((dynamo_pb2.Hint.FromString(value).stored_wall_ns, target, key))
         for stored_wall_ns, target, key in sorted(records):
             self._targets[target].hints[key] = Hint(stored_wall_ns)
-            self._of_key[key] += 1
+            self._hint_count_by_key[key] += 1
 
     # Storing.
 
-    def refusal(self, now: Instant, target: NodeId, key: str) -> str | None:
-        """Return why no hint for ``target`` can be stored, None if one can."""
+    def refusal_reason(self, now: Instant, target: NodeId, key: str) -> str | None:
+        """Return why a hint for ``target`` would be refused, or None if it can be stored.
+
+        The reason is "off" (hints are disabled), "full" (``hints_max`` is reached) or "window" (the
+        target's oldest hint is older than ``hint_window``).
+        """
         settings, hints = self._node.settings, self._targets[target].hints
         if settings.hints is Hints.OFF:
             return "off"
@@ -91,63 +99,66 @@ class Handoff:
             return "window"
         return None
 
-    def remember(self, now: Instant, target: NodeId, key: str) -> None:
+    def store_hint(self, now: Instant, target: NodeId, key: str) -> None:
         """Keep a hint for a primary that has not acknowledged a write."""
-        for recipient in self._heirs(target, key):
-            refusal = self.refusal(now, recipient, key)
+        for recipient in self._hint_recipients(target, key):
+            refusal = self.refusal_reason(now, recipient, key)
             if refusal is not None:
-                self._refuse(recipient, key, refusal)
+                self._report_refused_hint(recipient, key, refusal)
             else:
-                self._add(now, recipient, key, stand_in=False)
+                self._add_hint(now, recipient, key, is_fallback=False)
 
-    def stand_in(
+    def store_as_fallback(
         self, now: Instant, target: NodeId, key: str, incoming: Siblings, encoded: bytes
     ) -> bool:
-        """Store versions as a fallback for ``target``; return False if the hint is refused."""
-        node, recipients = self._node, self._heirs(target, key)
+        """Store a write on behalf of the dead primary ``target``, with a hint to deliver it.
+
+        Returns False, and stores nothing, if the hint is refused.
+        """
+        node, recipients = self._node, self._hint_recipients(target, key)
         for recipient in recipients:
-            refusal = self.refusal(now, recipient, key)
+            refusal = self.refusal_reason(now, recipient, key)
             if refusal is not None:
-                self._refuse(recipient, key, refusal)
+                self._report_refused_hint(recipient, key, refusal)
                 return False
         # If the ring changed while the write was in flight, this node may be a primary by now.
         stand_in = target in recipients or node.name not in node.ring.owners(key)
-        node.merge(key, incoming, encoded, node.stand_ins if stand_in else None)
+        node.merge(key, incoming, encoded, node.fallback_store if stand_in else None)
         for recipient in recipients:
-            self._add(now, recipient, key, stand_in=stand_in)
+            self._add_hint(now, recipient, key, is_fallback=stand_in)
         return True
 
-    def _add(self, now: Instant, target: NodeId, key: str, *, stand_in: bool) -> None:
+    def _add_hint(self, now: Instant, target: NodeId, key: str, *, is_fallback: bool) -> None:
         hints = self._targets[target].hints
         hint = hints.get(key)
         if hint is not None:
-            hint.missed = next(self._node.numbers)
-            if stand_in and (target, key) in self._buffered:
+            hint.last_missed_write = next(self._node.request_numbers)
+            if is_fallback and (target, key) in self._buffered:
                 # A copy that counts for a quorum must be durable.
                 del self._buffered[target, key]
-                self._changes[target, key] = None
+                self._unwritten_hints[target, key] = None
             return
-        hints[key] = Hint(now.wall_ns, next(self._node.numbers))
-        self._of_key[key] += 1
-        buffered = self._node.settings.hints is Hints.BUFFERED and not stand_in
+        hints[key] = Hint(now.wall_ns, next(self._node.request_numbers))
+        self._hint_count_by_key[key] += 1
+        buffered = self._node.settings.hints is Hints.BUFFERED and not is_fallback
         if buffered and not self._buffered:
-            self._flush_ns = now.monotonic_ns + self._node.settings.hint_flush_ns
-        (self._buffered if buffered else self._changes)[target, key] = None
-        self.check_soon(now.monotonic_ns)
-        self._node.observe(event_pb2.HintStored(key=key, target=target, stand_in=stand_in))
+            self._next_flush_ns = now.monotonic_ns + self._node.settings.hint_flush_ns
+        (self._buffered if buffered else self._unwritten_hints)[target, key] = None
+        self.schedule_check(now.monotonic_ns)
+        self._node.emit_event(event_pb2.HintStored(key=key, target=target, stand_in=is_fallback))
 
-    def _refuse(self, target: NodeId, key: str, reason: str) -> None:
+    def _report_refused_hint(self, target: NodeId, key: str, reason: str) -> None:
         if reason != "off":
-            self._node.observe(event_pb2.HintRefused(key=key, target=target, reason=reason))
+            self._node.emit_event(event_pb2.HintRefused(key=key, target=target, reason=reason))
 
     @property
     def changed(self) -> bool:
-        """Whether ``writes`` has anything to return."""
-        return bool(self._changes)
+        """Whether there are hint changes that ``take_writes`` has not returned yet."""
+        return bool(self._unwritten_hints)
 
-    def writes(self) -> Iterator[Write]:
-        """Yield the pending disk writes, and clear them."""
-        for target, key in self._changes:
+    def take_writes(self) -> Iterator[Write]:
+        """Yield the disk writes for the hints added or removed since the last call."""
+        for target, key in self._unwritten_hints:
             name = f"{target}\0{key}".encode()
             hint = self._targets[target].hints.get(key)
             if hint is None:
@@ -155,11 +166,11 @@ class Handoff:
             else:
                 record = dynamo_pb2.Hint(stored_wall_ns=hint.stored_wall_ns)
                 yield Put(SPACE, name, record.SerializeToString())
-        self._changes = {}
+        self._unwritten_hints = {}
 
     # When the ring changes.
 
-    def redirect(self, now: Instant) -> None:
+    def redirect_hints(self, now: Instant) -> None:
         """Redirect hints for nodes that no longer own the key to its new owners.
 
         A fallback node may have the only copy of a write that was acknowledged for a dead node. So
@@ -167,76 +178,83 @@ class Handoff:
         new owners now.
         """
         node = self._node
-        for key in list(node.stand_ins.keys()):
-            if node.name in node.ring.preference(key):
-                node.merge(key, node.stand_ins.siblings(key), node.stand_ins.encoded(key))
+        for key in list(node.fallback_store.keys()):
+            if node.name in node.ring.preference_list(key):
+                node.merge(
+                    key,
+                    node.fallback_store.siblings(key),
+                    node.fallback_store.encoded_versions(key),
+                )
         for name, target in list(self._targets.items()):
             for key in [key for key in target.hints if name not in node.ring.owners(key)]:
-                for owner in self._others(key):
-                    self.bring(now, owner, key)
-                self._forget(name, key)
+                for owner in self._other_owners(key):
+                    self.store_hint_ignoring_limits(now, owner, key)
+                self._remove_hint(name, key)
         for _, item in node.pending.items():
             if not isinstance(item, PendingWrite):
                 continue
             key = item.write.key
             if node.name not in node.ring.owners(key):
-                for primary in item.missed():
-                    for owner in self._heirs(primary, key):
-                        self.bring(now, owner, key)
+                for primary in item.primaries_needing_hint():
+                    for owner in self._hint_recipients(primary, key):
+                        self.store_hint_ignoring_limits(now, owner, key)
 
-    def bring(self, now: Instant, target: NodeId, key: str) -> None:
-        """Store a hint regardless of the settings, since this node will drop its copy."""
-        self._add(now, target, key, stand_in=key in self._node.stand_ins)
+    def store_hint_ignoring_limits(self, now: Instant, target: NodeId, key: str) -> None:
+        """Store a hint even if hints are off or full, because this node will drop the key."""
+        self._add_hint(now, target, key, is_fallback=key in self._node.fallback_store)
 
-    def _heirs(self, target: NodeId, key: str) -> list[NodeId]:
-        """Return the recipients of a hint: ``target`` if it owns ``key``, else all other owners.
+    def _hint_recipients(self, target: NodeId, key: str) -> list[NodeId]:
+        """Return the nodes that should receive a hint meant for ``target``.
+
+        This is ``target`` itself if it still owns ``key``, and otherwise all owners except this
+        node.
 
         A write that began under an earlier ring may name a former owner.
         """
-        others = self._others(key)
+        others = self._other_owners(key)
         return [target] if target in others else others
 
-    def _others(self, key: str) -> list[NodeId]:
+    def _other_owners(self, key: str) -> list[NodeId]:
         return [owner for owner in self._node.ring.owners(key) if owner != self._node.name]
 
     # Replaying.
 
     def wake_at(self) -> int | None:
-        """Return when to call ``wake`` again, None if there are no hints."""
-        return self._check_ns if self._of_key else None
+        """Return the monotonic time in ns of the next ``wake``, or None if there are no hints."""
+        return self._next_check_ns if self._hint_count_by_key else None
 
     def wake(self, now: Instant) -> None:
-        """Send hints that may be sent, write buffered ones to disk, and drop expired ones."""
-        if not self._of_key or now.monotonic_ns < self._check_ns:
+        """Write buffered hints to disk, drop expired hints, and deliver hints to live targets."""
+        if not self._hint_count_by_key or now.monotonic_ns < self._next_check_ns:
             return
-        self._check_ns = now.monotonic_ns + CHECK_NS
-        if self._buffered and now.monotonic_ns >= self._flush_ns:
-            self._changes |= self._buffered
+        self._next_check_ns = now.monotonic_ns + CHECK_INTERVAL_NS
+        if self._buffered and now.monotonic_ns >= self._next_flush_ns:
+            self._unwritten_hints |= self._buffered
             self._buffered = {}
         for name, target in self._targets.items():
-            self._expire(now, name, target)
-            self._replay_to(now, name, target)
+            self._drop_expired_hints(now, name, target)
+            self._replay_next_page(now, name, target)
 
-    def _replay_to(self, now: Instant, name: NodeId, target: Target) -> None:
+    def _replay_next_page(self, now: Instant, name: NodeId, target: HintsForNode) -> None:
         node = self._node
-        if not target.hints or target.in_flight or not node.alive(name):
+        if not target.hints or target.in_flight or not node.is_alive(name):
             return
-        if now.monotonic_ns < target.next_ns:
-            self.check_soon(target.next_ns)
+        if now.monotonic_ns < target.next_page_ns:
+            self.schedule_check(target.next_page_ns)
             return
-        if not node.may_work_in_the_background():
+        if not node.has_spare_capacity():
             node.counters["hint_replays_deferred"] += 1
             return
         size, bytes_per_s, page_bytes_max = 0, 0, PAGE_BYTES
         if node.settings.hint_bytes_per_s:
-            bytes_per_s = max(1, node.settings.hint_bytes_per_s // self._sources)
-            page_bytes_max = min(PAGE_BYTES, bytes_per_s * PAGE_NS // SECOND_NS)
+            bytes_per_s = max(1, node.settings.hint_bytes_per_s // self._sender_count)
+            page_bytes_max = min(PAGE_BYTES, bytes_per_s * PAGE_DURATION_NS // SECOND_NS)
         deadline_ns = now.monotonic_ns + node.settings.write_timeout_ns
         for key, hint in target.hints.items():
-            siblings = node.encoded(key)
-            sent = PendingHint(name, key, hint.missed, len(siblings))
-            number = node.pending.add(sent, deadline_ns, self.unconfirmed)
-            node.outbox.batch(name, len(siblings)).stores.add(
+            siblings = node.encoded_versions(key)
+            sent = PendingHint(name, key, hint.last_missed_write, len(siblings))
+            number = node.pending.add(sent, deadline_ns, self.on_hint_timeout)
+            node.outbox.batch_after_sync(name, len(siblings)).stores.add(
                 number=number, key=key, siblings=siblings
             )
             size += len(siblings)
@@ -244,26 +262,26 @@ class Handoff:
             if size >= page_bytes_max or target.in_flight >= PAGE_HINTS:
                 break
         if bytes_per_s:
-            target.next_ns = now.monotonic_ns + size * SECOND_NS // bytes_per_s
+            target.next_page_ns = now.monotonic_ns + size * SECOND_NS // bytes_per_s
 
-    def confirmed(self, now: Instant, sender: NodeId, number: int, hint: PendingHint) -> None:
+    def on_hint_ack(self, now: Instant, sender: NodeId, number: int, hint: PendingHint) -> None:
         """Handle the acknowledgement of a hint: the target has stored the versions."""
         if hint.target != sender:
             return
         self._node.pending.remove(number)
         target = self._targets[sender]
         stored = target.hints.get(hint.key)
-        if stored is not None and stored.missed == hint.missed:
-            self._forget(sender, hint.key)
+        if stored is not None and stored.last_missed_write == hint.last_missed_write:
+            self._remove_hint(sender, hint.key)
         target.page_hints += 1
         target.page_bytes += hint.bytes
-        self._answered(now, sender, target)
+        self._finish_delivery(now, sender, target)
 
-    def unconfirmed(self, now: Instant, hint: PendingHint) -> None:
-        """Stop waiting for an acknowledgement; the hint stays."""
-        self._answered(now, hint.target, self._targets[hint.target])
+    def on_hint_timeout(self, now: Instant, hint: PendingHint) -> None:
+        """Handle a hint delivery that timed out. The hint is kept and sent again later."""
+        self._finish_delivery(now, hint.target, self._targets[hint.target])
 
-    def _answered(self, now: Instant, name: NodeId, target: Target) -> None:
+    def _finish_delivery(self, now: Instant, name: NodeId, target: HintsForNode) -> None:
         target.in_flight -= 1
         if target.in_flight:
             return
@@ -273,32 +291,32 @@ class Handoff:
             )
             self._node.counters["hints_delivered"] += target.page_hints
             self._node.counters["hint_bytes"] += target.page_bytes
-            self._node.observe(delivered)
+            self._node.emit_event(delivered)
             target.page_hints = target.page_bytes = 0
-        self.check_soon(max(now.monotonic_ns, target.next_ns))
+        self.schedule_check(max(now.monotonic_ns, target.next_page_ns))
 
-    def _expire(self, now: Instant, name: NodeId, target: Target) -> None:
+    def _drop_expired_hints(self, now: Instant, name: NodeId, target: HintsForNode) -> None:
         while target.hints:
             key, hint = next(iter(target.hints.items()))
             age_ns = now.wall_ns - hint.stored_wall_ns
             if age_ns < self._node.settings.hint_expiry_ns:
                 break
-            self._node.observe(event_pb2.HintExpired(key=key, target=name, age_ns=age_ns))
-            self._forget(name, key)
+            self._node.emit_event(event_pb2.HintExpired(key=key, target=name, age_ns=age_ns))
+            self._remove_hint(name, key)
 
-    def _forget(self, name: NodeId, key: str) -> None:
+    def _remove_hint(self, name: NodeId, key: str) -> None:
         del self._targets[name].hints[key]
         if (name, key) in self._buffered:
             del self._buffered[name, key]
         else:
-            self._changes[name, key] = None
-        self._of_key[key] -= 1
-        if not self._of_key[key]:
-            del self._of_key[key]
-            if key in self._node.stand_ins:
-                self._node.forget(key, self._node.stand_ins)
-            self._node.released[key] = None
+            self._unwritten_hints[name, key] = None
+        self._hint_count_by_key[key] -= 1
+        if not self._hint_count_by_key[key]:
+            del self._hint_count_by_key[key]
+            if key in self._node.fallback_store:
+                self._node.drop_key(key, self._node.fallback_store)
+            self._node.cleanup_queue[key] = None
 
-    def check_soon(self, at_ns: int) -> None:
+    def schedule_check(self, at_ns: int) -> None:
         """Schedule the next check for deliverable hints no later than ``at_ns``."""
-        self._check_ns = min(self._check_ns, at_ns)
+        self._next_check_ns = min(self._next_check_ns, at_ns)

@@ -21,8 +21,8 @@ from collections import deque
 from collections.abc import Sequence
 
 from leaderless.dynamo.core import DynamoCore
-from leaderless.dynamo.membership import META, RING
-from leaderless.dynamo.replica import SPACE, STAND_IN_SPACE
+from leaderless.dynamo.membership import META_SPACE, RING_KEY
+from leaderless.dynamo.replica import FALLBACK_SPACE, SPACE
 from leaderless.dynamo.settings import DynamoSettings, Purge
 from leaderless.v1 import dynamo_pb2
 from replication.errors import InvalidRequest, OperationError
@@ -31,8 +31,8 @@ from replication.v1 import storage_pb2
 from replication.values import counters_and_sets
 from replication.values.versions import (
     CONTEXT_HOLES_MAX,
-    EMPTY,
-    NOTHING,
+    EMPTY_SIBLINGS,
+    EMPTY_VECTOR,
     Siblings,
     Version,
     VersionVector,
@@ -40,27 +40,27 @@ from replication.values.versions import (
     decode_context,
 )
 
-WriteName = tuple[str, int]  # client and sequence
+WriteIdTuple = tuple[str, int]  # client and sequence
 Dot = tuple[str, int]
-Place = tuple[str, str]  # storage space (primary or fallback) and key
-Changes = list[tuple[Place, Siblings]]
+StorageKey = tuple[str, str]  # storage space (primary or fallback) and key
+Changes = list[tuple[StorageKey, Siblings]]
 
 
 class DynamoInvariants:
-    """All checks of one cluster; implements ``replication.simulation.invariants.Watcher``."""
+    """Checks the invariants of one cluster; implements ``InvariantWatcher``."""
 
     def __init__(self, settings: DynamoSettings, nodes: Sequence[NodeId]) -> None:
         self._keeps_siblings = settings.versions.keeps_siblings
-        self._purges = settings.purge is not Purge.NEVER
-        self._writes: dict[tuple[str, Dot], WriteName] = {}  # by key and dot
-        self._contexts: dict[WriteName, VersionVector] = {}  # of submitted writes
-        self._conditional: dict[WriteName, list[Dot]] = {}  # submitted compare-and-sets
+        self._purges_tombstones = settings.purge is not Purge.NEVER
+        self._write_by_dot: dict[tuple[str, Dot], WriteIdTuple] = {}  # by key and dot
+        self._contexts: dict[WriteIdTuple, VersionVector] = {}  # of submitted writes
+        self._compare_and_set_dots: dict[WriteIdTuple, list[Dot]] = {}  # submitted compare-and-sets
         self._superseded: dict[str, VersionVector] = {}  # by key: the join of all write contexts
-        self._held: dict[NodeId, dict[Place, Siblings]] = {node: {} for node in nodes}
-        self._durable: dict[NodeId, dict[Place, Siblings]] = {node: {} for node in nodes}
+        self._current_state: dict[NodeId, dict[StorageKey, Siblings]] = {node: {} for node in nodes}
+        self._durable_state: dict[NodeId, dict[StorageKey, Siblings]] = {node: {} for node in nodes}
         # Writes that are not released yet; after a crash they may or may not be on disk.
-        self._written: dict[NodeId, deque[Changes]] = {node: deque() for node in nodes}
-        self._dropped: dict[tuple[NodeId, str], VersionVector] = {}  # handed over or purged
+        self._unreleased_writes: dict[NodeId, deque[Changes]] = {node: deque() for node in nodes}
+        self._dropped_vectors: dict[tuple[NodeId, str], VersionVector] = {}  # handed over or purged
         self._wiped: set[NodeId] = set()  # ever
         self._rings: dict[int, bytes] = {}  # by epoch
 
@@ -68,19 +68,26 @@ class DynamoInvariants:
         """Do nothing: these checks do not depend on clocks."""
 
     def started(self, node: NodeId, core: Core) -> None:
-        """Check that a restarted node still has everything that was released."""
-        for place, siblings in self._durable[node].items():
+        """Check that a restarted node still has all versions that it had made durable."""
+        for place, siblings in self._durable_state[node].items():
             written = (
-                state for changes in self._written[node] for at, state in changes if at == place
+                state
+                for changes in self._unreleased_writes[node]
+                for at, state in changes
+                if at == place
             )
-            if self._purges and any(state.is_deleted() for state in (siblings, *written)):
+            if self._purges_tombstones and any(
+                state.is_deleted() for state in (siblings, *written)
+            ):
                 continue  # Its grace period may have ended while the node was down.
-            self._grows(node, place[1], siblings, _siblings(core, place), " in a restart")
-        self._written[node].clear()
-        self._held[node] = dict(self._durable[node])
+            self._check_vector_grows(
+                node, place[1], siblings, _stored_siblings(core, place), " in a restart"
+            )
+        self._unreleased_writes[node].clear()
+        self._current_state[node] = dict(self._durable_state[node])
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
-        """Record the context of a write, which may supersede only the versions in it."""
+        """Record the causal context of a client's write, to check later what it may replace."""
         if isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
             try:
                 context = decode_context(body.key, body.context)
@@ -88,53 +95,59 @@ class DynamoInvariants:
                 return
             self._contexts[body.write_id.client_id, body.write_id.sequence] = context
         elif isinstance(body, storage_pb2.CompareAndSetRequest):
-            self._conditional.setdefault((body.write_id.client_id, body.write_id.sequence), [])
+            self._compare_and_set_dots.setdefault(
+                (body.write_id.client_id, body.write_id.sequence), []
+            )
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Changes | None:
-        """Check every key that the step wrote; return them for ``released``."""
+        """Check the invariants for every key that one step of a node wrote to disk.
+
+        Returns the changed keys with their new versions, or None if there are none. The simulator
+        passes this value to ``released`` once the writes are durable.
+        """
         changes: Changes = []
-        current = self._held[node]
+        current = self._current_state[node]
         for effect in effects:
             if type(effect) is not Persist:
                 continue
             for write in effect.writes:
-                if write.space == META and isinstance(write, Put) and write.key == RING:
-                    self._one_ring(node, write.value)
-                if write.space not in (SPACE, STAND_IN_SPACE):
+                if write.space == META_SPACE and isinstance(write, Put) and write.key == RING_KEY:
+                    self._check_ring_is_unique(node, write.value)
+                if write.space not in (SPACE, FALLBACK_SPACE):
                     continue
                 key = (write.key if isinstance(write, Put) else write.start).decode()
                 place = (write.space, key)
-                before = current.get(place, EMPTY)
-                after = _siblings(core, place) if isinstance(write, Put) else EMPTY
-                if after is EMPTY and isinstance(write, Put):
+                before = current.get(place, EMPTY_SIBLINGS)
+                after = _stored_siblings(core, place) if isinstance(write, Put) else EMPTY_SIBLINGS
+                if after is EMPTY_SIBLINGS and isinstance(write, Put):
                     # Dropped later in the same step; that is written with the next one.
                     after = decode(write.value)
                 if after is before:
                     continue
                 if isinstance(write, Put):
-                    self._changed(node, key, before, after)
+                    self._check_key_change(node, key, before, after)
                 current[place] = after
                 changes.append((place, after))
         if not changes:
             return None
-        self._written[node].append(changes)
+        self._unreleased_writes[node].append(changes)
         return changes
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
         """Record a step's writes as durable and visible to other nodes."""
-        assert token is self._written[node].popleft(), "steps are released in order"
+        assert token is self._unreleased_writes[node].popleft(), "steps are released in order"
         assert isinstance(token, list), "the token is what stepped returned"
-        durable = self._durable[node]
+        durable = self._durable_state[node]
         for place, siblings in token:
             key = place[1]
             for dot, version in siblings.versions.items():
                 name = (version.write_id.client_id, version.write_id.sequence)
-                if (key, dot) not in self._writes:
-                    self._writes[key, dot] = name
-                    if name in self._conditional:
-                        self._conditional[name].append(dot)
-            if siblings is EMPTY:
-                self._handed_over(node, key, durable.pop(place, EMPTY).vector)
+                if (key, dot) not in self._write_by_dot:
+                    self._write_by_dot[key, dot] = name
+                    if name in self._compare_and_set_dots:
+                        self._compare_and_set_dots[name].append(dot)
+            if siblings is EMPTY_SIBLINGS:
+                self._record_dropped_key(node, key, durable.pop(place, EMPTY_SIBLINGS).vector)
             else:
                 durable[place] = siblings
 
@@ -143,72 +156,74 @@ class DynamoInvariants:
         if isinstance(result, storage_pb2.CompareAndSetResponse):
             assert isinstance(body, storage_pb2.CompareAndSetRequest), "the response matches"
             # Each attempt to propose it has a dot, and one of them was chosen.
-            dots = self._conditional[body.write_id.client_id, body.write_id.sequence]
+            dots = self._compare_and_set_dots[body.write_id.client_id, body.write_id.sequence]
             if not dots and not self._keeps_siblings:
                 return  # a plain write with a greater timestamp won before any node stored it
         elif isinstance(result, storage_pb2.PutResponse | storage_pb2.DeleteResponse):
             dots = [(result.dot.actor, result.dot.counter)]
             assert isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest), "a write"
-            self._context_grew(body, result)
+            self._check_context_grows(body, result)
         else:
             return
         for replica in result.served.replicas:
             if replica.node in self._wiped:
                 continue
-            space = STAND_IN_SPACE if replica.fallback else SPACE
-            vector = self._durable[replica.node].get((space, body.key), EMPTY).vector
-            vector = vector.join(self._dropped.get((replica.node, body.key), NOTHING))
+            space = FALLBACK_SPACE if replica.fallback else SPACE
+            vector = self._durable_state[replica.node].get((space, body.key), EMPTY_SIBLINGS).vector
+            vector = vector.join(self._dropped_vectors.get((replica.node, body.key), EMPTY_VECTOR))
             assert any(vector.covers(*dot) for dot in dots), (
                 f"An acknowledged write is durable: {node} reported that {replica.node} stored "
-                f"write {_write(body.write_id)} of {body.key}, "
+                f"write {_format_write_id(body.write_id)} of {body.key}, "
                 "but it is not on that node's disk"
             )
 
-    def _one_ring(self, node: NodeId, encoded: bytes) -> None:
+    def _check_ring_is_unique(self, node: NodeId, encoded: bytes) -> None:
         epoch = dynamo_pb2.RingState.FromString(encoded).epoch
         assert self._rings.setdefault(epoch, encoded) == encoded, (
             f"Each epoch has one ring: {node} uses a different ring for epoch {epoch}"
         )
 
-    def _handed_over(self, node: NodeId, key: str, vector: VersionVector) -> None:
-        self._dropped[node, key] = self._dropped.get((node, key), NOTHING).join(vector)
+    def _record_dropped_key(self, node: NodeId, key: str, vector: VersionVector) -> None:
+        self._dropped_vectors[node, key] = self._dropped_vectors.get(
+            (node, key), EMPTY_VECTOR
+        ).join(vector)
 
-    def _context_grew(
+    def _check_context_grows(
         self,
         body: storage_pb2.PutRequest | storage_pb2.DeleteRequest,
         result: storage_pb2.PutResponse | storage_pb2.DeleteResponse,
     ) -> None:
-        """Check that the context of an answer covers what the writer had read, and the write."""
+        """Check that a write's returned context covers all that its request's context covered."""
         write_id = body.write_id
-        before = self._contexts.get((write_id.client_id, write_id.sequence), NOTHING)
+        before = self._contexts.get((write_id.client_id, write_id.sequence), EMPTY_VECTOR)
         after = decode_context(body.key, result.context)
-        assert after.includes(before.forgetting(CONTEXT_HOLES_MAX)), (
-            f"Contexts only grow: the writer of {body.key} ({_write(write_id)}) "
+        assert after.includes(before.limit_holes(CONTEXT_HOLES_MAX)), (
+            f"Contexts only grow: the writer of {body.key} ({_format_write_id(write_id)}) "
             f"had read {before}, but got back the context {after}"
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
-        """Discard the expected durable state of a node whose disk was wiped."""
+        """Handle a node's stop: if its disk was wiped, no longer expect it to have its data."""
         if wiped:
-            self._durable[node] = {}
+            self._durable_state[node] = {}
             self._wiped.add(node)
 
-    def _changed(self, node: NodeId, key: str, before: Siblings, after: Siblings) -> None:
+    def _check_key_change(self, node: NodeId, key: str, before: Siblings, after: Siblings) -> None:
         for dot, version in after.versions.items():
             if dot not in before.versions:
-                self._named(node, key, dot, version.write_id, before, after)
-        self._grows(node, key, before, after, "")
+                self._check_dot_is_unique(node, key, dot, version.write_id, before, after)
+        self._check_vector_grows(node, key, before, after, "")
         if not self._keeps_siblings:
             return
-        superseded = self._superseded.get(key, NOTHING)
+        superseded = self._superseded.get(key, EMPTY_VECTOR)
         for dot, version in before.versions.items():
             assert dot in after.versions or superseded.covers(*dot), (
                 f"Only superseded versions are dropped: {node} dropped "
-                f"{_dot(dot)} of {key} (write {_write(version.write_id)}), "
+                f"{_format_dot(dot)} of {key} (write {_format_write_id(version.write_id)}), "
                 "which no writer had read"
             )
 
-    def _named(
+    def _check_dot_is_unique(
         self,
         node: NodeId,
         key: str,
@@ -218,52 +233,60 @@ class DynamoInvariants:
         after: Siblings,
     ) -> None:
         name = (write_id.client_id, write_id.sequence)
-        first = self._writes.get((key, dot))
+        first = self._write_by_dot.get((key, dot))
         if first is None:
             # Registered once released: a dot that was lost with its node was never used.
-            context = self._contexts.get(name, NOTHING)
+            context = self._contexts.get(name, EMPTY_VECTOR)
             if after.versions[dot].update:
-                context = _replaced(after.versions[dot], before, after, context)
-            if name in self._conditional:
+                context = _replaceable_dots(after.versions[dot], before, after, context)
+            if name in self._compare_and_set_dots:
                 # Its proposer read the key on its behalf, and the proposal has that context.
                 context = after.vector
-            self._superseded[key] = self._superseded.get(key, NOTHING).join(context)
+            self._superseded[key] = self._superseded.get(key, EMPTY_VECTOR).join(context)
         else:
             assert first == name, (
-                f"A dot identifies one write: dot {_dot(dot)} of {key} belongs to write "
+                f"A dot identifies one write: dot {_format_dot(dot)} of {key} belongs to write "
                 f"{first[0]}:{first[1]}, but {node} uses it for write {name[0]}:{name[1]}"
             )
 
-    def _grows(self, node: NodeId, key: str, before: Siblings, after: Siblings, verb: str) -> None:
+    def _check_vector_grows(
+        self, node: NodeId, key: str, before: Siblings, after: Siblings, circumstance: str
+    ) -> None:
         assert after.vector.includes(before.vector), (
-            f"Version vectors only grow: the vector of {key} on {node} lost dots{verb}, "
+            f"Version vectors only grow: the vector of {key} on {node} lost dots{circumstance}, "
             f"from {before.vector} to {after.vector}"
         )
 
 
-def _replaced(
+def _replaceable_dots(
     version: Version, before: Siblings, after: Siblings, context: VersionVector
 ) -> VersionVector:
-    """Return the dots that an update may drop: those it subsumes, or those its writer had read."""
-    vector = context if version.update == counters_and_sets.REMOVE else NOTHING
+    """Return the dots of the stored versions that a counter or set update may replace.
+
+    These are the versions that the update makes redundant and, for a set removal, all versions that
+    its writer had read.
+    """
+    vector = context if version.update == counters_and_sets.REMOVE else EMPTY_VECTOR
     for dot, other in sorted(before.versions.items()):
-        if dot not in after.versions and counters_and_sets.replaces(version, other, b"", context):
+        if dot not in after.versions and counters_and_sets.update_replaces_version(
+            version, other, b"", context
+        ):
             vector = vector.with_dot(*dot)
     return vector
 
 
-def _siblings(core: Core, place: Place) -> Siblings:
+def _stored_siblings(core: Core, place: StorageKey) -> Siblings:
     assert isinstance(core, DynamoCore), "these are the invariants of DynamoCore"
     space, key = place
     node = core._node
-    return (node.replica if space == SPACE else node.stand_ins).siblings(key)
+    return (node.replica if space == SPACE else node.fallback_store).siblings(key)
 
 
-def _dot(dot: Dot) -> str:
+def _format_dot(dot: Dot) -> str:
     return f"{dot[0]}:{dot[1]}"
 
 
-def _write(write_id: storage_pb2.WriteId) -> str:
+def _format_write_id(write_id: storage_pb2.WriteId) -> str:
     return f"{write_id.client_id}:{write_id.sequence}"
 
 

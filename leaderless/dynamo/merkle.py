@@ -21,27 +21,30 @@ from hashlib import blake2b
 from operator import xor
 from typing import Final
 
-from leaderless.dynamo.ring import HASH_BITS, position, position_of
+from leaderless.dynamo.ring import HASH_BITS, cached_position, hash_position
 
 FANOUT_BITS: Final = 3
 FANOUT: Final = 1 << FANOUT_BITS
 LEVELS: Final = 3  # below the root
-LEAVES: Final = FANOUT**LEVELS
-FIRST_LEAF: Final = (LEAVES - 1) // (FANOUT - 1)
-NODES: Final = FIRST_LEAF + LEAVES
+LEAF_COUNT: Final = FANOUT**LEVELS
+FIRST_LEAF: Final = (LEAF_COUNT - 1) // (FANOUT - 1)
+NODE_COUNT: Final = FIRST_LEAF + LEAF_COUNT
 
 Digest = int  # 64 bits; 0: no data
 
 
-def digest_of(where: int, encoded: bytes) -> Digest:
-    """Return the digest of the versions of the key at position ``where``, 0 for none."""
+def key_digest(key_position: int, encoded: bytes) -> Digest:
+    """Return the 64-bit digest of a key's ring position and its encoded versions.
+
+    The digest is 0 if the key has no versions.
+    """
     if not encoded:
         return 0
-    whole = where.to_bytes(8, "big") + encoded
+    whole = key_position.to_bytes(8, "big") + encoded
     return int.from_bytes(blake2b(whole, digest_size=8).digest(), "big")
 
 
-def children(node: int) -> range:
+def child_nodes(node: int) -> range:
     """Return the numbers of the children of ``node``, which is not a leaf."""
     first = node * FANOUT + 1
     return range(first, first + FANOUT)
@@ -53,7 +56,7 @@ class MerkleTree:
     __slots__ = ("_keys", "_nodes")
 
     def __init__(self) -> None:
-        self._nodes = [0] * NODES
+        self._nodes = [0] * NODE_COUNT
         self._keys: defaultdict[int, dict[str, Digest]] = defaultdict(dict)  # by leaf
 
     def __len__(self) -> int:
@@ -65,7 +68,10 @@ class MerkleTree:
         return self._nodes[0]
 
     def update(self, leaf: int, key: str, digest: Digest) -> None:
-        """Set the digest of ``key``; 0 removes it."""
+        """Set the digest of ``key`` in ``leaf`` and update the path to the root.
+
+        A digest of 0 removes the key.
+        """
         digests = self._keys[leaf]
         change = digests.get(key, 0) ^ digest
         if not change:
@@ -81,36 +87,36 @@ class MerkleTree:
             node = (node - 1) >> FANOUT_BITS
         nodes[0] ^= change
 
-    def hold(self, leaf: int, key: str, digest: Digest) -> None:
-        """Add a key when loading; call ``add_up`` afterwards."""
+    def load_key(self, leaf: int, key: str, digest: Digest) -> None:
+        """Add a key without updating the tree's digests. Call ``recompute_digests`` afterwards."""
         self._keys[leaf][key] = digest
 
-    def add_up(self) -> None:
-        """Compute every node from the leaves."""
-        nodes = self._nodes = [0] * NODES
+    def recompute_digests(self) -> None:
+        """Recompute the digests of all tree nodes from the key digests in the leaves."""
+        nodes = self._nodes = [0] * NODE_COUNT
         for leaf, digests in self._keys.items():
             nodes[leaf] = reduce(xor, digests.values(), 0)
-        for node in range(NODES - 1, 0, -1):
+        for node in range(NODE_COUNT - 1, 0, -1):
             nodes[(node - 1) >> FANOUT_BITS] ^= nodes[node]
 
-    def digests_below(self, node: int) -> list[Digest]:
+    def child_digests(self, node: int) -> list[Digest]:
         """Return the digests of the children of ``node``, which is not a leaf."""
-        below = children(node)
+        below = child_nodes(node)
         return self._nodes[below.start : below.stop]
 
-    def differing(self, node: int, theirs: Sequence[Digest]) -> list[int]:
+    def differing_children(self, node: int, theirs: Sequence[Digest]) -> list[int]:
         """Return the children of ``node`` whose digests differ from another replica's."""
-        below = children(node)
+        below = child_nodes(node)
         mine = self._nodes[below.start : below.stop]
         return [child for child, one, two in zip(below, mine, theirs, strict=True) if one != two]
 
-    def keys_of(self, leaf: int) -> dict[str, Digest]:
+    def leaf_keys(self, leaf: int) -> dict[str, Digest]:
         """Return the keys of a leaf with their digests; the caller must not modify them."""
         return self._keys.get(leaf, {})
 
 
 class MerkleForest:
-    """The trees of all partitions of which this node holds keys.
+    """One Merkle tree for each partition in which this node stores keys.
 
     After a ring change these may include partitions of other nodes, which are never compared.
     """
@@ -119,38 +125,43 @@ class MerkleForest:
         self._partitions = partitions
         self._trees: defaultdict[int, MerkleTree] = defaultdict(MerkleTree)
 
-    def load(self, held: Mapping[str, bytes]) -> None:
-        """Add all keys of the store, computing each node only once."""
-        for key, encoded in held.items():
-            where = position_of(key)
-            tree, leaf = self._place(where)
-            tree.hold(leaf, key, digest_of(where, encoded))
+    def load(self, stored: Mapping[str, bytes]) -> None:
+        """Build the Merkle trees from all stored keys and their encoded versions in one pass."""
+        for key, encoded in stored.items():
+            where = hash_position(key)
+            tree, leaf = self._locate_leaf(where)
+            tree.load_key(leaf, key, key_digest(where, encoded))
         for tree in self._trees.values():
-            tree.add_up()
+            tree.recompute_digests()
 
     def update(self, key: str, encoded: bytes) -> None:
-        """Record the current versions of ``key``. Costs two hashes and one step per level."""
-        where = position(key)
-        tree, leaf = self._place(where)
-        tree.update(leaf, key, digest_of(where, encoded))
+        """Update the Merkle tree with the new encoded versions of ``key``.
 
-    def _place(self, where: int) -> tuple[MerkleTree, int]:
-        """Return the tree and the leaf of a position, creating the tree if needed."""
+        This costs two hashes and one step per tree level.
+        """
+        where = cached_position(key)
+        tree, leaf = self._locate_leaf(where)
+        tree.update(leaf, key, key_digest(where, encoded))
+
+    def _locate_leaf(self, key_position: int) -> tuple[MerkleTree, int]:
+        """Return the Merkle tree and leaf number for a ring position; create the tree if needed."""
         # The partition is the integer part of position * Q, the leaf the first bits after it.
-        scaled = where * self._partitions
-        return self._trees[scaled >> HASH_BITS], FIRST_LEAF + ((scaled & _FRACTION) >> _LEAF_SHIFT)
+        scaled = key_position * self._partitions
+        return self._trees[scaled >> HASH_BITS], FIRST_LEAF + (
+            (scaled & _FRACTION_MASK) >> _LEAF_SHIFT
+        )
 
     def tree(self, partition: int) -> MerkleTree:
         """Return the tree of ``partition``, an empty one if no key is held."""
-        return self._trees.get(partition, _EMPTY)
+        return self._trees.get(partition, _EMPTY_TREE)
 
     def digest(self, key: str) -> Digest:
-        """Return the digest of the versions of ``key``, 0 for none."""
-        scaled = position(key) * self._partitions
-        leaf = FIRST_LEAF + ((scaled & _FRACTION) >> _LEAF_SHIFT)
-        return self.tree(scaled >> HASH_BITS).keys_of(leaf).get(key, 0)
+        """Return the digest of the stored versions of ``key``, or 0 if the key is not stored."""
+        scaled = cached_position(key) * self._partitions
+        leaf = FIRST_LEAF + ((scaled & _FRACTION_MASK) >> _LEAF_SHIFT)
+        return self.tree(scaled >> HASH_BITS).leaf_keys(leaf).get(key, 0)
 
 
-_FRACTION: Final = 2**HASH_BITS - 1
+_FRACTION_MASK: Final = 2**HASH_BITS - 1
 _LEAF_SHIFT: Final = HASH_BITS - FANOUT_BITS * LEVELS
-_EMPTY: Final = MerkleTree()
+_EMPTY_TREE: Final = MerkleTree()

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Final
 
 from google.protobuf.message import Message
 
-from leaderless.dynamo.quorum import Once, Origin, PendingTable
-from leaderless.dynamo.replica import Replica
+from leaderless.dynamo.quorum import DuplicateFilter, Origin, PendingRequestTable
+from leaderless.dynamo.replica import ReplicaStore
 from leaderless.dynamo.response_times import ResponseTimes
-from leaderless.dynamo.ring import Ring, Targets
+from leaderless.dynamo.ring import Ring, TargetReplicas
 from leaderless.dynamo.settings import DynamoSettings, Purge
 from leaderless.v1 import dynamo_pb2
 from replication.errors import OperationError, Overloaded, QuorumTimeout, QuorumUnreachable
-from replication.node.messages import event_of, fill
+from replication.node.messages import pack_result, wrap_event
 from replication.protocol import (
     Effect,
     NodeId,
@@ -34,17 +34,17 @@ from replication.values.versions import (
     Siblings,
     Versioning,
     VersionVector,
-    change_events,
     encode,
-    version_dropped,
+    sibling_change_events,
+    version_dropped_event,
     without_value,
 )
 
 if TYPE_CHECKING:
-    from leaderless.dynamo.detector import Detector
+    from leaderless.dynamo.detector import FailureDetector
 
-# Background work stops when ``pending_max / BACKGROUND_SHARE`` requests are pending.
-BACKGROUND_SHARE: Final = 4
+# Background work stops when ``pending_max / BACKGROUND_DIVISOR`` requests are pending.
+BACKGROUND_DIVISOR: Final = 4
 
 # Counters of a node's status since it started, in the order of the report.
 COUNTERS = (
@@ -100,7 +100,7 @@ COUNTERS = (
 )
 
 # Counters of events, by kind.
-COUNTED = {
+COUNTER_BY_EVENT = {
     "siblings_created": "siblings_created",
     "siblings_resolved": "siblings_resolved",
     "version_dropped": "versions_dropped",
@@ -118,7 +118,9 @@ MESSAGE_BYTES_MAX = 512 * 1024
 
 
 class Outbox:
-    """The effects of one round of inputs, ordered by ``flush``.
+    """Collects a node's outgoing messages, replies and events until ``flush`` returns them.
+
+    A round consists of all inputs between two flushes.
 
     The order is: send requests, persist, send other messages, reply, observe. So no reply of this
     node precedes the disk writes of the same round. Its requests may: a store request guarantees
@@ -131,43 +133,51 @@ class Outbox:
     100 per round).
     """
 
-    def __init__(self, life: int) -> None:
-        self._life = life
+    def __init__(self, lifetime_id: int) -> None:
+        self._lifetime_id = lifetime_id
         self.epoch = 0  # of the current ring
-        self._open: dict[NodeId, dynamo_pb2.DynamoMessage] = {}
+        self._open_messages: dict[NodeId, dynamo_pb2.DynamoMessage] = {}
         self._open_bytes: dict[NodeId, int] = {}
-        self._answering: set[NodeId] = set()  # peers whose open message must wait for the disk
+        self._peers_awaiting_sync: set[NodeId] = (
+            set()
+        )  # peers whose open message must wait for the disk
         self._sends: list[Effect] = []
         self._replies: list[Effect] = []
         self._observations: list[Effect] = []
 
-    def batch(self, peer: NodeId, payload_bytes: int = 0) -> dynamo_pb2.Batch:
-        """Return a batch to ``peer`` with space for the payload, sent after the disk writes."""
-        self._answering.add(peer)
-        return self.question(peer, payload_bytes)
+    def batch_after_sync(self, peer: NodeId, payload_bytes: int = 0) -> dynamo_pb2.Batch:
+        """Return the batch to ``peer`` for items that may be sent only after the disk sync.
 
-    def question(self, peer: NodeId, payload_bytes: int) -> dynamo_pb2.Batch:
-        """Like ``batch``, but for a request, which may be sent before the disk writes."""
-        message = self._open.get(peer)
+        The batch has room for ``payload_bytes`` more bytes.
+        """
+        self._peers_awaiting_sync.add(peer)
+        return self.request_batch(peer, payload_bytes)
+
+    def request_batch(self, peer: NodeId, payload_bytes: int) -> dynamo_pb2.Batch:
+        """Return the batch to ``peer`` for requests, which need not wait for the disk sync.
+
+        The batch has room for ``payload_bytes`` more bytes.
+        """
+        message = self._open_messages.get(peer)
         if message is None:
-            message = self._begin(peer)
+            message = self._open_message(peer)
         elif self._open_bytes[peer] + payload_bytes > MESSAGE_BYTES_MAX:
             self._sends.append(Send(peer, message))
-            message = self._begin(peer)
+            message = self._open_message(peer)
         self._open_bytes[peer] += payload_bytes
         return message.batch
 
     def send(self, peer: NodeId, message: dynamo_pb2.DynamoMessage) -> None:
         """Send ``message`` unbatched; the caller must not modify it afterwards."""
-        message.life, message.epoch = self._life, self.epoch
+        message.life, message.epoch = self._lifetime_id, self.epoch
         self._sends.append(Send(peer, message))
 
-    def heartbeat(self, peer: NodeId) -> None:
-        """Make sure that ``peer`` gets a message in this round."""
-        if peer not in self._open:
+    def ensure_heartbeat(self, peer: NodeId) -> None:
+        """Queue a heartbeat to ``peer``, unless a batch for that peer is already queued."""
+        if peer not in self._open_messages:
             heartbeat = dynamo_pb2.Heartbeat()
             message = dynamo_pb2.DynamoMessage(
-                life=self._life, heartbeat=heartbeat, epoch=self.epoch
+                life=self._lifetime_id, heartbeat=heartbeat, epoch=self.epoch
             )
             self._sends.append(Send(peer, message))
 
@@ -180,56 +190,65 @@ class Outbox:
         self._observations.append(Observe(event))
 
     def flush(self, writes: list[Write]) -> list[Effect]:
-        """Return and clear all effects; those that depend on ``writes`` come after them."""
+        """Return the collected effects, including a ``Persist`` of ``writes``, and reset.
+
+        Effects that depend on the writes come after the ``Persist``.
+        """
         effects: list[Effect] = []
         if writes:
-            for peer in [peer for peer in self._open if peer not in self._answering]:
-                effects.append(Send(peer, self._open.pop(peer)))
+            for peer in [
+                peer for peer in self._open_messages if peer not in self._peers_awaiting_sync
+            ]:
+                effects.append(Send(peer, self._open_messages.pop(peer)))
             effects.append(Persist([*writes]))
         # Closed messages are older than open ones.
         effects += self._sends
-        effects += [Send(peer, message) for peer, message in self._open.items()]
+        effects += [Send(peer, message) for peer, message in self._open_messages.items()]
         effects += self._replies
         effects += self._observations
-        self._open, self._sends, self._replies, self._observations = {}, [], [], []
-        self._answering = set()
+        self._open_messages, self._sends, self._replies, self._observations = {}, [], [], []
+        self._peers_awaiting_sync = set()
         return effects
 
-    def _begin(self, peer: NodeId) -> dynamo_pb2.DynamoMessage:
+    def _open_message(self, peer: NodeId) -> dynamo_pb2.DynamoMessage:
         message = dynamo_pb2.DynamoMessage(
-            life=self._life, batch=dynamo_pb2.Batch(), epoch=self.epoch
+            life=self._lifetime_id, batch=dynamo_pb2.Batch(), epoch=self.epoch
         )
-        self._open[peer] = message
+        self._open_messages[peer] = message
         self._open_bytes[peer] = 0
         return message
 
 
 @dataclass(slots=True)
 class Node:
-    """State shared by the components of one node, for one process lifetime."""
+    """State shared by the components of one Dynamo node, from its start until it exits."""
 
     name: NodeId
     actor: str  # the name in dots, unique to this process lifetime
     settings: DynamoSettings
     ring: Ring
     versioning: Versioning
-    replica: Replica
-    stand_ins: Replica  # versions kept for primaries that missed them
-    pending: PendingTable
+    replica: ReplicaStore
+    fallback_store: ReplicaStore  # versions kept for primaries that missed them
+    pending: PendingRequestTable
     outbox: Outbox
-    life: int  # identifies the process lifetime: a new number at each start
-    numbers: Iterator[int]  # request numbers, never reused after a restart
+    lifetime_id: int  # identifies the process lifetime: a new number at each start
+    request_numbers: Iterator[int]  # request numbers, never reused after a restart
     peers: list[NodeId]  # the other members, in the same order everywhere
-    detector: "Detector" = field(init=False)
-    lives: dict[NodeId, int] = field(default_factory=dict)  # last known lifetime of each peer
+    detector: "FailureDetector" = field(init=False)
+    peer_lifetime_ids: dict[NodeId, int] = field(
+        default_factory=dict
+    )  # last known lifetime of each peer
     counters: Counter[str] = field(default_factory=lambda: Counter(dict.fromkeys(COUNTERS, 0)))
     is_member: bool = True
-    served_by: dict[tuple[NodeId, ...], storage_pb2.Served] = field(default_factory=dict)
-    forgotten: dict[str, int] = field(default_factory=dict)  # by key: see ``next_dot``
-    deleted: dict[str, None] = field(default_factory=dict)  # for ``TombstoneCollector``
-    released: dict[str, None] = field(default_factory=dict)  # for ``LeftoverCleanup``
-    purged: dict[str, VersionVector] = field(default_factory=dict)  # to detect resurrected keys
-    late_ns: int = 0  # how late the last timer fired
+    served_cache: dict[tuple[NodeId, ...], storage_pb2.Served] = field(default_factory=dict)
+    dropped_dot_counters: dict[str, int] = field(default_factory=dict)  # by key: see ``next_dot``
+    new_tombstone_keys: dict[str, None] = field(default_factory=dict)  # for ``TombstoneCollector``
+    cleanup_queue: dict[str, None] = field(default_factory=dict)  # for ``UnownedKeyCleanup``
+    purged_vectors: dict[str, VersionVector] = field(
+        default_factory=dict
+    )  # to detect resurrected keys
+    timer_lag_ns: int = 0  # how late the last timer fired
     replica_times: ResponseTimes = field(default_factory=ResponseTimes)  # of stores and loads
     coordinator_times: ResponseTimes = field(default_factory=ResponseTimes)  # of forwards
     # A heap of (due_ns, number of the operation, when its requests were last sent).
@@ -240,21 +259,21 @@ class Node:
     )
 
     def start_retransmit_timer(self, now_ns: int, number: int) -> None:
-        """Have ``Retransmitter`` repeat the requests of operation ``number`` until it is done."""
+        """Start the timer that resends the unanswered requests of pending operation ``number``."""
         if self.settings.retransmit_ns:
             heappush(self.retransmit_timers, (now_ns + self.settings.retransmit_ns, number, now_ns))
 
-    def encoded(self, key: str) -> bytes:
+    def encoded_versions(self, key: str) -> bytes:
         """Return this node's versions of ``key``, merged from its primary and fallback stores.
 
         A ring change may have made a fallback node a primary. The writes that it accepted as a
         fallback were acknowledged, and are dropped only after their handoff.
         """
-        if key not in self.stand_ins:
-            return self.replica.encoded(key)
+        if key not in self.fallback_store:
+            return self.replica.encoded_versions(key)
         if key not in self.replica:
-            return self.stand_ins.encoded(key)
-        own, fallback = self.replica.siblings(key), self.stand_ins.siblings(key)
+            return self.fallback_store.encoded_versions(key)
+        own, fallback = self.replica.siblings(key), self.fallback_store.siblings(key)
         return encode(self.versioning.merge(own, fallback))
 
     def next_dot(self, key: str, context: VersionVector) -> Dot:
@@ -265,32 +284,34 @@ class Node:
         """
         actor = self.actor
         return actor, 1 + max(
-            self.forgotten.get(key, 0),
-            self.replica.siblings(key).vector.top(actor),
-            self.stand_ins.siblings(key).vector.top(actor),
-            context.top(actor),
+            self.dropped_dot_counters.get(key, 0),
+            self.replica.siblings(key).vector.max_counter(actor),
+            self.fallback_store.siblings(key).vector.max_counter(actor),
+            context.max_counter(actor),
         )
 
-    def forget(self, key: str, replica: Replica) -> None:
-        """Drop ``key`` from ``replica``, but remember the highest dot that this actor used."""
-        top = replica.siblings(key).vector.top(self.actor)
+    def drop_key(self, key: str, replica: ReplicaStore) -> None:
+        """Delete ``key`` from ``replica``, remembering its last dot so that it is not reused."""
+        top = replica.siblings(key).vector.max_counter(self.actor)
         if top:
-            self.forgotten[key] = max(top, self.forgotten.get(key, 0))
+            self.dropped_dot_counters[key] = max(top, self.dropped_dot_counters.get(key, 0))
         replica.drop(key)
 
-    def may_work_in_the_background(self) -> bool:
+    def has_spare_capacity(self) -> bool:
         """Return whether there is spare capacity for read repair, hints and anti-entropy.
 
         A node whose timers fire a whole heartbeat interval late is overloaded.
         """
-        if self.late_ns > self.settings.heartbeat_ns:
+        if self.timer_lag_ns > self.settings.heartbeat_ns:
             return False
-        return len(self.pending) * BACKGROUND_SHARE < self.settings.pending_max
+        return len(self.pending) * BACKGROUND_DIVISOR < self.settings.pending_max
 
     def merge(
-        self, key: str, incoming: Siblings, encoded: bytes, replica: Replica | None = None
+        self, key: str, incoming: Siblings, encoded: bytes, replica: ReplicaStore | None = None
     ) -> tuple[bool, Siblings]:
-        """Merge into ``replica`` (default: the primary store), and emit events for the changes.
+        """Merge ``incoming`` into the stored versions of ``key``, and emit events for changes.
+
+        ``replica`` is the store to merge into, by default the primary store.
 
         Returns whether anything changed, and the versions stored now.
         """
@@ -299,91 +320,98 @@ class Node:
         if before is after:
             return False, after
         if self.settings.purge is not Purge.NEVER and into is self.replica:
-            self._watch_deletes(key, after)
+            self._track_deletes(key, after)
         if not before.versions and into is self.replica and self.name not in self.ring.owners(key):
-            self.released[key] = None  # arrived late, e.g. as read repair under an earlier ring
+            self.cleanup_queue[key] = (
+                None  # arrived late, e.g. as read repair under an earlier ring
+            )
         if before.versions or len(after.versions) > 1:
-            for event in change_events(key, before, after):
-                self.record(event)
+            for event in sibling_change_events(key, before, after):
+                self.record_event(event)
             warn = self.settings.siblings_warn
             if len(before.versions) <= warn < len(after.versions):
                 siblings = sum(not version.update for version in after.versions.values())
                 if siblings > warn:
-                    self.observe(event_pb2.SiblingsExcessive(key=key, siblings=siblings))
+                    self.emit_event(event_pb2.SiblingsExcessive(key=key, siblings=siblings))
         return True, after
 
-    def merge_new(self, key: str, write: Siblings, encoded: bytes, dot: Dot) -> None:
-        """Merge a write with a new ``dot``, and report if another version discards it at once."""
+    def merge_new_write(self, key: str, write: Siblings, encoded: bytes, dot: Dot) -> None:
+        """Store a new write, and emit an event if last-write-wins discards it immediately."""
         changed, stored = self.merge(key, write, encoded)
         if changed and dot not in stored.versions:
-            self.record(version_dropped(key, write.versions[dot], stored))
+            self.record_event(version_dropped_event(key, write.versions[dot], stored))
 
-    def _watch_deletes(self, key: str, after: Siblings) -> None:
+    def _track_deletes(self, key: str, after: Siblings) -> None:
         if after.is_deleted():
-            self.deleted[key] = None
-        vector = self.purged.get(key)
+            self.new_tombstone_keys[key] = None
+        vector = self.purged_vectors.get(key)
         if vector is None:
             return
         for dot, version in after.versions.items():
             if vector.covers(*dot) and not version.tombstone:
-                self.observe(event_pb2.DeleteUndone(key=key, version=without_value(version)))
-                del self.purged[key]
+                self.emit_event(event_pb2.DeleteUndone(key=key, version=without_value(version)))
+                del self.purged_vectors[key]
                 return
 
-    def observe(self, happened: Message) -> None:
-        """Wrap ``happened`` in an ``Event``, add it to the history, and count it."""
-        self.record(event_of(happened))
+    def emit_event(self, payload: Message) -> None:
+        """Wrap ``payload`` in an ``Event``, add it to the history, and count it."""
+        self.record_event(wrap_event(payload))
 
-    def record(self, event: event_pb2.Event) -> None:
-        """Add ``event`` to the history, and count it."""
-        counter = COUNTED.get(event.WhichOneof("kind") or "")
+    def record_event(self, event: event_pb2.Event) -> None:
+        """Add ``event`` to the history, and increment the node's counter for its kind, if any."""
+        counter = COUNTER_BY_EVENT.get(event.WhichOneof("kind") or "")
         if counter is not None:
             self.counters[counter] += 1
         self.outbox.observe(event)
 
-    def fail(self, origin: Origin, error: OperationError) -> None:
-        """Answer with an error, and count it."""
+    def reply_with_error(self, origin: Origin, error: OperationError) -> None:
+        """Send ``error`` as the reply to an operation, and increment the matching counter."""
         if isinstance(error, QuorumUnreachable):
             self.counters["quorum_unreachable"] += 1
         elif isinstance(error, QuorumTimeout):
             self.counters["quorum_timeouts"] += 1
         elif isinstance(error, Overloaded):
             self.counters["overloaded"] += 1
-        self.answer(origin, error)
+        self.send_reply(origin, error)
 
-    def answer(self, origin: Origin, result: StorageResponse | OperationError) -> None:
-        """Answer a client of this node, or the node that forwarded."""
+    def send_reply(self, origin: Origin, result: StorageResponse | OperationError) -> None:
+        """Send an operation's result to the client, or to the node that forwarded the operation."""
         if isinstance(origin, int):
             self.outbox.reply(origin, result)
             return
         sender, number = origin
         size = 0 if isinstance(result, OperationError) else result.ByteSize()
         forwarded = dynamo_pb2.Forwarded(number=number)
-        fill(forwarded, result)
-        self.outbox.batch(sender, size).forwarded.append(forwarded)
+        pack_result(forwarded, result)
+        self.outbox.batch_after_sync(sender, size).forwarded.append(forwarded)
         is_read = isinstance(result, storage_pb2.GetResponse)
         self.forward_replies[origin] = None if is_read else forwarded
-        if len(self.forward_replies) > Once.REMEMBERED:
+        if len(self.forward_replies) > DuplicateFilter.WINDOW_SIZE:
             self.forward_replies.popitem(last=False)
 
-    def served(self, replicas: Iterable[NodeId], targets: Targets) -> storage_pb2.Served:
-        """Return the ``Served`` message for ``replicas``; cached unless fallbacks took part."""
+    def build_served_by_message(
+        self, replicas: Iterable[NodeId], targets: TargetReplicas
+    ) -> storage_pb2.Served:
+        """Return the part of a response that lists the coordinator and the answering replicas.
+
+        The message is cached and shared unless fallback nodes took part.
+        """
         key = tuple(replicas)
-        stand_ins = targets.stand_ins
-        served = None if stand_ins else self.served_by.get(key)
+        stand_ins = targets.primary_by_fallback
+        served = None if stand_ins else self.served_cache.get(key)
         if served is None:
             counted = [
                 storage_pb2.Replica(node=replica, fallback=replica in stand_ins) for replica in key
             ]
             served = storage_pb2.Served(node=self.name, replicas=counted)
             if not stand_ins:
-                self.served_by[key] = served
+                self.served_cache[key] = served
         return served
 
-    def alive(self, replica: NodeId) -> bool:
-        """Return whether ``replica`` seems alive to this node; it is always alive to itself.
+    def is_alive(self, replica: NodeId) -> bool:
+        """Return whether this node believes that ``replica`` is alive (always true of itself).
 
         A node that is not a member gets no heartbeats, and takes all others to be alive.
         """
         own = replica == self.name or not self.is_member
-        return own or self.detector.alive(replica)
+        return own or self.detector.is_alive(replica)

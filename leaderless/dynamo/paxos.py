@@ -13,23 +13,23 @@ from leaderless.v1 import dynamo_pb2
 from replication.protocol import Put, Saved
 
 SPACE: Final = "paxos"
-APPLIED_MAX: Final = 64  # clients per key whose last write is remembered
+APPLIED_WRITES_MAX: Final = 64  # clients per key whose last write is remembered
 
-Rank: TypeAlias = tuple[int, str]
-NO_BALLOT: Final[Rank] = (0, "")
+BallotRank: TypeAlias = tuple[int, str]
+NO_BALLOT: Final[BallotRank] = (0, "")
 
 
-def rank(ballot: dynamo_pb2.Ballot) -> Rank:
-    """Return the sort key of a ballot; (0, "") comes first."""
+def ballot_rank(ballot: dynamo_pb2.Ballot) -> BallotRank:
+    """Return the sort key (round, actor) of a Paxos ballot. An unset ballot sorts lowest."""
     return ballot.round, ballot.actor
 
 
 class Acceptors:
     """Paxos acceptor state of one node, with one record per key."""
 
-    def __init__(self, encoded: Callable[[str], bytes], space: str = SPACE) -> None:
+    def __init__(self, read_versions: Callable[[str], bytes], space: str = SPACE) -> None:
         self._space = space
-        self._encoded = encoded  # returns the replica's versions of a key
+        self._read_versions = read_versions  # returns the replica's versions of a key
         self._records = defaultdict[str, dynamo_pb2.PaxosRecord](dynamo_pb2.PaxosRecord)
         self.changed: dict[str, None] = {}
 
@@ -38,8 +38,11 @@ class Acceptors:
         for key, encoded in saved.scan(self._space):
             self._records[key.decode()] = dynamo_pb2.PaxosRecord.FromString(encoded)
 
-    def writes(self) -> list[Put]:
-        """Return and clear the writes that must be durable before messages are sent."""
+    def take_writes(self) -> list[Put]:
+        """Return disk writes for the acceptor records that have changed since the last call.
+
+        The writes must be durable before the acceptor's replies are sent.
+        """
         if not self.changed:
             return []
         writes = [
@@ -49,24 +52,28 @@ class Acceptors:
         self.changed = {}
         return writes
 
-    def knows(self, key: str) -> bool:
+    def has_record(self, key: str) -> bool:
         """Return whether this node has seen any compare-and-set of ``key``."""
         return key in self._records
 
-    def promised(self, key: str) -> Rank:
+    def promised_ballot(self, key: str) -> BallotRank:
         """Return the greatest ballot that this node has promised for ``key``."""
         record = self._records.get(key)
-        return NO_BALLOT if record is None else rank(record.promised)
+        return NO_BALLOT if record is None else ballot_rank(record.promised)
 
     def prepare(self, key: str, ballot: dynamo_pb2.Ballot) -> dynamo_pb2.Promise:
-        """Promise to accept nothing below ``ballot`` (phase 1b); return what was accepted."""
+        """Handle a Paxos prepare request (phase 1b), and return the promise or a refusal.
+
+        The acceptor promises to accept nothing below ``ballot``. The promise includes its last
+        accepted and committed proposals and the replica's versions of the key.
+        """
         record = self._records[key]
-        if rank(ballot) <= rank(record.promised):
-            return dynamo_pb2.Promise(verdict=_refused(record))
+        if ballot_rank(ballot) <= ballot_rank(record.promised):
+            return dynamo_pb2.Promise(verdict=_refusal_verdict(record))
         record.promised.CopyFrom(ballot)
         self.changed[key] = None
         promise = dynamo_pb2.Promise(
-            verdict=dynamo_pb2.Verdict(granted=True), siblings=self._encoded(key)
+            verdict=dynamo_pb2.Verdict(granted=True), siblings=self._read_versions(key)
         )
         if record.HasField("accepted"):
             promise.accepted.CopyFrom(record.accepted)
@@ -77,24 +84,27 @@ class Acceptors:
     def propose(self, key: str, proposal: dynamo_pb2.Proposal) -> dynamo_pb2.Verdict:
         """Accept ``proposal`` unless a greater ballot was promised (phase 2b)."""
         record = self._records[key]
-        if rank(proposal.ballot) < rank(record.promised):
-            return _refused(record)
+        if ballot_rank(proposal.ballot) < ballot_rank(record.promised):
+            return _refusal_verdict(record)
         record.promised.CopyFrom(proposal.ballot)
         record.accepted.CopyFrom(proposal)
         self.changed[key] = None
         return dynamo_pb2.Verdict(granted=True)
 
     def learn(self, key: str, chosen: dynamo_pb2.Proposal) -> None:
-        """Note that a majority has accepted ``chosen``, and that the replica has its siblings."""
+        """Record that a majority has accepted the proposal ``chosen`` for ``key``.
+
+        The caller must already have stored the proposal's value in the local replica.
+        """
         record = self._records[key]
-        if rank(chosen.ballot) > rank(record.committed.ballot):
+        if ballot_rank(chosen.ballot) > ballot_rank(record.committed.ballot):
             record.committed.CopyFrom(chosen)
             # A proposal accepted at a lower ballot can no longer be chosen.
-            if rank(record.accepted.ballot) <= rank(chosen.ballot):
+            if ballot_rank(record.accepted.ballot) <= ballot_rank(chosen.ballot):
                 record.ClearField("accepted")
             self.changed[key] = None
 
-    def answer(self, message: dynamo_pb2.Paxos) -> dynamo_pb2.Paxos:
+    def handle_request(self, message: dynamo_pb2.Paxos) -> dynamo_pb2.Paxos:
         """Handle a prepare or propose request; return the reply to the proposer."""
         key = message.key
         answer = dynamo_pb2.Paxos(number=message.number, key=key)
@@ -105,27 +115,27 @@ class Acceptors:
                 answer.accepted.CopyFrom(self.propose(key, message.propose))
         return answer
 
-    def record(self, key: str) -> dynamo_pb2.PaxosRecord | None:
+    def get_record(self, key: str) -> dynamo_pb2.PaxosRecord | None:
         """Return the acceptor state of ``key``, None if there is none."""
         return self._records.get(key)
 
     def keys(self) -> list[str]:
-        """Return the keys of all records."""
+        """Return all keys for which this node has Paxos acceptor state."""
         return list(self._records)
 
-    def absorb(self, key: str, other: dynamo_pb2.PaxosRecord) -> None:
-        """Merge in the state of another acceptor, which this one replaces."""
+    def merge_record(self, key: str, other: dynamo_pb2.PaxosRecord) -> None:
+        """Merge a former owner's Paxos state of ``key`` into this node's, after the key moved."""
         record = self._records[key]
-        if rank(other.promised) > rank(record.promised):
+        if ballot_rank(other.promised) > ballot_rank(record.promised):
             record.promised.CopyFrom(other.promised)
-        if rank(other.committed.ballot) > rank(record.committed.ballot):
+        if ballot_rank(other.committed.ballot) > ballot_rank(record.committed.ballot):
             record.committed.CopyFrom(other.committed)
-        if rank(other.accepted.ballot) > rank(record.accepted.ballot):
+        if ballot_rank(other.accepted.ballot) > ballot_rank(record.accepted.ballot):
             record.accepted.CopyFrom(other.accepted)
-        if rank(record.accepted.ballot) <= rank(record.committed.ballot):
+        if ballot_rank(record.accepted.ballot) <= ballot_rank(record.committed.ballot):
             record.ClearField("accepted")
         self.changed[key] = None
 
 
-def _refused(record: dynamo_pb2.PaxosRecord) -> dynamo_pb2.Verdict:
+def _refusal_verdict(record: dynamo_pb2.PaxosRecord) -> dynamo_pb2.Verdict:
     return dynamo_pb2.Verdict(granted=False, promised=record.promised)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from typing import Any, TypeAlias, TypeGuard, TypeVar
 
-from leaderless.dynamo.ring import Targets
+from leaderless.dynamo.ring import TargetReplicas
 from leaderless.dynamo.settings import DynamoSettings, Hints, Quorum
 from leaderless.v1 import dynamo_pb2
 from replication.errors import InvalidRequest, OperationError
@@ -17,54 +17,67 @@ from replication.values.versions import Dot, Siblings, VersionVector
 Origin: TypeAlias = RequestId | tuple[NodeId, int]
 
 WriteBody: TypeAlias = storage_pb2.PutRequest | storage_pb2.DeleteRequest
-Body: TypeAlias = storage_pb2.GetRequest | WriteBody
-Conditional: TypeAlias = storage_pb2.CompareAndSetRequest | storage_pb2.GetRequest
-Forwardable: TypeAlias = Body | storage_pb2.CompareAndSetRequest
-Answer: TypeAlias = StorageResponse | OperationError
+ReadOrWriteBody: TypeAlias = storage_pb2.GetRequest | WriteBody
+ConditionalBody: TypeAlias = storage_pb2.CompareAndSetRequest | storage_pb2.GetRequest
+KeyRequestBody: TypeAlias = ReadOrWriteBody | storage_pb2.CompareAndSetRequest
+OperationResult: TypeAlias = StorageResponse | OperationError
 
 
-def counts(node: NodeId, group: tuple[NodeId, ...], targets: Targets) -> bool:
-    """Return whether the answer of ``node`` counts for ``group``, the old or the new owners."""
-    return node in group or node in targets.stand_ins
+def counts_toward_owner_quorum(
+    node: NodeId, group: tuple[NodeId, ...], targets: TargetReplicas
+) -> bool:
+    """Return whether a reply from ``node`` counts toward the quorum of ``group``.
+
+    During a ring change, the old owners and the new owners are each a group. A fallback node counts
+    for both.
+    """
+    return node in group or node in targets.primary_by_fallback
 
 
 @dataclass(slots=True)
-class Need:
-    """The number of answers that make a quorum. Treat it as immutable."""
+class QuorumRequirement:
+    """How many replicas, and which ones, must reply to make a quorum. Treat as immutable."""
 
     replicas: int  # R or W, fallback nodes included
     primaries: int  # of these, how many must be primaries (Riak's PR and PW)
-    among: tuple[NodeId, ...] | None = None  # LOCAL_QUORUM: only these replicas count
+    eligible_replicas: tuple[NodeId, ...] | None = None  # LOCAL_QUORUM: only these replicas count
 
-    def counted(self, nodes: Iterable[NodeId]) -> list[NodeId]:
-        """Return the ``nodes`` whose answers count."""
-        return [node for node in nodes if self.among is None or node in self.among]
+    def filter_eligible(self, nodes: Iterable[NodeId]) -> list[NodeId]:
+        """Return those of ``nodes`` whose replies count toward this quorum."""
+        return [
+            node
+            for node in nodes
+            if self.eligible_replicas is None or node in self.eligible_replicas
+        ]
 
-    def met(self, answered: Iterable[NodeId], targets: Targets) -> bool:
-        """Return whether these answers are enough.
+    def is_met(self, answered: Iterable[NodeId], targets: TargetReplicas) -> bool:
+        """Return whether the nodes in ``answered`` form a quorum.
 
         While data moves, the old and the new owners each need a quorum. So an operation during a
         ring change overlaps with those under both the previous and the next ring.
         """
-        if self.among is not None:
-            answered = self.counted(answered)
-        if targets.joint:
+        if self.eligible_replicas is not None:
+            answered = self.filter_eligible(answered)
+        if targets.joint_groups:
             answered = list(answered)
             return all(
-                self._met([node for node in answered if counts(node, group, targets)], targets)
-                for group in targets.joint
+                self._is_met_in_group(
+                    [node for node in answered if counts_toward_owner_quorum(node, group, targets)],
+                    targets,
+                )
+                for group in targets.joint_groups
             )
-        return self._met(answered, targets)
+        return self._is_met_in_group(answered, targets)
 
-    def _met(self, answered: Iterable[NodeId], targets: Targets) -> bool:
+    def _is_met_in_group(self, answered: Iterable[NodeId], targets: TargetReplicas) -> bool:
         replicas = primaries = 0
         for node in answered:
             replicas += 1
-            primaries += node not in targets.stand_ins
+            primaries += node not in targets.primary_by_fallback
         return replicas >= self.replicas and primaries >= self.primaries
 
 
-def is_conditional(body: Forwardable) -> TypeGuard[Conditional]:
+def requires_paxos(body: KeyRequestBody) -> TypeGuard[ConditionalBody]:
     """Return whether the request needs Paxos: a compare-and-set or a linearizable read."""
     if isinstance(body, storage_pb2.CompareAndSetRequest):
         return True
@@ -73,8 +86,8 @@ def is_conditional(body: Forwardable) -> TypeGuard[Conditional]:
     )
 
 
-def is_local(body: Forwardable) -> bool:
-    """Return whether a request waits for LOCAL_QUORUM. An explicit R or W overrides the level."""
+def is_local_quorum(body: KeyRequestBody) -> bool:
+    """Return whether a request uses LOCAL_QUORUM and sets no explicit R or W to override it."""
     if body.consistency != storage_pb2.CONSISTENCY_LOCAL_QUORUM:
         return False
     if isinstance(body, storage_pb2.CompareAndSetRequest):
@@ -82,29 +95,29 @@ def is_local(body: Forwardable) -> bool:
     return not (body.r if isinstance(body, storage_pb2.GetRequest) else body.w)
 
 
-def need(body: Forwardable, settings: DynamoSettings) -> Need:
+def required_quorum(body: KeyRequestBody, settings: DynamoSettings) -> QuorumRequirement:
     """Return the quorum that a request waits for.
 
     An explicit number takes precedence over the level, the level over the cluster's default. Raises
     InvalidRequest for a number that no quorum of N replicas can reach.
     """
-    if is_local(body):
+    if is_local_quorum(body):
         if not settings.per_region:
             raise InvalidRequest("LOCAL_QUORUM needs replicas in each region: per_region = true")
-        if is_conditional(body):
+        if requires_paxos(body):
             raise InvalidRequest(
                 "compare-and-set needs a majority of all regions, not LOCAL_QUORUM"
             )
-        return Need(settings.n // 2 + 1, 0)
+        return QuorumRequirement(settings.n // 2 + 1, 0)
     majority = settings.replicas // 2 + 1
     if isinstance(body, storage_pb2.CompareAndSetRequest):
         # Once a majority has agreed on it, it is a write like any other: plain reads see it, too.
         write_quorum = (
             settings.replicas if body.consistency == storage_pb2.CONSISTENCY_ALL else settings.w
         )
-        return Need(max(majority, write_quorum), max(majority, settings.pw))
-    if is_conditional(body):
-        return Need(majority, majority)
+        return QuorumRequirement(max(majority, write_quorum), max(majority, settings.pw))
+    if requires_paxos(body):
+        return QuorumRequirement(majority, majority)
     if isinstance(body, storage_pb2.GetRequest):
         name, explicit, default = "r", body.r, settings.r
         primaries = body.pr or settings.pr
@@ -114,11 +127,11 @@ def need(body: Forwardable, settings: DynamoSettings) -> Need:
     for parameter, count in ((name, explicit), (f"p{name}", primaries)):
         if count > settings.replicas:
             raise InvalidRequest(f"{parameter} is {count}, expected 1 to {settings.replicas_text}")
-    replicas = explicit or _level(body, settings, default)
-    return Need(max(replicas, primaries), primaries)
+    replicas = explicit or _replicas_for_level(body, settings, default)
+    return QuorumRequirement(max(replicas, primaries), primaries)
 
 
-def _level(body: Body, settings: DynamoSettings, default: int) -> int:
+def _replicas_for_level(body: ReadOrWriteBody, settings: DynamoSettings, default: int) -> int:
     match body.consistency:
         case storage_pb2.CONSISTENCY_UNSPECIFIED:
             return default
@@ -137,9 +150,9 @@ def _level(body: Body, settings: DynamoSettings, default: int) -> int:
     raise InvalidRequest(f"the consistency level {body.consistency} is unsupported")
 
 
-def may_stand_in(body: Forwardable, settings: DynamoSettings) -> bool:
-    """Return whether nodes that are not primaries of the key may count."""
-    if is_conditional(body):
+def allows_fallback_nodes(body: KeyRequestBody, settings: DynamoSettings) -> bool:
+    """Return whether fallback nodes (non-primaries) may count toward this request's quorum."""
+    if requires_paxos(body):
         return False
     return settings.quorum is Quorum.SLOPPY or body.consistency == storage_pb2.CONSISTENCY_ANY
 
@@ -157,12 +170,12 @@ class AcceptedWrite:
 
 @dataclass(slots=True)
 class ChosenWrite:
-    """A value chosen by Paxos for a key, and the client's answer that depends on it."""
+    """A value that Paxos chose for a key, and the reply to send once it is replicated."""
 
     key: str
     siblings: Siblings
     proposal: dynamo_pb2.Proposal  # without its siblings
-    answer: Answer
+    answer: OperationResult
 
 
 @dataclass(slots=True)
@@ -170,34 +183,37 @@ class PendingWrite:
     """A write on its way to the N replicas of its key."""
 
     origin: Origin
-    need: Need
-    targets: Targets
+    quorum: QuorumRequirement
+    targets: TargetReplicas
     write: AcceptedWrite | ChosenWrite
     hinted: list[NodeId] = field(default_factory=list)  # dead nodes with a hint from the start
     acknowledged: list[NodeId] = field(default_factory=list)
     replied: bool = False
     began_ns: int = 0
 
-    def add(self, replica: NodeId) -> bool:
-        """Count an acknowledgement; return True once, when the reply is due."""
+    def record_ack(self, replica: NodeId) -> bool:
+        """Record an acknowledgement; return True only for the one that completes the quorum."""
         # Replicas are counted and not acknowledgements, since messages may be repeated.
-        if replica in self.acknowledged or replica not in self.targets.asked:
+        if replica in self.acknowledged or replica not in self.targets.recipients:
             return False
         self.acknowledged.append(replica)
-        if self.replied or not self.need.met(self.acknowledged, self.targets):
+        if self.replied or not self.quorum.is_met(self.acknowledged, self.targets):
             return False
         self.replied = True
         return True
 
-    def complete(self) -> bool:
+    def is_fully_acknowledged(self) -> bool:
         """Return whether all targets have the write."""
-        return len(self.acknowledged) == len(self.targets.asked)
+        return len(self.acknowledged) == len(self.targets.recipients)
 
-    def missed(self) -> list[NodeId]:
-        """Return the primaries that lack the write and have no hint or fallback copy of it."""
+    def primaries_needing_hint(self) -> list[NodeId]:
+        """Return the primaries that have not acknowledged the write and have no hint yet.
+
+        A primary is left out if its fallback node has acknowledged the write.
+        """
         have = (*self.acknowledged, *self.hinted)
-        silent = [node for node in self.targets.asked if node not in have]
-        return [self.targets.stand_ins.get(node, node) for node in silent]
+        silent = [node for node in self.targets.recipients if node not in have]
+        return [self.targets.primary_by_fallback.get(node, node) for node in silent]
 
 
 @dataclass(slots=True)
@@ -205,42 +221,42 @@ class PendingRead:
     """A read that was sent to replicas of its key."""
 
     origin: Origin
-    need: Need
-    targets: Targets
+    quorum: QuorumRequirement
+    targets: TargetReplicas
     key: str
     began_ns: int
-    asked: tuple[NodeId, ...]  # the targets that were sent a request
+    queried: tuple[NodeId, ...]  # the targets that were sent a request
     answers: dict[NodeId, bytes] = field(default_factory=dict)  # encoded versions
-    enough: bool = False  # a quorum has answered
+    has_quorum: bool = False  # a quorum has answered
     replied: bool = False
-    doubted: list[NodeId] = field(default_factory=list)  # nodes whose digest differed
-    hedge: int | None = None  # number of its ``PendingHedge``
-    hedged: NodeId | None = None  # the additional node
-    repaired: bytes | None = None  # the versions that a blocking repair sends
-    confirmed: list[NodeId] = field(default_factory=list)  # nodes that have them
+    digest_mismatches: list[NodeId] = field(default_factory=list)  # nodes whose digest differed
+    hedge_number: int | None = None  # number of its ``HedgedReadTimer``
+    hedged_replica: NodeId | None = None  # the additional node
+    repair_versions: bytes | None = None  # the versions that a blocking repair sends
+    up_to_date_replicas: list[NodeId] = field(default_factory=list)  # nodes that have them
     repairs: dict[NodeId, dynamo_pb2.Store] = field(default_factory=dict)  # blocking, as sent
 
-    def add(self, replica: NodeId, siblings: bytes) -> bool:
-        """Record an answer; return True once, when it completes the quorum."""
-        if replica in self.answers or replica not in self.asked:
+    def record_answer(self, replica: NodeId, siblings: bytes) -> bool:
+        """Record a replica's versions; return True only for the reply that completes the quorum."""
+        if replica in self.answers or replica not in self.queried:
             return False
         self.answers[replica] = siblings
-        if self.enough or not self.need.met(self.answers, self.targets):
+        if self.has_quorum or not self.quorum.is_met(self.answers, self.targets):
             return False
-        self.enough = True
+        self.has_quorum = True
         return True
 
-    def missing(self) -> list[NodeId]:
-        """Return the asked nodes that have not answered."""
-        return [node for node in self.asked if node not in self.answers]
+    def unanswered_replicas(self) -> list[NodeId]:
+        """Return the replicas that were sent this read and have not replied yet."""
+        return [node for node in self.queried if node not in self.answers]
 
 
 @dataclass(slots=True)
 class PendingForward:
-    """An operation that another node coordinates for this one."""
+    """A client operation that this node forwarded to a coordinator, awaiting its reply."""
 
     request_id: RequestId
-    needed: int  # R or W
+    quorum_size: int  # R or W
     coordinator: NodeId  # empty while no primary is known yet and nothing was sent
     began_ns: int = 0
     message: dynamo_pb2.Forward | None = None  # as first sent
@@ -248,19 +264,19 @@ class PendingForward:
 
 @dataclass(slots=True)
 class PendingRepair:
-    """A repair that a replica has not confirmed."""
+    """A read repair that was sent to a replica and is not yet acknowledged."""
 
     key: str
     replica: NodeId
-    lacked: list[storage_pb2.WriteId]
-    read: int | None = None  # number of the read that waits for it
+    missing_write_ids: list[storage_pb2.WriteId]
+    read_number: int | None = None  # number of the read that waits for it
 
 
 @dataclass(slots=True)
-class PendingHedge:
+class HedgedReadTimer:
     """A timer at which a slow read asks one more replica (a hedged read)."""
 
-    read: int
+    read_number: int
 
 
 @dataclass(slots=True)
@@ -269,70 +285,72 @@ class PendingHint:
 
     target: NodeId
     key: str
-    missed: int  # number of the last missed write that it delivers
+    last_missed_write: int  # number of the last missed write that it delivers
     bytes: int
 
 
 @dataclass(slots=True)
-class PendingPurge:
-    """A deleted key whose tombstone all members have to agree to purge."""
+class PendingPurgeVote:
+    """A running vote among all members on whether a deleted key's tombstone may be purged."""
 
     key: str
     digest: bytes
-    waiting: set[NodeId]
+    unanswered_members: set[NodeId]
 
 
 @dataclass(slots=True)
-class PendingLeftover:
-    """A leftover copy, which may be dropped if every owner of its key has it."""
+class PendingUnownedKeyCheck:
+    """A running check of whether all owners have a key that this node no longer owns."""
 
     key: str
     encoded: bytes
     owners: tuple[NodeId, ...]
-    silent: set[NodeId] = field(init=False)  # owners that have not answered
-    lacking: set[NodeId] = field(init=False)  # owners not known to have it
+    unanswered_owners: set[NodeId] = field(init=False)  # owners that have not answered
+    unconfirmed_owners: set[NodeId] = field(init=False)  # owners not known to have it
 
     def __post_init__(self) -> None:
-        self.silent, self.lacking = {*self.owners}, {*self.owners}
+        self.unanswered_owners, self.unconfirmed_owners = {*self.owners}, {*self.owners}
 
 
-Pending: TypeAlias = (
+PendingRequest: TypeAlias = (
     PendingWrite
     | PendingRead
     | PendingForward
     | PendingRepair
-    | PendingHedge
+    | HedgedReadTimer
     | PendingHint
-    | PendingPurge
-    | PendingLeftover
+    | PendingPurgeVote
+    | PendingUnownedKeyCheck
 )
-Item = TypeVar("Item", bound=Pending)
+PendingT = TypeVar("PendingT", bound=PendingRequest)
 
 
-class PendingTable:
+class PendingRequestTable:
     """The pending requests of this node, by number, with their deadlines and timeout handlers."""
 
     def __init__(self, numbers: Iterator[int]) -> None:
         self._numbers = numbers
-        self._items: dict[int, Pending] = {}
+        self._items: dict[int, PendingRequest] = {}
         # A heap of (monotonic_ns, number, timeout handler).
         self._deadlines: list[tuple[int, int, Callable[[Instant, Any], None]]] = []
 
     def __len__(self) -> int:
         return len(self._items)
 
-    def add(self, item: Item, deadline_ns: int, overdue: Callable[[Instant, Item], None]) -> int:
-        """Add a request; return its number. ``overdue`` is called if it times out."""
+    def add(
+        self, item: PendingT, deadline_ns: int, on_timeout: Callable[[Instant, PendingT], None]
+    ) -> int:
+        """Add a request; return its number. ``on_timeout`` is called if it times out."""
         number = next(self._numbers)
         self._items[number] = item
-        heappush(self._deadlines, (deadline_ns, number, overdue))
+        heappush(self._deadlines, (deadline_ns, number, on_timeout))
         return number
 
-    def get(self, number: int) -> Pending | None:
+    def get(self, number: int) -> PendingRequest | None:
         """Return the pending request with this number, None if it has finished."""
         return self._items.get(number)
 
-    def items(self) -> list[tuple[int, Pending]]:
+    def items(self) -> list[tuple[int, PendingRequest]]:
         """Return all pending requests with their numbers."""
         return list(self._items.items())
 
@@ -349,34 +367,34 @@ class PendingTable:
                 overdue(now, item)
 
     def wake_at(self) -> int | None:
-        """Return the earliest deadline of a pending request."""
+        """Return the earliest deadline of a pending request, or None if no request is pending."""
         while self._deadlines and self._deadlines[0][1] not in self._items:
             heappop(self._deadlines)
         return self._deadlines[0][0] if self._deadlines else None
 
 
-class Once:
+class DuplicateFilter:
     """Deduplicates forwarded operations by their request numbers.
 
     If a write were coordinated twice it would get two dots, and the second could come back after
     others have overwritten the first. Numbers only grow within a process lifetime of the sender, so
-    anything older than the newest ``REMEMBERED`` is refused. This state need not survive a restart:
-    a forwarded operation names the process lifetime of its receiver.
+    anything older than the newest ``WINDOW_SIZE`` is refused. This state need not survive a
+    restart: a forwarded operation names the process lifetime of its receiver.
     """
 
-    REMEMBERED = 4096
+    WINDOW_SIZE = 4096
 
     def __init__(self) -> None:
-        self._floor = -1
-        self._taken: set[int] = set()
+        self._window_start = -1
+        self._seen_numbers: set[int] = set()
 
-    def take(self, number: int) -> bool:
-        """Return whether ``number`` is new, and remember it."""
-        if number <= self._floor or number in self._taken:
+    def add_if_new(self, number: int) -> bool:
+        """Record a request number; return False if it is a duplicate or too old to tell."""
+        if number <= self._window_start or number in self._seen_numbers:
             return False
-        self._taken.add(number)
-        if len(self._taken) > 2 * self.REMEMBERED:
-            ascending = sorted(self._taken)
-            self._floor = ascending[self.REMEMBERED]
-            self._taken = set(ascending[self.REMEMBERED + 1 :])
+        self._seen_numbers.add(number)
+        if len(self._seen_numbers) > 2 * self.WINDOW_SIZE:
+            ascending = sorted(self._seen_numbers)
+            self._window_start = ascending[self.WINDOW_SIZE]
+            self._seen_numbers = set(ascending[self.WINDOW_SIZE + 1 :])
         return True

@@ -15,17 +15,17 @@ from functools import reduce
 from hashlib import blake2b
 from typing import Final
 
-from leaderless.dynamo.hints import Handoff
+from leaderless.dynamo.hints import HintedHandoff
 from leaderless.dynamo.node import Node
-from leaderless.dynamo.quorum import PendingHedge, PendingRead, PendingRepair
-from leaderless.dynamo.settings import Fanout, ReadRepair, resolved_of
+from leaderless.dynamo.quorum import HedgedReadTimer, PendingRead, PendingRepair
+from leaderless.dynamo.settings import Fanout, ReadRepair, resolve_siblings
 from leaderless.v1 import dynamo_pb2
 from replication.errors import QuorumTimeout
 from replication.protocol import Instant, NodeId
 from replication.v1 import event_pb2, storage_pb2
-from replication.values.counters_and_sets import shown
+from replication.values.counters_and_sets import visible_versions
 from replication.values.versions import (
-    EMPTY,
+    EMPTY_SIBLINGS,
     Siblings,
     Versioning,
     Versions,
@@ -35,27 +35,28 @@ from replication.values.versions import (
 )
 
 
-def merge_answers(
+def merge_replica_versions(
     answers: Mapping[NodeId, bytes], decode: Callable[[bytes], Siblings], versioning: Versioning
 ) -> Siblings:
-    """Return the merge of all ``answers``."""
+    """Decode the versions that each replica returned for a read, and merge them into one."""
     # Usually all answers are the same bytes.
     distinct = dict.fromkeys(answers.values())
-    return reduce(versioning.merge, map(decode, distinct), EMPTY)
+    return reduce(versioning.merge, map(decode, distinct), EMPTY_SIBLINGS)
 
 
-def compare_answers(
+def merge_and_find_stale_replicas(
     answers: Mapping[NodeId, bytes], decode: Callable[[bytes], Siblings], versioning: Versioning
 ) -> tuple[Siblings, dict[NodeId, list[storage_pb2.WriteId]]]:
-    """Return the merge, and the writes that each stale replica lacks.
+    """Merge the replicas' replies to a read, and find the replicas that are stale.
 
-    A stale replica may lack no write, and only hold a version that was replaced elsewhere.
+    Returns the merged versions, and for each stale replica the ids of the writes that it lacks.
+    That list is empty if the replica only holds a version that was replaced elsewhere.
     """
-    merged = merge_answers(answers, decode, versioning)
+    merged = merge_replica_versions(answers, decode, versioning)
     stale = {}
     for replica, answer in answers.items():
         siblings = decode(answer)
-        if not merged.same(siblings):
+        if not merged.is_equivalent(siblings):
             stale[replica] = [
                 version.write_id
                 for dot, version in sorted(merged.versions.items())
@@ -65,163 +66,172 @@ def compare_answers(
 
 
 DIGEST_BYTES: Final = 8
-LATENCIES_KEPT: Final = 512
-LATENCIES_LEAST: Final = 32  # fewer samples are too few for a percentile
+LATENCY_SAMPLES_MAX: Final = 512
+LATENCY_SAMPLES_MIN: Final = 32  # fewer samples are too few for a percentile
 
 
-def digest_of(encoded: bytes) -> bytes:
+def versions_digest(encoded: bytes) -> bytes:
     """Return the digest that represents ``encoded`` in a digest read."""
     return blake2b(encoded, digest_size=DIGEST_BYTES).digest()
 
 
-class Reads:
+class ReadCoordinator:
     """Coordinates quorum reads and their read repair."""
 
-    def __init__(self, node: Node, handoff: Handoff) -> None:
+    def __init__(self, node: Node, handoff: HintedHandoff) -> None:
         self._node = node
         self._handoff = handoff
-        self._repairs = 0  # sent, not yet confirmed
-        self._latencies_ns: deque[int] = deque(maxlen=LATENCIES_KEPT)
+        self._repairs_in_flight = 0  # sent, not yet confirmed
+        self._latencies_ns: deque[int] = deque(maxlen=LATENCY_SAMPLES_MAX)
         self._hedge_after_ns = node.settings.hedge_after_ns
 
-    def begin(self, now: Instant, read: PendingRead, deadline_ns: int) -> None:
-        """Ask as many replicas as ``read_fanout`` says, this node first."""
+    def start_read(self, now: Instant, read: PendingRead, deadline_ns: int) -> None:
+        """Start a quorum read: query the local store and the replicas chosen by ``read_fanout``."""
         node, settings = self._node, self._node.settings
         node.counters["reads"] += 1
         deadline_ns = min(deadline_ns, now.monotonic_ns + settings.read_timeout_ns)
-        number = node.pending.add(read, deadline_ns, self.expire)
+        number = node.pending.add(read, deadline_ns, self.on_read_timeout)
         node.start_retransmit_timer(now.monotonic_ns, number)
         by_digest = settings.read_fanout is Fanout.DIGEST
         if by_digest:
-            read.asked = self._just_enough(read)
-            node.counters["digest_reads"] += len(read.asked) - 1
+            read.queried = self._choose_fewest_replicas_for_quorum(read)
+            node.counters["digest_reads"] += len(read.queried) - 1
             if self._hedge_after_ns is not None:
                 hedge_ns = now.monotonic_ns + self._hedge_after_ns
-                read.hedge = node.pending.add(PendingHedge(number), hedge_ns, self._hedge)
+                read.hedge_number = node.pending.add(
+                    HedgedReadTimer(number), hedge_ns, self._send_hedged_read
+                )
         load = dynamo_pb2.Load(number=number, key=read.key, digest=by_digest)
-        for replica in read.asked:
+        for replica in read.queried:
             if replica != node.name:
-                node.outbox.question(replica, len(read.key)).loads.append(load)
-        self.loaded(now, node.name, number, node.encoded(read.key))
+                node.outbox.request_batch(replica, len(read.key)).loads.append(load)
+        self.on_load_reply(now, node.name, number, node.encoded_versions(read.key))
 
-    def _just_enough(self, read: PendingRead) -> tuple[NodeId, ...]:
+    def _choose_fewest_replicas_for_quorum(self, read: PendingRead) -> tuple[NodeId, ...]:
         chosen: list[NodeId] = [self._node.name]
-        for replica in self._by_health(read):
-            if read.need.met(chosen, read.targets):
+        for replica in self._replicas_live_first(read):
+            if read.quorum.is_met(chosen, read.targets):
                 break
             chosen.append(replica)
         return tuple(chosen)
 
-    def _by_health(self, read: PendingRead) -> list[NodeId]:
-        """Return the other replicas that may be asked, dead ones last."""
-        others = [replica for replica in read.targets.asked if replica != self._node.name]
-        return sorted(others, key=self._node.alive, reverse=True)
+    def _replicas_live_first(self, read: PendingRead) -> list[NodeId]:
+        """Return the read's target replicas other than this node, with dead ones sorted last."""
+        others = [replica for replica in read.targets.recipients if replica != self._node.name]
+        return sorted(others, key=self._node.is_alive, reverse=True)
 
-    def _hedge(self, now: Instant, hedge: PendingHedge) -> None:
-        """Ask one more replica, since the others are slow."""
+    def _send_hedged_read(self, now: Instant, hedge: HedgedReadTimer) -> None:
+        """Send a slow read to one more replica (a hedged read), unless it has its quorum."""
         node = self._node
-        read = node.pending.get(hedge.read)
-        if not isinstance(read, PendingRead) or read.enough:
+        read = node.pending.get(hedge.read_number)
+        if not isinstance(read, PendingRead) or read.has_quorum:
             return
-        spare = [replica for replica in self._by_health(read) if replica not in read.asked]
+        spare = [
+            replica for replica in self._replicas_live_first(read) if replica not in read.queried
+        ]
         if spare:
             node.counters["hedged_reads"] += 1
-            read.hedged = spare[0]
-            read.asked = (*read.asked, spare[0])
-            node.outbox.question(spare[0], len(read.key)).loads.add(number=hedge.read, key=read.key)
+            read.hedged_replica = spare[0]
+            read.queried = (*read.queried, spare[0])
+            node.outbox.request_batch(spare[0], len(read.key)).loads.add(
+                number=hedge.read_number, key=read.key
+            )
 
     # Answers.
 
-    def digested(self, now: Instant, replica: NodeId, number: int, digest: bytes) -> None:
-        """Handle a digest, which counts as a full answer if it matches this node's copy.
+    def on_digest_reply(self, now: Instant, replica: NodeId, number: int, digest: bytes) -> None:
+        """Handle a replica's digest reply by comparing it with this node's copy of the key.
 
-        That copy is the first answer. It is missing if this node no longer owns the key.
+        A matching digest counts as a full reply. Otherwise, or if this node no longer owns the key
+        and so has no copy to compare, the replica is asked for its full versions.
         """
         node = self._node
         read = node.pending.get(number)
-        if not isinstance(read, PendingRead) or replica in read.doubted:
+        if not isinstance(read, PendingRead) or replica in read.digest_mismatches:
             return
         node.counters["read_bytes"] += len(digest)
         own = read.answers.get(node.name)
-        if own is not None and digest == digest_of(own):
-            self.loaded(now, replica, number, own)
+        if own is not None and digest == versions_digest(own):
+            self.on_load_reply(now, replica, number, own)
         elif replica not in read.answers:
             node.counters["digest_mismatches"] += 1
-            read.doubted.append(replica)
-            node.outbox.question(replica, len(read.key)).loads.add(number=number, key=read.key)
+            read.digest_mismatches.append(replica)
+            node.outbox.request_batch(replica, len(read.key)).loads.add(number=number, key=read.key)
 
-    def loaded(self, now: Instant, replica: NodeId, number: int, siblings: bytes) -> None:
-        """Handle a replica's versions of the key."""
+    def on_load_reply(self, now: Instant, replica: NodeId, number: int, siblings: bytes) -> None:
+        """Record the versions that ``replica`` returned for a read, and reply at quorum."""
         read = self._node.pending.get(number)
         if not isinstance(read, PendingRead):
             return
-        if read.add(replica, siblings):
-            self._complete(now, number, read)
-        self._conclude(now, number, read)
+        if read.record_answer(replica, siblings):
+            self._on_quorum_reached(now, number, read)
+        self._finish_if_all_answered(now, number, read)
 
-    def _complete(self, now: Instant, number: int, read: PendingRead) -> None:
-        """Reply, since the quorum has answered; with blocking repair, repair first.
+    def _on_quorum_reached(self, now: Instant, number: int, read: PendingRead) -> None:
+        """Reply to a read that has reached its quorum, after a blocking read repair if enabled.
 
-        Then R replicas have the returned versions, and any R of N include one of them, so no later
-        read returns older ones (Cassandra: monotonic quorum reads).
+        After a blocking repair R replicas have the returned versions. Any R of N include one of
+        them, so no later read returns older ones (Cassandra: monotonic quorum reads).
         """
         blocking = self._node.settings.read_repair is ReadRepair.BLOCKING
-        if not blocking or read.need.replicas < 2 or len(set(read.answers.values())) < 2:
+        if not blocking or read.quorum.replicas < 2 or len(set(read.answers.values())) < 2:
             self._reply(now, read)
             return
         self._node.counters["read_mismatches"] += 1
         self._node.counters["blocking_repairs"] += 1
-        decode, versioning = self._decoder(read.key), self._node.versioning
-        merged, stale = compare_answers(read.answers, decode, versioning)
-        read.repaired = encode(merged)
-        read.confirmed = [replica for replica in read.answers if replica not in stale]
+        decode, versioning = self._cached_decoder(read.key), self._node.versioning
+        merged, stale = merge_and_find_stale_replicas(read.answers, decode, versioning)
+        read.repair_versions = encode(merged)
+        read.up_to_date_replicas = [replica for replica in read.answers if replica not in stale]
         for replica, lacked in stale.items():
             self._send_repair(now, read, PendingRepair(read.key, replica, lacked, number), merged)
         self._reply_if_repaired(now, read)
 
     def _reply_if_repaired(self, now: Instant, read: PendingRead) -> None:
-        if not read.replied and read.need.met(read.confirmed, read.targets):
+        if not read.replied and read.quorum.is_met(read.up_to_date_replicas, read.targets):
             self._reply(now, read)
 
-    def _conclude(self, now: Instant, number: int, read: PendingRead) -> None:
-        """End a read once no more answers are expected."""
+    def _finish_if_all_answered(self, now: Instant, number: int, read: PendingRead) -> None:
+        """Close an answered read and start read repair once all live replicas have replied."""
         # Waiting for a dead replica would delay the repair of the others.
-        if read.replied and not any(map(self._node.alive, read.missing())):
+        if read.replied and not any(map(self._node.is_alive, read.unanswered_replicas())):
             self._node.pending.remove(number)
-            self._repair(now, read)
+            self._repair_stale_replicas(now, read)
 
-    def expire(self, now: Instant, read: PendingRead) -> None:
-        """Time out a read: repair from the answers so far, and fail it if it has no reply yet."""
-        self._repair(now, read)
+    def on_read_timeout(self, now: Instant, read: PendingRead) -> None:
+        """Handle a read's timeout: run read repair, and fail the read if it is still unanswered."""
+        self._repair_stale_replicas(now, read)
         if not read.replied:
-            got = len(read.answers if read.repaired is None else read.confirmed)
-            self._node.fail(read.origin, QuorumTimeout(got, read.need.replicas))
+            got = len(read.answers if read.repair_versions is None else read.up_to_date_replicas)
+            self._node.reply_with_error(read.origin, QuorumTimeout(got, read.quorum.replicas))
 
     def _reply(self, now: Instant, read: PendingRead) -> None:
         node = self._node
         read.replied = True
-        counted = read.answers if read.repaired is None else read.confirmed
-        if read.repaired is None:
-            siblings = merge_answers(read.answers, self._decoder(read.key), node.versioning)
+        counted = read.answers if read.repair_versions is None else read.up_to_date_replicas
+        if read.repair_versions is None:
+            siblings = merge_replica_versions(
+                read.answers, self._cached_decoder(read.key), node.versioning
+            )
         else:
-            siblings = self._decoder(read.key)(read.repaired)
-        versions, resolved = resolved_of(node.settings.resolve, shown(siblings))
-        newest_ns = siblings.newest_ns() if node.settings.versions is Versions.HLC else 0
+            siblings = self._cached_decoder(read.key)(read.repair_versions)
+        versions, resolved = resolve_siblings(node.settings.resolve, visible_versions(siblings))
+        newest_ns = siblings.newest_timestamp_ns() if node.settings.versions is Versions.HLC else 0
         response = storage_pb2.GetResponse(
             versions=versions,
             resolved=resolved,
             context=encode_context(read.key, siblings.seen, newest_ns),
-            served=node.served(counted, read.targets),
+            served=node.build_served_by_message(counted, read.targets),
         )
-        node.answer(read.origin, response)
+        node.send_reply(read.origin, response)
         if node.settings.read_fanout is Fanout.DIGEST:
-            self._end_hedge(now, read)
+            self._finish_hedged_read(now, read)
 
-    def _end_hedge(self, now: Instant, read: PendingRead) -> None:
+    def _finish_hedged_read(self, now: Instant, read: PendingRead) -> None:
         node = self._node
-        if read.hedge is not None and node.pending.get(read.hedge) is not None:
-            node.pending.remove(read.hedge)
-        if read.hedged in read.answers:
+        if read.hedge_number is not None and node.pending.get(read.hedge_number) is not None:
+            node.pending.remove(read.hedge_number)
+        if read.hedged_replica in read.answers:
             node.counters["hedges_won"] += 1
         percentile = node.settings.hedge_percentile
         if percentile is None:
@@ -229,13 +239,16 @@ class Reads:
         # Without the hedge it would have taken longer, by an unknown amount.
         self._latencies_ns.append(now.monotonic_ns - read.began_ns)
         sample_count = len(self._latencies_ns)
-        if sample_count >= LATENCIES_LEAST and node.counters["reads"] % LATENCIES_LEAST == 0:
+        if (
+            sample_count >= LATENCY_SAMPLES_MIN
+            and node.counters["reads"] % LATENCY_SAMPLES_MIN == 0
+        ):
             rank = min(sample_count - 1, int(sample_count * percentile / 100))
             self._hedge_after_ns = max(1, sorted(self._latencies_ns)[rank])
 
     # Repair.
 
-    def _repair(self, now: Instant, read: PendingRead) -> None:
+    def _repair_stale_replicas(self, now: Instant, read: PendingRead) -> None:
         """Send the merged versions to every stale primary that answered (Dynamo §5).
 
         Fallback nodes are not repaired: they keep only the writes made while a primary was down.
@@ -243,15 +256,20 @@ class Reads:
         node = self._node
         if len(set(read.answers.values())) < 2:
             return
-        if read.repaired is None:
+        if read.repair_versions is None:
             node.counters["read_mismatches"] += 1
         if node.settings.read_repair is ReadRepair.OFF:
             return
-        merged, stale = compare_answers(read.answers, self._decoder(read.key), node.versioning)
+        merged, stale = merge_and_find_stale_replicas(
+            read.answers, self._cached_decoder(read.key), node.versioning
+        )
         for replica, lacked in stale.items():
-            if replica in read.targets.stand_ins:
+            if replica in read.targets.primary_by_fallback:
                 continue
-            if not node.may_work_in_the_background() or self._repairs >= node.settings.repairs_max:
+            if (
+                not node.has_spare_capacity()
+                or self._repairs_in_flight >= node.settings.repairs_max
+            ):
                 node.counters["read_repairs_shed"] += 1
                 continue
             self._send_repair(now, read, PendingRepair(read.key, replica, lacked), merged)
@@ -260,55 +278,55 @@ class Reads:
         self, now: Instant, read: PendingRead, repair: PendingRepair, merged: Siblings
     ) -> None:
         node, encoded = self._node, encode(merged)
-        absent = read.targets.stand_ins.get(repair.replica, "")
+        absent = read.targets.primary_by_fallback.get(repair.replica, "")
         if repair.replica == node.name:
             changed = (
-                self._handoff.stand_in(now, absent, read.key, merged, encoded)
+                self._handoff.store_as_fallback(now, absent, read.key, merged, encoded)
                 if absent
                 else node.merge(read.key, merged, encoded)[0]
             )
-            self._repaired(now, repair, changed)
+            self._finish_repair(now, repair, changed)
             return
-        self._repairs += 1
+        self._repairs_in_flight += 1
         deadline_ns = now.monotonic_ns + node.settings.write_timeout_ns
-        number = node.pending.add(repair, deadline_ns, self._unconfirmed)
+        number = node.pending.add(repair, deadline_ns, self._on_repair_timeout)
         node.counters["read_repairs_sent"] += 1
         store = dynamo_pb2.Store(number=number, key=read.key, siblings=encoded, hint_for=absent)
-        node.outbox.batch(repair.replica, len(encoded)).repairs.append(store)
-        if repair.read is not None:
+        node.outbox.batch_after_sync(repair.replica, len(encoded)).repairs.append(store)
+        if repair.read_number is not None:
             read.repairs[repair.replica] = store
 
-    def repaired(self, now: Instant, replica: NodeId, number: int, changed: bool) -> None:
+    def on_repair_ack(self, now: Instant, replica: NodeId, number: int, changed: bool) -> None:
         """Handle the acknowledgement of a repair."""
         repair = self._node.pending.get(number)
         if isinstance(repair, PendingRepair) and repair.replica == replica:
             self._node.pending.remove(number)
-            self._repairs -= 1
-            self._repaired(now, repair, changed)
+            self._repairs_in_flight -= 1
+            self._finish_repair(now, repair, changed)
 
-    def _unconfirmed(self, now: Instant, repair: PendingRepair) -> None:
-        """Time out a repair: the next read of the key detects whether it is still needed."""
-        self._repairs -= 1
+    def _on_repair_timeout(self, now: Instant, repair: PendingRepair) -> None:
+        """Give up on an unacknowledged read repair. The next read repeats it if still needed."""
+        self._repairs_in_flight -= 1
 
-    def _repaired(self, now: Instant, repair: PendingRepair, changed: bool) -> None:
+    def _finish_repair(self, now: Instant, repair: PendingRepair, changed: bool) -> None:
         # If nothing changed, the replica had already caught up.
         if changed:
-            self._node.counters["versions_healed"] += len(repair.lacked)
+            self._node.counters["versions_healed"] += len(repair.missing_write_ids)
             repaired = event_pb2.ReadRepaired(
-                key=repair.key, replica=repair.replica, write_ids=repair.lacked
+                key=repair.key, replica=repair.replica, write_ids=repair.missing_write_ids
             )
-            self._node.observe(repaired)
-        read = None if repair.read is None else self._node.pending.get(repair.read)
-        if isinstance(read, PendingRead) and repair.read is not None:
-            assert read.repaired is not None, "a blocking repair has set its versions"
-            read.confirmed.append(repair.replica)
-            read.answers[repair.replica] = read.repaired
+            self._node.emit_event(repaired)
+        read = None if repair.read_number is None else self._node.pending.get(repair.read_number)
+        if isinstance(read, PendingRead) and repair.read_number is not None:
+            assert read.repair_versions is not None, "a blocking repair has set its versions"
+            read.up_to_date_replicas.append(repair.replica)
+            read.answers[repair.replica] = read.repair_versions
             self._reply_if_repaired(now, read)
             if repair.replica != self._node.name:
-                self._conclude(now, repair.read, read)
+                self._finish_if_all_answered(now, repair.read_number, read)
 
-    def _decoder(self, key: str) -> Callable[[bytes], Siblings]:
-        """Return a ``decode`` that reuses this node's decoded versions of ``key``."""
+    def _cached_decoder(self, key: str) -> Callable[[bytes], Siblings]:
+        """Return a function that decodes versions, and skips the work if they equal this node's."""
         replica = self._node.replica
-        own = replica.encoded(key)
+        own = replica.encoded_versions(key)
         return lambda data: replica.siblings(key) if data == own else decode(data)

@@ -6,25 +6,32 @@ local replicas only. So quorums overlap within a region, and not between regions
 """
 
 from leaderless.dynamo.node import Node
-from leaderless.dynamo.quorum import Forwardable, Need, is_local
-from leaderless.dynamo.ring import NOBODY, Targets
+from leaderless.dynamo.quorum import KeyRequestBody, QuorumRequirement, is_local_quorum
+from leaderless.dynamo.ring import NO_FALLBACKS, TargetReplicas
 from replication.protocol import NodeId
 from replication.v1 import storage_pb2
 
 
-def eligible(node: Node, body: Forwardable, replicas: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
-    """Return the ``replicas`` that may coordinate a request and count for its quorum."""
-    if not is_local(body):
+def eligible_replicas(
+    node: Node, body: KeyRequestBody, replicas: tuple[NodeId, ...]
+) -> tuple[NodeId, ...]:
+    """Return the ``replicas`` that may coordinate a request and count for its quorum.
+
+    At LOCAL_QUORUM these are the replicas in this node's region, and otherwise all of them.
+    """
+    if not is_local_quorum(body):
         return replicas
     region = next((nodes for nodes in node.settings.region_nodes if node.name in nodes), ())
     return tuple(replica for replica in replicas if replica in region)
 
 
-def localize(node: Node, body: Forwardable, wanted: Need, targets: Targets) -> tuple[Need, Targets]:
+def restrict_to_region(
+    node: Node, body: KeyRequestBody, quorum: QuorumRequirement, targets: TargetReplicas
+) -> tuple[QuorumRequirement, TargetReplicas]:
     """Return the quorum and the targets of a request, restricted to this region at LOCAL_QUORUM."""
-    if not is_local(body):
-        return wanted, targets
-    local = eligible(node, body, targets.primaries)
+    if not is_local_quorum(body):
+        return quorum, targets
+    local = eligible_replicas(node, body, targets.primaries)
     if isinstance(body, storage_pb2.GetRequest):
-        targets = Targets(local, local, NOBODY)
-    return Need(wanted.replicas, wanted.primaries, among=local), targets
+        targets = TargetReplicas(local, local, NO_FALLBACKS)
+    return QuorumRequirement(quorum.replicas, quorum.primaries, eligible_replicas=local), targets

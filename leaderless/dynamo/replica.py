@@ -11,19 +11,26 @@ from leaderless.dynamo.merkle import MerkleForest
 from leaderless.dynamo.ring import Ring
 from replication.protocol import Erase, Put, Saved, Write
 from replication.v1 import control_pb2
-from replication.values.versions import EMPTY, Siblings, Versioning, decode, encode, without_value
+from replication.values.versions import (
+    EMPTY_SIBLINGS,
+    Siblings,
+    Versioning,
+    decode,
+    encode,
+    without_value,
+)
 
 SPACE: Final = "kv"
-STAND_IN_SPACE: Final = "stand-in"  # keys held for their primaries, see ``hints``
+FALLBACK_SPACE: Final = "stand-in"  # keys held for their primaries, see ``hints``
 
 # A decoded key takes about 2 KiB more than its bytes; 20,000 of them are 40 MiB.
 DECODED_MAX: Final = 20_000
 # Replicas are compared many times a second, and in a small store most keys are unchanged.
-LISTED_MAX: Final = 1_000
+CONTENTS_CACHE_SIZE: Final = 1_000
 
 
-class Replica:
-    """A node's versions of each key. Changes are merges: nothing is ever overwritten."""
+class ReplicaStore:
+    """A node's local store of the versions of each key. Writes are merged, never overwritten."""
 
     def __init__(
         self, versioning: Versioning, space: str = SPACE, forest: MerkleForest | None = None
@@ -35,8 +42,8 @@ class Replica:
         self._decoded: dict[str, Siblings] = {}  # of some keys
         self.changed: dict[str, None] = {}  # since the last call of ``writes``
         self._dropped: set[str] = set()  # changed keys that were dropped; some may be stored again
-        self._listed: dict[str, control_pb2.KeyContents] = {}  # cache for ``contents``
-        self._listed_ring: Ring | None = None  # the ring that the cache is valid for
+        self._contents_cache: dict[str, control_pb2.KeyContents] = {}  # cache for ``contents``
+        self._contents_cache_ring: Ring | None = None  # the ring that the cache is valid for
 
     def __len__(self) -> int:
         return len(self._encoded)
@@ -56,18 +63,18 @@ class Replica:
             self._forest.load(stored)
 
     def siblings(self, key: str) -> Siblings:
-        """Return the versions of ``key``, EMPTY for none."""
+        """Return the versions of ``key``, or ``EMPTY_SIBLINGS`` if it has none."""
         siblings = self._decoded.get(key)
         if siblings is None:
             encoded = self._encoded.get(key)
             if encoded is None:
-                return EMPTY
+                return EMPTY_SIBLINGS
             if len(self._decoded) >= DECODED_MAX:
-                self._forget_decoded()
+                self._evict_decoded()
             siblings = self._decoded[key] = decode(encoded)
         return siblings
 
-    def encoded(self, key: str) -> bytes:
+    def encoded_versions(self, key: str) -> bytes:
         """Return the versions of ``key`` as bytes, empty for none."""
         encoded = self._encoded.get(key)
         if encoded is None:
@@ -77,9 +84,10 @@ class Replica:
         return encoded
 
     def merge(self, key: str, incoming: Siblings, encoded: bytes) -> tuple[Siblings, Siblings]:
-        """Merge ``incoming`` into ``key``; return the versions before and after.
+        """Merge ``incoming`` into the versions of ``key``; return the versions before and after.
 
-        Both are the same object if nothing changed; otherwise ``writes`` has the change.
+        If nothing changed, the same object is returned twice. Otherwise the next ``take_writes``
+        includes the change.
         """
         stored = self.siblings(key)
         merged = self._versioning.merge(stored, incoming)
@@ -87,28 +95,31 @@ class Replica:
             self._encoded[key] = encoded if merged is incoming else None
             self._decoded[key] = merged
             self.changed[key] = None
-            self._listed.pop(key, None)
+            self._contents_cache.pop(key, None)
         return stored, merged
 
-    def is_written(self, key: str) -> bool:
-        """Return whether ``writes`` has returned the current versions of ``key``."""
+    def is_flushed(self, key: str) -> bool:
+        """Return whether ``take_writes`` has already handed the key's versions to the disk."""
         return key not in self.changed
 
     def drop(self, key: str) -> None:
-        """Forget ``key`` and its vector, so that a later copy of it counts as new."""
+        """Delete ``key`` and its version vector, so that a copy received later counts as new."""
         del self._encoded[key]
         self._decoded.pop(key, None)
-        self._listed.pop(key, None)
+        self._contents_cache.pop(key, None)
         self.changed[key] = None
         self._dropped.add(key)
 
-    def writes(self) -> list[Write]:
-        """Return and clear the writes that must be durable before messages are sent."""
+    def take_writes(self) -> list[Write]:
+        """Return disk writes for the keys changed since the last call; update the Merkle trees.
+
+        The writes must be durable before messages that depend on them are sent.
+        """
         if not self.changed:
             return []
         if self._forest is not None:
             for key in self.changed:
-                self._forest.update(key, self.encoded(key))
+                self._forest.update(key, self.encoded_versions(key))
         names = [(key, key.encode()) for key in self.changed]
         writes: list[Write] = []
         if self._dropped:
@@ -116,38 +127,38 @@ class Replica:
             writes += [Erase(self._space, name, name + b"\0") for name in erased]
             self._dropped = set()
             names = [(key, name) for key, name in names if key in self._encoded]
-        writes += [Put(self._space, name, self.encoded(key)) for key, name in names]
+        writes += [Put(self._space, name, self.encoded_versions(key)) for key, name in names]
         self.changed = {}
         if len(self._decoded) > DECODED_MAX:
-            self._forget_decoded()
+            self._evict_decoded()
         return writes
 
-    def _forget_decoded(self) -> None:
+    def _evict_decoded(self) -> None:
         for key in self.changed:
-            self.encoded(key)
+            self.encoded_versions(key)
         self._decoded = {}
 
     def contents(
-        self, ring: Ring, stands_in: Callable[[str], bool]
+        self, ring: Ring, is_fallback_copy: Callable[[str], bool]
     ) -> Iterator[control_pb2.KeyContents]:
-        """Yield every key with its replicas and its versions without values, in order of keys.
+        """Yield each stored key in sorted order, with its owners and its version metadata.
 
-        ``stands_in`` returns whether a key is held for other nodes. The yielded objects are cached:
-        the caller must not modify them.
+        ``is_fallback_copy`` returns whether a key is held for other nodes. The yielded objects are
+        cached: the caller must not modify them.
         """
-        if ring is not self._listed_ring:
-            self._listed, self._listed_ring = {}, ring
+        if ring is not self._contents_cache_ring:
+            self._contents_cache, self._contents_cache_ring = {}, ring
         for key in sorted(self._encoded):
-            entry, stand_in = self._listed.get(key), stands_in(key)
+            entry, stand_in = self._contents_cache.get(key), is_fallback_copy(key)
             if entry is None or entry.stand_in != stand_in:
                 # Bypass ``siblings``, which would cache every decoded key.
-                siblings = self._decoded.get(key) or decode(self.encoded(key))
+                siblings = self._decoded.get(key) or decode(self.encoded_versions(key))
                 entry = control_pb2.KeyContents(
                     key=key,
-                    owners=ring.preference(key),
-                    versions=[without_value(version) for version in siblings.distinct()],
+                    owners=ring.preference_list(key),
+                    versions=[without_value(version) for version in siblings.distinct_versions()],
                     stand_in=stand_in,
                 )
-                if len(self._listed) < LISTED_MAX:
-                    self._listed[key] = entry
+                if len(self._contents_cache) < CONTENTS_CACHE_SIZE:
+                    self._contents_cache[key] = entry
             yield entry

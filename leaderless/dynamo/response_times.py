@@ -26,24 +26,30 @@ class ResponseTimes:
         self._updated_ns: dict[NodeId, int] = {}
 
     def record(self, now_ns: int, peer: NodeId, sent_ns: int) -> None:
-        """Record that ``peer`` has taken until now for a request first sent at ``sent_ns``."""
-        samples_ns = self._recent(now_ns, peer)
+        """Record a response time of ``peer``: from first sending at ``sent_ns`` to ``now_ns``."""
+        samples_ns = self._recent_samples(now_ns, peer)
         if samples_ns is None:
             samples_ns = self._samples_ns[peer] = deque(maxlen=SAMPLES)
         samples_ns.append(now_ns - sent_ns)
         self._updated_ns[peer] = now_ns
 
     def shortest_ns(self, now_ns: int, peer: NodeId) -> int:
-        """Return the shortest recent response time, which a lost message does not raise; else 0."""
-        return min(self._recent(now_ns, peer) or (0,))
+        """Return the shortest recent response time of ``peer``, or 0 if there is no sample.
 
-    def without_slow(self, now_ns: int, peers: Sequence[NodeId]) -> list[NodeId]:
-        """Return ``peers`` in order, less the slow ones. A peer without samples counts as fast."""
-        medians_ns = [median_low(self._recent(now_ns, peer) or (0,)) for peer in peers]
+        The minimum is used because a lost message does not raise it.
+        """
+        return min(self._recent_samples(now_ns, peer) or (0,))
+
+    def exclude_slow_peers(self, now_ns: int, peers: Sequence[NodeId]) -> list[NodeId]:
+        """Return the ``peers`` that are not much slower than the fastest, in the same order.
+
+        A peer without recent samples counts as fast.
+        """
+        medians_ns = [median_low(self._recent_samples(now_ns, peer) or (0,)) for peer in peers]
         limit_ns = SLOW_FACTOR * min(medians_ns) + SLOW_MARGIN_NS
         return [peer for peer, ns in zip(peers, medians_ns, strict=True) if ns <= limit_ns]
 
-    def _recent(self, now_ns: int, peer: NodeId) -> deque[int] | None:
+    def _recent_samples(self, now_ns: int, peer: NodeId) -> deque[int] | None:
         updated_ns = self._updated_ns.get(peer)
         if updated_ns is None or now_ns - updated_ns > EXPIRY_NS:
             return None

@@ -13,7 +13,7 @@ from heapq import heappop, heappush
 from leaderless.dynamo.node import Node
 from leaderless.dynamo.quorum import PendingForward, PendingRead, PendingWrite
 from leaderless.dynamo.response_times import ResponseTimes
-from leaderless.dynamo.writes import store_of
+from leaderless.dynamo.writes import build_store_request
 from replication.protocol import Instant, NodeId
 from replication.values.versions import encode
 
@@ -21,15 +21,18 @@ Retransmittable = PendingForward | PendingRead | PendingWrite
 
 
 class Retransmitter:
-    """Repeats a request after ``retransmit_ns``, or twice the peer's response time if longer."""
+    """Resends requests that a peer has not answered in time.
+
+    It waits for ``retransmit_ns`` or twice the peer's response time, whichever is longer.
+    """
 
     def __init__(self, node: Node) -> None:
         self._node = node
 
     def wake_at(self) -> int | None:
-        """Return when the next unanswered operation is checked."""
+        """Return the monotonic time in ns of the next retransmission check, or None if idle."""
         timers = self._node.retransmit_timers
-        while timers and self._unanswered(timers[0][1]) is None:
+        while timers and self._unanswered_operation(timers[0][1]) is None:
             heappop(timers)
         return timers[0][0] if timers else None
 
@@ -39,15 +42,15 @@ class Retransmitter:
         timers = node.retransmit_timers
         while timers and timers[0][0] <= now_ns:
             _, number, sent_ns = heappop(timers)
-            operation = self._unanswered(number)
+            operation = self._unanswered_operation(number)
             if operation is None:
                 continue
-            times, peers = self._awaited(operation)
+            times, peers = self._awaited_peers(operation)
             round_trip_ns = min((times.shortest_ns(now_ns, peer) for peer in peers), default=0)
             due_ns = sent_ns + 2 * round_trip_ns
             if due_ns <= now_ns:
                 # On an overloaded node, answers are late and more requests would make it worse.
-                if node.may_work_in_the_background():
+                if node.has_spare_capacity():
                     for peer in peers:
                         # A lower bound: it backs off the timeout and marks a silent peer as slow.
                         times.record(now_ns, peer, sent_ns)
@@ -55,23 +58,30 @@ class Retransmitter:
                 sent_ns, due_ns = now_ns, now_ns + node.settings.retransmit_ns
             heappush(timers, (due_ns, number, sent_ns))
 
-    def _unanswered(self, number: int) -> Retransmittable | None:
+    def _unanswered_operation(self, number: int) -> Retransmittable | None:
         operation = self._node.pending.get(number)
         if isinstance(operation, PendingRead | PendingWrite):
             return None if operation.replied else operation
         return operation if isinstance(operation, PendingForward) else None
 
-    def _awaited(self, operation: Retransmittable) -> tuple[ResponseTimes, list[NodeId]]:
-        """Return the response times that apply, and the peers that have not answered."""
+    def _awaited_peers(self, operation: Retransmittable) -> tuple[ResponseTimes, list[NodeId]]:
+        """Return the response time statistics for this kind of operation, and the silent peers.
+
+        The silent peers are those whose reply the operation is still waiting for.
+        """
         node = self._node
         if isinstance(operation, PendingForward):
             return node.coordinator_times, [operation.coordinator]
         if isinstance(operation, PendingWrite):
-            peers = [peer for peer in operation.targets.asked if peer not in operation.acknowledged]
-        elif operation.enough:  # waits for a blocking read repair
-            peers = [peer for peer in operation.repairs if peer not in operation.confirmed]
+            peers = [
+                peer for peer in operation.targets.recipients if peer not in operation.acknowledged
+            ]
+        elif operation.has_quorum:  # waits for a blocking read repair
+            peers = [
+                peer for peer in operation.repairs if peer not in operation.up_to_date_replicas
+            ]
         else:
-            peers = operation.missing()
+            peers = operation.unanswered_replicas()
         return node.replica_times, [peer for peer in peers if peer != node.name]
 
     def _retransmit(
@@ -81,16 +91,18 @@ class Retransmitter:
         self._node.counters["retransmissions"] += 1
         if isinstance(operation, PendingForward):
             assert operation.message is not None, "a timer is started when the message is sent"
-            forwards = outbox.question(peer, operation.message.ByteSize()).forwards
+            forwards = outbox.request_batch(peer, operation.message.ByteSize()).forwards
             forwards.append(operation.message)
             forwards[-1].budget_ns -= now_ns - operation.began_ns
         elif isinstance(operation, PendingWrite):
             encoded = encode(operation.write.siblings)
-            store = store_of(number, operation.write, encoded)
-            store.hint_for = operation.targets.stand_ins.get(peer, "")
-            outbox.question(peer, len(encoded)).stores.append(store)
-        elif operation.enough:
+            store = build_store_request(number, operation.write, encoded)
+            store.hint_for = operation.targets.primary_by_fallback.get(peer, "")
+            outbox.request_batch(peer, len(encoded)).stores.append(store)
+        elif operation.has_quorum:
             repair = operation.repairs[peer]
-            outbox.batch(peer, len(repair.siblings)).repairs.append(repair)
+            outbox.batch_after_sync(peer, len(repair.siblings)).repairs.append(repair)
         else:
-            outbox.question(peer, len(operation.key)).loads.add(number=number, key=operation.key)
+            outbox.request_batch(peer, len(operation.key)).loads.add(
+                number=number, key=operation.key
+            )

@@ -19,41 +19,44 @@ from replication.errors import InvalidRequest, NoMember, Overloaded
 from replication.protocol import NodeId
 
 HASH_BITS = 64
-POSITIONS_MAX = 16_384  # cache size: every step of an operation needs its key's position
-RINGS_MAX = 8  # cached, since all nodes of a simulation share a few
+POSITION_CACHE_SIZE = 16_384  # cache size: every step of an operation needs its key's position
+RING_CACHE_SIZE = 8  # cached, since all nodes of a simulation share a few
 
 Regions: TypeAlias = tuple[tuple[NodeId, ...], ...]  # the nodes of each region
 
 
-def position_of(key: str) -> int:
+def hash_position(key: str) -> int:
     """Return the position of ``key`` on the ring, 0 to 2**64 - 1, the same on every node."""
     return int.from_bytes(blake2b(key.encode(), digest_size=HASH_BITS // 8).digest(), "big")
 
 
-position = lru_cache(maxsize=POSITIONS_MAX)(position_of)  # cached for keys in use
+cached_position = lru_cache(maxsize=POSITION_CACHE_SIZE)(hash_position)  # cached for keys in use
 
 
-def claim(members: Iterable[NodeId], partitions: int) -> tuple[NodeId, ...]:
-    """Return the owner of each partition: every node owns Q/S of them, rounded up or down.
+def assign_partitions(members: Iterable[NodeId], partitions: int) -> tuple[NodeId, ...]:
+    """Return the owner of each partition, dividing the partitions evenly among ``members``.
 
     The members claim partitions in rounds, one each, in an order that a hash shuffles in each
     round. So every node has many different neighbours, and its load falls on all of them when it
     fails (Dynamo §4.2). The order of ``members`` does not matter.
     """
-    return _claim(tuple(sorted(members)), partitions)
+    return _assign_partitions_cached(tuple(sorted(members)), partitions)
 
 
-@lru_cache(maxsize=RINGS_MAX)
-def _claim(names: tuple[NodeId, ...], partitions: int) -> tuple[NodeId, ...]:
+@lru_cache(maxsize=RING_CACHE_SIZE)
+def _assign_partitions_cached(names: tuple[NodeId, ...], partitions: int) -> tuple[NodeId, ...]:
     owners: list[NodeId] = []
     while len(owners) < partitions:
         round_number = len(owners) // len(names)
-        owners += sorted(names, key=lambda name: position(f"{round_number}/{name}"))
+        owners += sorted(names, key=lambda name: cached_position(f"{round_number}/{name}"))
     return tuple(owners[:partitions])
 
 
 def preference_list(owners: Sequence[NodeId], first: int, n: int) -> tuple[NodeId, ...]:
-    """Return the first ``n`` distinct owners clockwise from partition ``first``, or all of them."""
+    """Return the first ``n`` distinct owners clockwise from partition number ``first``.
+
+    If the ring has fewer than ``n`` distinct owners, all of them are returned.
+    """
     nodes: dict[NodeId, None] = {}
     for step in range(len(owners)):
         nodes[owners[(first + step) % len(owners)]] = None
@@ -64,21 +67,24 @@ def preference_list(owners: Sequence[NodeId], first: int, n: int) -> tuple[NodeI
 
 @dataclass(frozen=True, slots=True)
 class Ring:
-    """The owners of all partitions. A membership change creates a new ring."""
+    """A consistent-hashing ring: the replicas of each partition. Immutable.
+
+    A membership change creates a new ring.
+    """
 
     preferences: tuple[tuple[NodeId, ...], ...]  # by partition: its N primaries
     fallbacks: tuple[tuple[NodeId, ...], ...]  # by partition: all other nodes, in order
     next_preferences: tuple[tuple[NodeId, ...], ...] = ()  # by partition, while data moves
 
     def partition(self, key: str) -> int:
-        """Return the partition of ``key``, 0 to Q-1."""
-        return position(key) * len(self.preferences) >> HASH_BITS
+        """Return the zero-based number of the partition that contains ``key``."""
+        return cached_position(key) * len(self.preferences) >> HASH_BITS
 
-    def preference(self, key: str) -> tuple[NodeId, ...]:
+    def preference_list(self, key: str) -> tuple[NodeId, ...]:
         """Return the preference list of ``key``: its N primaries, in ring order."""
-        return self.preferences[position(key) * len(self.preferences) >> HASH_BITS]
+        return self.preferences[cached_position(key) * len(self.preferences) >> HASH_BITS]
 
-    def shared(self, one: NodeId, other: NodeId) -> list[int]:
+    def shared_partitions(self, one: NodeId, other: NodeId) -> list[int]:
         """Return the partitions that both nodes hold."""
         return [
             partition
@@ -86,45 +92,56 @@ class Ring:
             if one in preference and other in preference
         ]
 
-    def moving(self, key: str) -> tuple[NodeId, ...]:
-        """Return the next owners of ``key`` while its data moves, else nothing."""
+    def next_owners(self, key: str) -> tuple[NodeId, ...]:
+        """Return the nodes that will own ``key`` after the current ring change.
+
+        The result is empty if no ring change is moving data.
+        """
         return self.next_preferences[self.partition(key)] if self.next_preferences else ()
 
     def owners(self, key: str) -> tuple[NodeId, ...]:
-        """Return the owners of ``key`` and, while its data moves, the next ones."""
-        old_owners, new_owners = self.preference(key), self.moving(key)
+        """Return the current owners of ``key`` plus, during a ring change, its future owners."""
+        old_owners, new_owners = self.preference_list(key), self.next_owners(key)
         return tuple(dict.fromkeys((*old_owners, *new_owners))) if new_owners else old_owners
 
-    def beyond(self, key: str) -> tuple[NodeId, ...]:
+    def fallback_nodes(self, key: str) -> tuple[NodeId, ...]:
         """Return the fallback nodes of ``key``, in ring order."""
         return self.fallbacks[self.partition(key)]
 
-    def targets(self, key: str) -> "Targets":
-        """Return the primaries of ``key``: its owners and, while it moves, the next ones."""
-        old_owners, new_owners, owners = self.preference(key), self.moving(key), self.owners(key)
+    def targets(self, key: str) -> "TargetReplicas":
+        """Return the nodes to which an operation on ``key`` is sent, without fallback nodes.
+
+        These are the key's current owners plus, during a ring change, its future owners.
+        """
+        old_owners, new_owners, owners = (
+            self.preference_list(key),
+            self.next_owners(key),
+            self.owners(key),
+        )
         joint = (old_owners, new_owners) if new_owners and new_owners != old_owners else ()
-        return Targets(owners, owners, NOBODY, joint)
+        return TargetReplicas(owners, owners, NO_FALLBACKS, joint)
 
 
 def make_ring(members: Iterable[NodeId], partitions: int, n: int, regions: Regions = ()) -> Ring:
-    """Return the first ring of these members."""
-    return ring_of(claim(members, partitions), n, regions=regions)
+    """Return the initial ring of a cluster with ``members`` and ``n`` replicas per key."""
+    return ring_from_owners(assign_partitions(members, partitions), n, regions=regions)
 
 
-def ring_of(
+def ring_from_owners(
     owners: Sequence[NodeId], n: int, next_owners: Sequence[NodeId] = (), regions: Regions = ()
 ) -> Ring:
-    """Return the ring of these owners; ``next_owners`` take over from them.
+    """Build a ring from ``owners``, which lists the owner of each partition.
 
-    With ``regions``, each of them has ``n`` replicas of every key.
+    During a ring change, ``next_owners`` lists the future owner of each partition. With
+    ``regions``, each region gets ``n`` replicas of every key.
     """
     if regions:
         assert not next_owners, "membership changes are refused with per-region placement"
         return _regional_ring(tuple(owners), n, regions)
-    return _ring_of(tuple(owners), n, tuple(next_owners))
+    return _build_ring_cached(tuple(owners), n, tuple(next_owners))
 
 
-@lru_cache(maxsize=RINGS_MAX)
+@lru_cache(maxsize=RING_CACHE_SIZE)
 def _regional_ring(owners: tuple[NodeId, ...], n: int, regions: Regions) -> Ring:
     preferences, fallbacks = [], []
     for first in range(len(owners)):
@@ -136,8 +153,8 @@ def _regional_ring(owners: tuple[NodeId, ...], n: int, regions: Regions) -> Ring
     return Ring(tuple(preferences), tuple(fallbacks))
 
 
-@lru_cache(maxsize=RINGS_MAX)
-def _ring_of(owners: tuple[NodeId, ...], n: int, next_owners: tuple[NodeId, ...]) -> Ring:
+@lru_cache(maxsize=RING_CACHE_SIZE)
+def _build_ring_cached(owners: tuple[NodeId, ...], n: int, next_owners: tuple[NodeId, ...]) -> Ring:
     walks = [preference_list(owners, first, len(owners)) for first in range(len(owners))]
     if not next_owners:
         return Ring(tuple(walk[:n] for walk in walks), tuple(walk[n:] for walk in walks))
@@ -151,10 +168,10 @@ def _ring_of(owners: tuple[NodeId, ...], n: int, next_owners: tuple[NodeId, ...]
     return Ring(tuple(walk[:n] for walk in walks), tuple(fallbacks), next_preferences)
 
 
-def reclaim(
+def reassign_partitions(
     owners: Sequence[NodeId], joining: NodeId | None, leaving: NodeId | None
 ) -> tuple[NodeId, ...]:
-    """Return the owners after a node has joined, left, or replaced another.
+    """Return the owner of each partition after a node has joined, left or replaced another.
 
     As few partitions as possible move. A joining node takes them from the nodes that own the most,
     and those of a leaving node go to the nodes that own the fewest (Dynamo §6.2, strategy 3).
@@ -164,7 +181,9 @@ def reclaim(
     result = list(owners)
     counts = Counter(owners)
     if joining is not None:
-        shuffled = sorted(range(len(owners)), key=lambda index: position(f"{joining}/{index}"))
+        shuffled = sorted(
+            range(len(owners)), key=lambda index: cached_position(f"{joining}/{index}")
+        )
         for _ in range(len(owners) // (len(counts) + 1)):
             most = max(counts.values())
             partition = next(
@@ -179,26 +198,26 @@ def reclaim(
         for partition, owner in enumerate(owners):
             if owner == leaving:
                 successor = min(
-                    counts, key=lambda node: (counts[node], position(f"{partition}/{node}"))
+                    counts, key=lambda node: (counts[node], cached_position(f"{partition}/{node}"))
                 )
                 counts[successor] += 1
                 result[partition] = successor
     return tuple(result)
 
 
-def members_of(state: dynamo_pb2.RingState) -> list[NodeId]:
-    """Return all current and next owners."""
+def ring_members(state: dynamo_pb2.RingState) -> list[NodeId]:
+    """Return the sorted names of all ring members, including nodes that are still joining."""
     return sorted({*state.owners, *state.next_owners})
 
 
-def change_words(joining: NodeId | None, leaving: NodeId | None) -> str:
+def describe_membership_change(joining: NodeId | None, leaving: NodeId | None) -> str:
     """Return the reply to a completed membership command, such as "n5 has joined"."""
     joined = [f"{joining} has joined"] * (joining is not None)
     left = [f"{leaving} has left"] * (leaving is not None)
     return " and ".join(joined + left)
 
 
-def under_way(state: dynamo_pb2.RingState) -> Overloaded:
+def change_in_progress_error(state: dynamo_pb2.RingState) -> Overloaded:
     """Return the error for a ring change requested while another is in progress."""
     return Overloaded(f"another membership change is in progress (epoch {state.epoch})")
 
@@ -206,16 +225,18 @@ def under_way(state: dynamo_pb2.RingState) -> Overloaded:
 def next_ring(
     state: dynamo_pb2.RingState, joining: NodeId | None, leaving: NodeId | None, n: int, joint: bool
 ) -> dynamo_pb2.RingState:
-    """Return the ring that a change begins with. Raises if the change is impossible, or must wait.
+    """Return the next ring state, in which ``joining`` is added and ``leaving`` is removed.
+
+    Raises OperationError if the change is invalid, or must wait for a running change to end.
 
     While data moves, the only change allowed is to replace a member: if one had failed permanently,
     the first change might never end. The old owners stay the same and the new ones fetch everything
     again, so every quorum still includes an old owner.
     """
-    members = members_of(state)
+    members = ring_members(state)
     replaces = joining is not None and leaving is not None
     if state.next_owners and not (replaces and leaving in members):
-        raise under_way(state)
+        raise change_in_progress_error(state)
     if joining is not None and joining in members:
         raise InvalidRequest(f"{joining} is already a member, so it cannot replace {leaving}")
     if leaving is not None and leaving not in members:
@@ -227,7 +248,9 @@ def next_ring(
             f"and at most partitions = {len(state.owners)}"
         )
     future_owners = state.next_owners or state.owners
-    owners = reclaim(future_owners, joining, leaving if leaving in future_owners else None)
+    owners = reassign_partitions(
+        future_owners, joining, leaving if leaving in future_owners else None
+    )
     replaced = [*state.replaced] if state.next_owners else []
     if joining is not None and leaving is not None and leaving in state.owners:
         replaced.append(leaving)
@@ -241,28 +264,28 @@ def next_ring(
     return next_state
 
 
-NOBODY: Final[Mapping[NodeId, NodeId]] = MappingProxyType({})
+NO_FALLBACKS: Final[Mapping[NodeId, NodeId]] = MappingProxyType({})
 
 
 @dataclass(slots=True)
-class Targets:
-    """The nodes asked for an operation, primaries first, and which of them are fallbacks.
+class TargetReplicas:
+    """The nodes to which an operation is sent: primaries first, then any fallback nodes.
 
     Treat it as immutable. It is not frozen because that would double its construction time.
     """
 
     primaries: tuple[NodeId, ...]
-    asked: tuple[NodeId, ...]
-    stand_ins: Mapping[NodeId, NodeId]  # fallback node -> the primary it substitutes for
-    joint: tuple[tuple[NodeId, ...], ...] = ()  # while data moves, both sets need a quorum
+    recipients: tuple[NodeId, ...]
+    primary_by_fallback: Mapping[NodeId, NodeId]  # fallback node -> the primary it substitutes for
+    joint_groups: tuple[tuple[NodeId, ...], ...] = ()  # while data moves, both sets need a quorum
 
 
 def choose_targets(
     primaries: tuple[NodeId, ...],
     fallbacks: Sequence[NodeId],
-    alive: Callable[[NodeId], bool],
+    is_alive: Callable[[NodeId], bool],
     coordinator: NodeId,
-) -> Targets:
+) -> TargetReplicas:
     """Return the targets of an operation, using ``fallbacks`` in order for dead primaries.
 
     A strict quorum has only primaries. A sloppy one (Dynamo §4.6) has the first N healthy nodes of
@@ -270,14 +293,14 @@ def choose_targets(
     for it with a hint. A coordinator that is a fallback takes part itself, since the forwarding
     node could reach no primary. A dead primary without a fallback is asked anyway.
     """
-    dead = [primary for primary in primaries if not alive(primary)]
-    free = [node for node in fallbacks if node != coordinator and alive(node)]
+    dead = [primary for primary in primaries if not is_alive(primary)]
+    free = [node for node in fallbacks if node != coordinator and is_alive(node)]
     if coordinator not in primaries:
         free.insert(0, coordinator)
         dead = dead or [primaries[-1]]
     elif not dead:
-        return Targets(primaries, primaries, NOBODY)
+        return TargetReplicas(primaries, primaries, NO_FALLBACKS)
     stand_ins = dict(zip(free, dead, strict=False))
     absent = stand_ins.values()
     present = [primary for primary in primaries if primary not in absent]
-    return Targets(primaries, (*present, *stand_ins), stand_ins)
+    return TargetReplicas(primaries, (*present, *stand_ins), stand_ins)

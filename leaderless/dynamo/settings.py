@@ -24,10 +24,12 @@ class Resolve(StrEnum):
     UNION = "union"  # all of them, and the lines of all values merged
 
 
-def resolved_of(kind: Resolve, versions: list[Version]) -> tuple[list[Version], bytes | None]:
-    """Return the versions to show and the merged value, None without a merge.
+def resolve_siblings(kind: Resolve, versions: list[Version]) -> tuple[list[Version], bytes | None]:
+    """Apply the resolution strategy ``kind`` to the siblings that a read has found.
 
-    ``versions`` are in a fixed order, so every replica resolves them in the same way.
+    Returns the versions to show to the client, and the resolved value. The value is None if
+    siblings are left to the client or the key counts as deleted. ``versions`` are in a fixed order,
+    so every replica resolves them in the same way.
     """
     if kind is Resolve.SIBLINGS:
         return versions, None
@@ -39,20 +41,20 @@ def resolved_of(kind: Resolve, versions: list[Version]) -> tuple[list[Version], 
         return versions, b"\n".join(sorted(lines))
     # The dot breaks ties.
     if kind is Resolve.LWW:
-        chosen = max(versions, key=lambda version: (version.timestamp_ns, *_dot(version)))
+        chosen = max(versions, key=lambda version: (version.timestamp_ns, *_dot_tuple(version)))
     else:
-        chosen = max(live, key=lambda version: (version.value, *_dot(version)))
+        chosen = max(live, key=lambda version: (version.value, *_dot_tuple(version)))
     return [chosen], None if chosen.tombstone else chosen.value
 
 
-def _dot(version: Version) -> tuple[str, int]:
+def _dot_tuple(version: Version) -> tuple[str, int]:
     return version.dot.actor, version.dot.counter
 
 
 SECOND_NS = 1000 * MILLISECOND_NS
 HOUR_NS = 3600 * SECOND_NS
 PARTITIONS_MAX = 4096
-LEAST = {
+MINIMUM_VALUES = {
     **dict.fromkeys(("repairs_max", "hints_max", "siblings_warn", "suspicion_multiplier"), 1),
     **dict.fromkeys(("transfer_bytes_per_s", "anti_entropy_bytes_per_s"), 1),
     "hint_bytes_per_s": 0,
@@ -60,11 +62,11 @@ LEAST = {
     "siblings_max": 2,
     "pending_max": 100,
 }
-MAY_BE_OFF = ("gossip", "anti_entropy", "retransmit")  # other durations are at least 1 ms
+OPTIONAL_DURATIONS = ("gossip", "anti_entropy", "retransmit")  # other durations are at least 1 ms
 
 
 class ReadRepair(StrEnum):
-    """Read repair mode, for reads on which the replicas disagree."""
+    """When a read repairs stale replicas: never, after the reply, or before the reply."""
 
     OFF = "off"
     ASYNC = "async"  # replicas get what they lack after the client has its answer
@@ -93,7 +95,7 @@ class Hints(StrEnum):
     DURABLE = "durable"
 
 
-class Detection(StrEnum):
+class DetectorKind(StrEnum):
     """The type of failure detector."""
 
     SILENCE = "silence"  # not heard for ``suspect_after``
@@ -141,8 +143,8 @@ class DynamoSettings:
     n: int = setting(3, "replicas of each key (N)")
     r: int = setting(2, "replicas that a read waits for (R)")
     w: int = setting(2, "replicas that a write waits for (W)")
-    pr: int = setting(0, "minimum primaries among the R replicas (PR)")
-    pw: int = setting(0, "minimum primaries among the W replicas (PW)")
+    pr: int = setting(0, "how many of a read's R replies must be from primaries (PR)")
+    pw: int = setting(0, "how many of a write's W replies must be from primaries (PW)")
     quorum: Quorum = setting(
         Quorum.STRICT, "strict: only primaries count; sloppy: fallback nodes too"
     )
@@ -152,7 +154,8 @@ class DynamoSettings:
     )
     partitions: int = setting(64, "partitions of the consistent-hashing ring")
     versions: Versions = setting(
-        Versions.DVV, "dvv, version_vector: keep siblings; lww, hlc: keep one version"
+        Versions.DVV,
+        "conflicts: dvv and version_vector keep siblings; lww and hlc keep one version",
     )
     read_repair: ReadRepair = setting(
         ReadRepair.ASYNC, "read repair of stale replicas: off, async, blocking"
@@ -162,17 +165,22 @@ class DynamoSettings:
         Fanout.ALL, "all: read N replicas; digest: read R, and only one in full"
     )
     hedge_after_ns: int | None = setting(
-        None, "digest: delay before a hedged read to one more replica", "20ms"
+        None, "digest reads: wait before one more replica is asked", "20ms"
     )
     hedge_percentile: float | None = setting(
-        None, "digest: hedging delay as a percentile of read latency", 95.0, unit="percentile"
+        None,
+        "digest reads: ask one more replica after this percentile of read latency",
+        95.0,
+        unit="percentile",
     )
     heartbeat_ns: int = setting(100 * MILLISECOND_NS, "heartbeat interval")
     suspect_after_ns: int = setting(
-        500 * MILLISECOND_NS, "silence: timeout after which a node is suspected"
+        500 * MILLISECOND_NS, "silence detector: timeout after which a node is suspected"
     )
-    detector: Detection = setting(Detection.SILENCE, "failure detector: silence, phi, swim")
-    phi_threshold: float = setting(8.0, "phi: suspicion threshold; 8 means probability 10**-8")
+    detector: DetectorKind = setting(DetectorKind.SILENCE, "failure detector: silence, phi, swim")
+    phi_threshold: float = setting(
+        8.0, "phi detector: suspicion threshold; 8 means probability 10**-8"
+    )
     probe_ns: int = setting(200 * MILLISECOND_NS, "swim: probe interval")
     probe_timeout_ns: int = setting(
         100 * MILLISECOND_NS, "swim: timeout before indirect probes are sent"
@@ -199,7 +207,8 @@ class DynamoSettings:
         CompareAndSet.PAXOS, "conditional writes: paxos among the replicas, or refused"
     )
     ring_changes: RingChanges = setting(
-        RingChanges.JOINT, "joint: old owners vote until data has moved; eager: switch at once"
+        RingChanges.JOINT,
+        "joint: old owners stay in quorums until data has moved; eager: new owners serve at once",
     )
     transfer_bytes_per_s: int = setting(
         8 * 1024 * 1024, "rate limit per node for receiving moved partitions"
@@ -209,9 +218,9 @@ class DynamoSettings:
     )
     anti_entropy_bytes_per_s: int = setting(1024 * 1024, "rate limit per node for anti-entropy")
     hints: Hints = setting(Hints.DURABLE, "hinted handoff: off, buffered, durable")
-    hint_flush_ns: int = setting(10 * SECOND_NS, "buffered: how often hints are written to disk")
+    hint_flush_ns: int = setting(10 * SECOND_NS, "how often buffered hints are written to disk")
     hint_window_ns: int = setting(
-        3 * HOUR_NS, "no new hints for a node once its oldest is this old"
+        3 * HOUR_NS, "stop storing hints for a node once its oldest hint is this old"
     )
     hint_expiry_ns: int = setting(24 * HOUR_NS, "age at which a hint is dropped")
     hints_max: int = setting(100_000, "maximum hints per target node")
@@ -241,13 +250,16 @@ class DynamoSettings:
 
     @property
     def replicas_text(self) -> str:
-        """The upper limit of a quorum, for messages: "n = 3"."""
+        """The number of replicas per key as text for error messages, such as "n = 3"."""
         return f"{self.replicas}, n in each region" if self.per_region else f"n = {self.n}"
 
     def _region_problems(self, members: int) -> Iterator[str]:
         nodes = [node for region in self.region_nodes for node in region]
         if not len(nodes) == len(set(nodes)) == members:
-            yield f"region_members is {self.region_members!r}, expected all {members} nodes once"
+            yield (
+                f"region_members is {self.region_members!r}, expected all {members} nodes once; "
+                "list each node in exactly one region"
+            )
         elif self.n > (fewest := min(map(len, self.region_nodes))):
             yield (
                 f"n is {self.n} in each region, but the smallest region has {fewest} of the nodes; "
@@ -277,20 +289,20 @@ class DynamoSettings:
                 choices = [*type(field.default)]
                 if value not in choices:
                     yield f"{name} is {value!r}, expected one of {', '.join(choices)}"
-            elif field.name in LEAST:
-                if value < LEAST[field.name]:
-                    yield f"{name} is {value}, expected at least {LEAST[field.name]}"
+            elif field.name in MINIMUM_VALUES:
+                if value < MINIMUM_VALUES[field.name]:
+                    yield f"{name} is {value}, expected at least {MINIMUM_VALUES[field.name]}"
             elif name != field.name and value is not None and value < MILLISECOND_NS:
-                if name not in MAY_BE_OFF:
+                if name not in OPTIONAL_DURATIONS:
                     yield f"{name} is {value} ns, expected at least 1 ms"
                 elif value:
                     yield f"{name} is {value} ns, expected 0 or at least 1 ms"
         if self.quorum == Quorum.SLOPPY and self.hints == Hints.OFF:
-            yield "quorum is sloppy and hints are off, but fallback nodes need hints; turn them on"
+            yield "quorum is sloppy and hints are off, but fallback nodes need hints; enable hints"
         if self.suspect_after_ns < 3 * self.heartbeat_ns:
             yield (
                 f"suspect_after is {self.suspect_after_ns} ns, "
-                f"expected at least 3 heartbeats of {self.heartbeat_ns} ns"
+                f"expected at least 3 times the heartbeat interval of {self.heartbeat_ns} ns"
             )
         if self.probe_timeout_ns >= self.probe_ns:
             yield (
@@ -302,7 +314,7 @@ class DynamoSettings:
         if self.resolve != Resolve.SIBLINGS and self.versions in (Versions.LWW, Versions.HLC):
             yield (
                 f"resolve is {self.resolve} and versions is {self.versions}, "
-                "expected dvv or version_vector: lww and hlc keep no siblings to resolve"
+                "but lww and hlc keep no siblings to resolve; set versions to dvv or version_vector"
             )
         hedges = [
             name
@@ -313,14 +325,14 @@ class DynamoSettings:
             if value is not None
         ]
         if len(hedges) == 2:
-            yield "hedge_after and hedge_percentile are both set, expected one of them"
+            yield "hedge_after and hedge_percentile are both set; set only one of them"
         if hedges and self.read_fanout is not Fanout.DIGEST:
             yield f"{hedges[0]} is set, but hedged reads need read_fanout = digest"
         if self.hedge_percentile is not None and not 50 <= self.hedge_percentile < 100:
             yield f"hedge_percentile is {self.hedge_percentile}, expected 50 to less than 100"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings to show in column headers."""
+        """Return short phrases that describe the main settings, for a report's column headers."""
         phrases = [str(self.quorum), Versions(self.versions).summary]
         if self.quorum == Quorum.SLOPPY and (self.pr or self.pw):
             phrases[0] += f" (PR={self.pr} PW={self.pw})"
@@ -329,16 +341,16 @@ class DynamoSettings:
         return phrases
 
     def unused(self) -> dict[str, str]:
-        """Return the settings that other settings disable, each with the reason."""
+        """Return the settings that have no effect in this configuration, each with the reason."""
         swim = (
             "probe probe_timeout indirect_probes suspicion_multiplier local_health gossip push_pull"
         )
         hints = "hint_window hint_expiry hints_max hint_bytes_per_s"
         needs = (
-            ("suspect_after", self.detector is Detection.SILENCE, 'detector = "silence"'),
+            ("suspect_after", self.detector is DetectorKind.SILENCE, 'detector = "silence"'),
             ("region_members", self.per_region, "per_region = true"),
-            ("phi_threshold", self.detector is Detection.PHI, 'detector = "phi"'),
-            (swim, self.detector is Detection.SWIM, 'detector = "swim"'),
+            ("phi_threshold", self.detector is DetectorKind.PHI, 'detector = "phi"'),
+            (swim, self.detector is DetectorKind.SWIM, 'detector = "swim"'),
             ("hint_flush", self.hints is Hints.BUFFERED, 'hints = "buffered"'),
             (hints, self.hints is not Hints.OFF, 'hints = "buffered" or "durable"'),
             ("repairs_max", self.read_repair is not ReadRepair.OFF, "read_repair"),
@@ -359,14 +371,14 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
     # undoes a purged delete.
     durable = settings.versions.keeps_siblings and settings.purge is not Purge.TIME
     # If a read returns one sibling, the client's next write overwrites the others, unread.
-    shows_all = settings.versions.keeps_siblings and settings.resolve in _SHOW_ALL
+    shows_all = settings.versions.keeps_siblings and settings.resolve in _RESOLVERS_RETURNING_ALL
     counted = settings.r + settings.w
     if settings.quorum is Quorum.SLOPPY:
         # Of a sloppy quorum only these are certainly primaries.
         counted = settings.pr + settings.pw
     overlap = counted > settings.replicas and settings.ring_changes is RingChanges.JOINT
     return Promises(
-        _sentence(settings),
+        _describe_guarantees(settings),
         keeps_siblings=shows_all,
         supersedes=settings.versions is Versions.DVV,
         durable=durable,
@@ -387,14 +399,14 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
         r=settings.r,
         w=settings.w,
         strict_quorum=settings.quorum is not Quorum.SLOPPY,
-        gossip_round_ns=settings.probe_ns if settings.detector is Detection.SWIM else 0,
+        gossip_round_ns=settings.probe_ns if settings.detector is DetectorKind.SWIM else 0,
     )
 
 
-def _sentence(settings: DynamoSettings) -> str:
+def _describe_guarantees(settings: DynamoSettings) -> str:
     """Return a one-sentence description of the guarantees and their limits."""
     n, r, w = settings.replicas, settings.r, settings.w
-    conflict = _conflict_words(settings)
+    conflict = _describe_conflict_handling(settings)
     overlap, counted = r + w, f"R={r} + W={w}"
     if settings.quorum == Quorum.SLOPPY:
         conflict += ", counting fallback nodes for dead primaries"
@@ -403,7 +415,9 @@ def _sentence(settings: DynamoSettings) -> str:
     if overlap > n and settings.resolve == Resolve.MAX:
         return f"A read may return an older, greater value, although {counted} > N={n}; {conflict}."
     if overlap > n:
-        keeps_all = settings.versions.keeps_siblings and settings.resolve in _SHOW_ALL
+        keeps_all = (
+            settings.versions.keeps_siblings and settings.resolve in _RESOLVERS_RETURNING_ALL
+        )
         seen = "or a successor" if keeps_all else "or one that overrides it"
         unseen = ", but a failed or unfinished write may appear and then disappear"
         strict = settings.quorum == Quorum.STRICT
@@ -425,10 +439,10 @@ def _sentence(settings: DynamoSettings) -> str:
     return f"A read may return stale values (R={r} + W={w} <= N={n}); {conflict}."
 
 
-_SHOW_ALL = (Resolve.SIBLINGS, Resolve.UNION)
+_RESOLVERS_RETURNING_ALL = (Resolve.SIBLINGS, Resolve.UNION)
 
 
-def _conflict_words(settings: DynamoSettings) -> str:
+def _describe_conflict_handling(settings: DynamoSettings) -> str:
     if settings.versions == Versions.LWW:
         return (
             "the concurrent write with the latest wall-clock timestamp wins and the others are "
@@ -450,7 +464,7 @@ def _conflict_words(settings: DynamoSettings) -> str:
         description += (
             ", except that a copy that returns after the tombstone grace period undoes a delete"
         )
-    if settings.resolve not in _SHOW_ALL:
+    if settings.resolve not in _RESOLVERS_RETURNING_ALL:
         description += (
             f"; a read returns one sibling ({settings.resolve}), and the client's next write "
             "overwrites the others"

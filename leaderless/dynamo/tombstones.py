@@ -11,166 +11,173 @@ all primaries; Scylla ties its purge to repair).
 from heapq import heappop, heappush
 from typing import Final
 
-from leaderless.dynamo.hints import Handoff
+from leaderless.dynamo.hints import HintedHandoff
 from leaderless.dynamo.node import Node
-from leaderless.dynamo.quorum import PendingPurge
-from leaderless.dynamo.reads import digest_of
+from leaderless.dynamo.quorum import PendingPurgeVote
+from leaderless.dynamo.reads import versions_digest
 from leaderless.dynamo.settings import Purge
 from leaderless.v1 import dynamo_pb2
 from replication.protocol import MILLISECOND_NS, Instant, NodeId
 from replication.v1 import event_pb2
 from replication.values.versions import Siblings
 
-AGAIN_NS: Final = 500 * MILLISECOND_NS  # until the next attempt
-ASKED_MAX: Final = 64  # keys at a time
+RETRY_DELAY_NS: Final = 500 * MILLISECOND_NS  # until the next attempt
+PURGE_VOTES_MAX: Final = 64  # keys at a time
 PURGED_MAX: Final = 10_000  # purged keys remembered to detect zombies
 
 
-class Tombstones:
+class TombstoneCollector:
     """Tracks the tombstones of this node and purges them when allowed."""
 
-    def __init__(self, node: Node, handoff: Handoff) -> None:
+    def __init__(self, node: Node, handoff: HintedHandoff) -> None:
         self._node = node
         self._handoff = handoff
-        self._due: list[tuple[int, str]] = []  # a heap of (end of the grace period, key)
-        self._waiting: set[str] = set()  # the keys in it
-        self._asked = 0
-        self._left: dict[str, None] = {}  # due keys whose first primary is another node
+        self._due_heap: list[tuple[int, str]] = []  # a heap of (end of the grace period, key)
+        self._scheduled_keys: set[str] = set()  # the keys in it
+        self._votes_in_flight = 0
+        self._keys_of_other_primaries: dict[
+            str, None
+        ] = {}  # due keys whose first primary is another node
 
     def load(self, now: Instant) -> None:
-        """Find the deleted keys of a store that was just loaded."""
+        """Schedule the purge of every tombstone in the store that was just loaded from disk."""
         if self._node.settings.purge is Purge.NEVER:
             return
         for key in list(self._node.replica.keys()):
-            self._note(now, key)
+            self._schedule_if_deleted(now, key)
 
-    def ring_changed(self, now: Instant) -> None:
-        """Recheck the due keys: this node may be the first primary of more of them now."""
-        left, self._left = self._left, {}
+    def on_ring_changed(self, now: Instant) -> None:
+        """Recheck expired tombstones whose purge was left to the key's first primary.
+
+        After the ring change, this node may be that primary.
+        """
+        left, self._keys_of_other_primaries = self._keys_of_other_primaries, {}
         for key in left:
-            self._note(now, key)
+            self._schedule_if_deleted(now, key)
 
     def wake_at(self) -> int | None:
-        """Return when a grace period ends, None if nothing is deleted."""
-        return self._due[0][0] if self._due else None
+        """Return the monotonic time in ns of the next tombstone check, or None if there is none."""
+        return self._due_heap[0][0] if self._due_heap else None
 
     def wake(self, now: Instant) -> None:
-        """Purge the tombstones whose grace period has ended, or ask the members to agree."""
+        """Purge tombstones whose grace period has ended, or start a vote on purging them."""
         node = self._node
-        for key in node.deleted:
-            self._note(now, key)
-        node.deleted.clear()
-        while self._due and self._due[0][0] <= now.monotonic_ns:
-            _, key = heappop(self._due)
-            self._waiting.discard(key)
+        for key in node.new_tombstone_keys:
+            self._schedule_if_deleted(now, key)
+        node.new_tombstone_keys.clear()
+        while self._due_heap and self._due_heap[0][0] <= now.monotonic_ns:
+            _, key = heappop(self._due_heap)
+            self._scheduled_keys.discard(key)
             siblings = node.replica.siblings(key)
             if not siblings.is_deleted():
                 continue  # It was written again.
-            if self._left_ns(now, siblings):
-                self._note(now, key)  # And deleted again, with a new grace period.
+            if self._remaining_grace_ns(now, siblings):
+                self._schedule_if_deleted(now, key)  # And deleted again, with a new grace period.
             elif node.settings.purge is Purge.TIME:
-                self._purge(key, siblings)
-            elif node.ring.preference(key)[0] == node.name:
-                self._ask(now, key)
+                self._purge_tombstone(key, siblings)
+            elif node.ring.preference_list(key)[0] == node.name:
+                self._start_purge_vote(now, key)
             else:
-                self._left[key] = None
+                self._keys_of_other_primaries[key] = None
 
-    def _note(self, now: Instant, key: str) -> None:
+    def _schedule_if_deleted(self, now: Instant, key: str) -> None:
         siblings = self._node.replica.siblings(key)
-        if key not in self._waiting and siblings.is_deleted():
-            self._wait(now.monotonic_ns + self._left_ns(now, siblings), key)
+        if key not in self._scheduled_keys and siblings.is_deleted():
+            self._schedule_check(now.monotonic_ns + self._remaining_grace_ns(now, siblings), key)
 
-    def _left_ns(self, now: Instant, held: Siblings) -> int:
+    def _remaining_grace_ns(self, now: Instant, siblings: Siblings) -> int:
         """Return the remaining grace period of a deleted key.
 
         It counts from the time of the delete itself. A copy from another replica is no younger, so
         replicas do not keep a tombstone alive for each other.
         """
         grace_ns = self._node.settings.tombstone_grace_ns
-        return max(0, held.newest_ns() + grace_ns - now.wall_ns)
+        return max(0, siblings.newest_timestamp_ns() + grace_ns - now.wall_ns)
 
-    def _wait(self, at_ns: int, key: str) -> None:
-        self._waiting.add(key)
-        heappush(self._due, (at_ns, key))
+    def _schedule_check(self, at_ns: int, key: str) -> None:
+        self._scheduled_keys.add(key)
+        heappush(self._due_heap, (at_ns, key))
 
-    def _purge(self, key: str, held: Siblings) -> None:
+    def _purge_tombstone(self, key: str, siblings: Siblings) -> None:
         node = self._node
         purged = event_pb2.TombstonePurged(
-            key=key, write_ids=[version.write_id for version in held.distinct()]
+            key=key, write_ids=[version.write_id for version in siblings.distinct_versions()]
         )
-        node.observe(purged)
-        node.purged[key] = held.vector
-        if len(node.purged) > PURGED_MAX:
-            del node.purged[next(iter(node.purged))]
-        self._left.pop(key, None)
-        node.forget(key, node.replica)
+        node.emit_event(purged)
+        node.purged_vectors[key] = siblings.vector
+        if len(node.purged_vectors) > PURGED_MAX:
+            del node.purged_vectors[next(iter(node.purged_vectors))]
+        self._keys_of_other_primaries.pop(key, None)
+        node.drop_key(key, node.replica)
 
     # ``purge = "after_repair"``: the key's first primary collects the members' agreement.
 
-    def _ask(self, now: Instant, key: str) -> None:
+    def _start_purge_vote(self, now: Instant, key: str) -> None:
         node = self._node
-        alive = all(map(node.alive, node.peers))
-        if not alive or self._asked >= ASKED_MAX or not node.may_work_in_the_background():
-            self._wait(now.monotonic_ns + AGAIN_NS, key)
+        alive = all(map(node.is_alive, node.peers))
+        if not alive or self._votes_in_flight >= PURGE_VOTES_MAX or not node.has_spare_capacity():
+            self._schedule_check(now.monotonic_ns + RETRY_DELAY_NS, key)
             return
-        self._asked += 1
-        pending = PendingPurge(key, digest_of(node.replica.encoded(key)), set(node.peers))
+        self._votes_in_flight += 1
+        pending = PendingPurgeVote(
+            key, versions_digest(node.replica.encoded_versions(key)), set(node.peers)
+        )
         deadline_ns = now.monotonic_ns + node.settings.write_timeout_ns
-        number = node.pending.add(pending, deadline_ns, self.unanswered)
+        number = node.pending.add(pending, deadline_ns, self.on_vote_failed)
         for peer in node.peers:
-            node.outbox.batch(peer, len(key)).purges.add(
+            node.outbox.batch_after_sync(peer, len(key)).purges.add(
                 number=number, key=key, digest=pending.digest
             )
-        self._decide(now, number, pending)
+        self._purge_if_all_agreed(now, number, pending)
 
-    def asked(self, now: Instant, sender: NodeId, question: dynamo_pb2.Purge) -> None:
-        """Reply whether this node agrees to purge the key, or purge it if that is decided."""
+    def on_purge_request(self, now: Instant, sender: NodeId, request: dynamo_pb2.Purge) -> None:
+        """Vote on a request to purge a tombstone, or purge it if the vote has already passed."""
         node = self._node
-        if question.decided:
-            if digest_of(node.replica.encoded(question.key)) == question.digest:
-                self._purge(question.key, node.replica.siblings(question.key))
+        if request.decided:
+            if versions_digest(node.replica.encoded_versions(request.key)) == request.digest:
+                self._purge_tombstone(request.key, node.replica.siblings(request.key))
             return
-        agreed = self._agrees(question.key, question.digest)
-        node.outbox.batch(sender).purged.add(number=question.number, agreed=agreed)
+        agreed = self._agrees_to_purge(request.key, request.digest)
+        node.outbox.batch_after_sync(sender).purged.add(number=request.number, agreed=agreed)
 
-    def _agrees(self, key: str, digest: bytes) -> bool:
+    def _agrees_to_purge(self, key: str, digest: bytes) -> bool:
         node = self._node
-        if self._handoff.keeps(key):
+        if self._handoff.has_hint(key):
             return False
-        if node.name in node.ring.preference(key):
-            return digest_of(node.replica.encoded(key)) == digest
-        return key not in node.replica and key not in node.stand_ins
+        if node.name in node.ring.preference_list(key):
+            return versions_digest(node.replica.encoded_versions(key)) == digest
+        return key not in node.replica and key not in node.fallback_store
 
-    def answered(self, now: Instant, sender: NodeId, answer: dynamo_pb2.Purged) -> None:
-        """Handle a member's reply; when all agree, all primaries purge the key."""
+    def on_purge_reply(self, now: Instant, sender: NodeId, answer: dynamo_pb2.Purged) -> None:
+        """Record a member's vote on a tombstone purge. If all agree, the primaries purge it."""
         pending = self._node.pending.get(answer.number)
-        if not isinstance(pending, PendingPurge) or sender not in pending.waiting:
+        if not isinstance(pending, PendingPurgeVote) or sender not in pending.unanswered_members:
             return
         if not answer.agreed:
             self._node.pending.remove(answer.number)
-            self.unanswered(now, pending)
+            self.on_vote_failed(now, pending)
             return
-        pending.waiting.remove(sender)
-        self._decide(now, answer.number, pending)
+        pending.unanswered_members.remove(sender)
+        self._purge_if_all_agreed(now, answer.number, pending)
 
-    def _decide(self, now: Instant, number: int, pending: PendingPurge) -> None:
+    def _purge_if_all_agreed(self, now: Instant, number: int, pending: PendingPurgeVote) -> None:
         node = self._node
-        if pending.waiting:
+        if pending.unanswered_members:
             return
         node.pending.remove(number)
-        self._asked -= 1
-        if not self._agrees(pending.key, pending.digest):
-            self._note(now, pending.key)
+        self._votes_in_flight -= 1
+        if not self._agrees_to_purge(pending.key, pending.digest):
+            self._schedule_if_deleted(now, pending.key)
             return
-        for primary in node.ring.preference(pending.key):
+        for primary in node.ring.preference_list(pending.key):
             if primary != node.name:
-                node.outbox.batch(primary, len(pending.key)).purges.add(
+                node.outbox.batch_after_sync(primary, len(pending.key)).purges.add(
                     number=number, key=pending.key, digest=pending.digest, decided=True
                 )
-        self._purge(pending.key, node.replica.siblings(pending.key))
+        self._purge_tombstone(pending.key, node.replica.siblings(pending.key))
 
-    def unanswered(self, now: Instant, pending: PendingPurge) -> None:
-        """Retry later: a member did not answer, or did not agree."""
-        self._asked -= 1
-        if pending.key not in self._waiting:
-            self._wait(now.monotonic_ns + AGAIN_NS, pending.key)
+    def on_vote_failed(self, now: Instant, pending: PendingPurgeVote) -> None:
+        """Schedule another purge vote, because a member refused or did not reply."""
+        self._votes_in_flight -= 1
+        if pending.key not in self._scheduled_keys:
+            self._schedule_check(now.monotonic_ns + RETRY_DELAY_NS, pending.key)

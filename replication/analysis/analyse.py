@@ -7,7 +7,12 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from replication.analysis.checks import CHECKS, convergence, keep_ladder, ladder
+from replication.analysis.checks import (
+    CHECKS,
+    consistency_hierarchy,
+    convergence,
+    enforce_hierarchy,
+)
 from replication.analysis.explain import explain
 from replication.analysis.findings import (
     METRIC_DEFINITIONS,
@@ -16,40 +21,46 @@ from replication.analysis.findings import (
     RunFindings,
     SideFindings,
     Verdict,
-    combine,
+    worst_verdict,
 )
-from replication.analysis.headline.template import answer
-from replication.analysis.metrics.background import gossip, handoffs, member_changes, snapshots
-from replication.analysis.metrics.clients import causes, effective_policy
-from replication.analysis.metrics.conflicts import ledger
+from replication.analysis.headline.template import build_headline
+from replication.analysis.metrics.background import (
+    gossip_report,
+    handoffs,
+    member_changes,
+    snapshots,
+)
+from replication.analysis.metrics.clients import effective_policy, explain_unmasked_faults
+from replication.analysis.metrics.conflicts import build_conflict_report
 from replication.analysis.metrics.failover import failovers
 from replication.analysis.metrics.latency import (
     availability,
-    lag_share,
+    driver_lag_fraction,
     latency_points,
     leader_regions,
     percentiles,
-    regions,
+    regional_latencies,
     throughput_per_s,
 )
 from replication.analysis.metrics.leadership import (
     leadership,
-    leases,
+    lease_periods,
     role_periods,
     split_brains,
-    standbys,
+    standby_events,
 )
-from replication.analysis.metrics.lookup import is_lower_bound, measure, written
+from replication.analysis.metrics.lookup import format_metric, is_lower_bound, metric_value
 from replication.analysis.metrics.replication_lag import replication_lag
-from replication.analysis.metrics.staleness import pbs, staleness
+from replication.analysis.metrics.staleness import analyse_pbs, staleness
 from replication.analysis.metrics.traffic import bytes_between_regions
 from replication.analysis.metrics.windows import fault_windows
-from replication.analysis.records.data import ConflictLedger, Staleness
-from replication.analysis.verdicts import reads_show_writes, unserved
+from replication.analysis.records.data import ConflictReport, Staleness
+from replication.analysis.verdicts import low_success_reason, versions_identify_writes
 from replication.analysis.view import View
+from replication.compat import with_callable_module
 from replication.history import History, Outcome, Phase
-from replication.plan.describe import expectation_words
-from replication.plan.metrics import find_measure
+from replication.plan.describe import describe_expectation
+from replication.plan.metrics import find_metric
 from replication.plan.model import Expectation
 
 Clock = Callable[[], float]  # seconds; only to time the checks
@@ -73,14 +84,15 @@ class RunHeader:
     measures: Sequence[str] = ()
 
 
+@with_callable_module
 def analyse(history: History, clock: Clock | None = None) -> SideFindings:
-    """Return all findings of one side.
+    """Run all checks and compute all metrics on the history of one system under test.
 
-    The same history gives the same findings, except for ``Finding.seconds``, which is 0 without a
-    ``clock``.
+    The same history always gives the same findings, except for ``Finding.seconds``. That field is
+    the run time of a check as measured with ``clock``, or 0 if no clock is given.
     """
     view = View(history)
-    findings = _verdicts(view, clock)
+    findings = _run_checks(view, clock)
     points, thinned = latency_points(view)
     load = Counter(op.outcome for op in view.operations if op.phase is Phase.LOAD)
     # Totals cover the whole run, and failed operations also cost the cluster something.
@@ -99,66 +111,71 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         load_end_ns=history.load_end_ns,
         heal_ns=history.heal_ns,
         settle_end_ns=history.settle_end_ns,
-        verdict=combine(finding.verdict for finding in findings.values() if finding.promised),
+        verdict=worst_verdict(finding.verdict for finding in findings.values() if finding.promised),
         findings=findings,
         reads=percentiles(view, writes=False),
         writes=percentiles(view, writes=True),
         windows=fault_windows(view),
         control=history.control_windows is not None,
-        regions=regions(view),
+        regions=regional_latencies(view),
         leader_regions=leader_regions(view),
         availability=availability(view),
         failovers=failovers(view),
         split_brains=split_brains(view),
-        leases=leases(view),
-        standbys=standbys(view),
+        leases=lease_periods(view),
+        standbys=standby_events(view),
         leadership=leadership(view),
         snapshots=snapshots(view),
         handoffs=handoffs(view),
         member_changes=member_changes(view),
-        gossip=gossip(view),
-        conflicts=ledger(view) if view.once(reads_show_writes) else ConflictLedger(),
-        convergence=view.once(convergence.report),
+        gossip=gossip_report(view),
+        conflicts=build_conflict_report(view)
+        if view.cached(versions_identify_writes)
+        else ConflictReport(),
+        convergence=view.cached(convergence.convergence_report),
         faults=list(history.faults),
-        roles=view.once(role_periods),
+        roles=view.cached(role_periods),
         latency_points=points,
-        staleness=staleness(view) if view.once(reads_show_writes) else Staleness(),
+        staleness=staleness(view) if view.cached(versions_identify_writes) else Staleness(),
         replication_lag=replication_lag(history.replication_lag),
-        ladder=ladder(findings),
-        pbs=pbs(view),
+        ladder=consistency_hierarchy(findings),
+        pbs=analyse_pbs(view),
         throughput_per_s=throughput_per_s(view),
         operations={outcome.value: load[outcome] for outcome in Outcome},
-        messages_per_operation=_share(history.links.messages, sent),
-        bytes_per_operation=_share(history.links.bytes, sent),
-        region_bytes_per_operation=_share(bytes_between_regions(view), sent),
-        cpu_us_per_operation=_share(sum(cpu_s) * 1e6, sent),
-        busiest_node_share=_share(max(cpu_s, default=0), sum(cpu_s)),
+        messages_per_operation=_ratio_or_none(history.links.messages, sent),
+        bytes_per_operation=_ratio_or_none(history.links.bytes, sent),
+        region_bytes_per_operation=_ratio_or_none(bytes_between_regions(view), sent),
+        cpu_us_per_operation=_ratio_or_none(sum(cpu_s) * 1e6, sent),
+        busiest_node_share=_ratio_or_none(max(cpu_s, default=0), sum(cpu_s)),
         conditions=history.conditions,
         polled_every_ns=history.polled_every_ns,
         simulated_disks=history.simulated_disks,
-        fdatasync_ms_p50=_ms(history.fdatasync_ns_p50),
-        fdatasync_ms_p99=_ms(history.fdatasync_ns_p99),
+        fdatasync_ms_p50=_ns_to_ms(history.fdatasync_ns_p50),
+        fdatasync_ms_p99=_ns_to_ms(history.fdatasync_ns_p99),
         thinned=thinned,
         generator_bound=history.driver.generator_bound,
         driver=history.driver,
         machine=history.machine,
-        lag_share=lag_share(view),
-        unserved=view.once(unserved),
+        lag_share=driver_lag_fraction(view),
+        unserved=view.cached(low_success_reason),
         interrupted=history.interrupted,
         problems=[*history.problems, *view.problems[:5]],
         settings=dict(history.settings),
         configuration=history.configuration,
         client_policy=effective_policy(view),
-        causes=causes(view),
+        causes=explain_unmasked_faults(view),
     )
 
 
-def verdicts(history: History) -> dict[str, Finding]:
-    """Run only the checks, without metrics: fast enough for thousands of runs."""
-    return _verdicts(View(history))
+def run_checks(history: History) -> dict[str, Finding]:
+    """Run the checks on a history and return their findings by check name.
+
+    No metrics are computed, which makes this fast enough for thousands of runs.
+    """
+    return _run_checks(View(history))
 
 
-def _verdicts(view: View, clock: Clock | None = None) -> dict[str, Finding]:
+def _run_checks(view: View, clock: Clock | None = None) -> dict[str, Finding]:
     now = clock or (lambda: 0.0)
     findings = {}
     for check in CHECKS:
@@ -168,27 +185,30 @@ def _verdicts(view: View, clock: Clock | None = None) -> dict[str, Finding]:
             for witness in finding.witnesses:
                 explain(view, witness)
             finding.seconds = now() - started_s
-    keep_ladder(findings)
+    enforce_hierarchy(findings)
     return findings
 
 
-def _share(amount: float, of: float) -> float | None:
-    return amount / of if amount and of else None
+def _ratio_or_none(amount: float, total: float) -> float | None:
+    return amount / total if amount and total else None
 
 
-def _ms(nanoseconds: int | None) -> float | None:
+def _ns_to_ms(nanoseconds: int | None) -> float | None:
     return None if nanoseconds is None else nanoseconds / 1e6
 
 
 def analyse_run(
     header: RunHeader, histories: Mapping[str, History], clock: Clock | None = None
 ) -> RunFindings:
-    """Return the findings of a run; ``histories`` by side, one or both, in any order."""
+    """Analyse each history of a run, and evaluate the scenario's expectations.
+
+    ``histories`` maps "leader", "leaderless" or both to the history of that system, in any order.
+    """
     order = sorted(histories, key=("leader", "leaderless").index)
     sides = {side: analyse(histories[side], clock) for side in order}
     for name, side in sides.items():
         side.has_data_expectations = any(
-            expectation.side.value == name and _is_about_data(expectation)
+            expectation.side.value == name and _is_data_correctness_expectation(expectation)
             for expectation in header.expectations
         )
     expectations = judge(header.expectations, sides)
@@ -201,10 +221,10 @@ def analyse_run(
         versions=dict(header.versions),
         sides=sides,
         expectations=expectations,
-        verdict=overall(header.expectations, expectations, sides),
+        verdict=overall_verdict(header.expectations, expectations, sides),
         again=header.again,
         folder=header.folder,
-        answer=answer(header.answer, sides),
+        answer=build_headline(header.answer, sides),
         answer_form=header.answer,
         remark=header.remark,
         measures=list(header.measures),
@@ -212,38 +232,51 @@ def analyse_run(
     )
 
 
-def _is_about_data(expectation: Expectation) -> bool:
-    """Return whether it names a check or bounds damage to data, as opposed to speed or cost."""
-    metric = find_measure(expectation.measure or "")
-    return expectation.check is not None or (metric is not None and metric.counts_harm)
+def _is_data_correctness_expectation(expectation: Expectation) -> bool:
+    """Return whether an expectation is about data correctness rather than speed or cost.
+
+    That is the case if it names a check, or bounds a metric that counts anomalies.
+    """
+    metric = find_metric(expectation.measure or "")
+    return expectation.check is not None or (metric is not None and metric.counts_anomalies)
 
 
 _TOO_BUSY = " (inconclusive: the machine was too busy)"
 
 
 def known_checks() -> tuple[str, ...]:
-    """Return the names that ``Expectation.check`` may have."""
+    """Return the names of all checks, which are the valid values of ``Expectation.check``."""
     return tuple(check.name for check in CHECKS)
 
 
 def judge(
     expectations: Sequence[Expectation], sides: Mapping[str, SideFindings]
 ) -> list[ExpectationResult]:
-    """Return the result of each expectation, except those for a side that did not run."""
+    """Evaluate the scenario's expectations against the findings, and return one result each.
+
+    ``sides`` holds the findings of each system under test. An expectation about a system that did
+    not run is skipped.
+    """
     results = []
     for expectation in expectations:
         if expectation.side.value in sides:
-            evaluate = _judge_measure if expectation.check is None else _judge_check
+            evaluate = (
+                _evaluate_metric_expectation
+                if expectation.check is None
+                else _evaluate_check_expectation
+            )
             verdict, observed = evaluate(expectation, sides[expectation.side])
-            label = expectation.place, expectation.side.value, expectation_words(expectation)
+            label = expectation.place, expectation.side.value, describe_expectation(expectation)
             results.append(ExpectationResult(*label, verdict, observed, expectation.measure))
     return results
 
 
-def _judge_check(expectation: Expectation, side: SideFindings) -> tuple[Verdict, str]:
+def _evaluate_check_expectation(
+    expectation: Expectation, side: SideFindings
+) -> tuple[Verdict, str]:
     finding = side.findings.get(expectation.check or "")
     if finding is None:
-        return Verdict.UNKNOWN, f"the check {expectation.check!r} is not applicable here"
+        return Verdict.UNKNOWN, f"the check {expectation.check!r} is not applicable to this run"
     observed = f"{finding.verdict.value}: {finding.summary}"
     if finding.verdict.value == expectation.verdict:
         return Verdict.VALID, observed
@@ -254,18 +287,20 @@ def _judge_check(expectation: Expectation, side: SideFindings) -> tuple[Verdict,
     return Verdict.VIOLATED, observed
 
 
-def _judge_measure(expectation: Expectation, side: SideFindings) -> tuple[Verdict, str]:
-    value = measure(side, expectation.measure or "")
+def _evaluate_metric_expectation(
+    expectation: Expectation, side: SideFindings
+) -> tuple[Verdict, str]:
+    value = metric_value(side, expectation.measure or "")
     if value is None:
-        return Verdict.UNKNOWN, "not measured in this run"
+        return Verdict.UNKNOWN, "the metric was not measured in this run"
     met = (
         (expectation.below is None or value < expectation.below)
         and (expectation.above is None or value > expectation.above)
         and (expectation.equals is None or value == expectation.equals)
     )
-    observed = written(expectation.measure or "", value)
-    metric = find_measure(expectation.measure or "")
-    is_harm = value > 0 and metric is not None and metric.counts_harm
+    observed = format_metric(expectation.measure or "", value)
+    metric = find_metric(expectation.measure or "")
+    is_harm = value > 0 and metric is not None and metric.counts_anomalies
     if side.machine.too_busy and not is_harm:
         return Verdict.UNKNOWN, observed + _TOO_BUSY
     if is_lower_bound(side, expectation.measure or ""):
@@ -284,16 +319,20 @@ def _judge_measure(expectation: Expectation, side: SideFindings) -> tuple[Verdic
     return Verdict.VALID, observed
 
 
-def overall(
+def overall_verdict(
     expectations: Sequence[Expectation],
     results: Sequence[ExpectationResult],
     sides: Mapping[str, SideFindings],
 ) -> Verdict:
-    """Return the run's verdict: the worst of all expectations and all checks of guarantees.
+    """Return the verdict of a whole run: the worst verdict of its expectations and checks.
 
-    If a check has an expectation for its side, only that counts, so an expected violation is fine.
-    A side is UNKNOWN or worse if it was interrupted, if its machine was too busy, if too little of
-    its load was acknowledged, or if it has neither guarantees nor expectations about its data.
+    Only checks of properties that a side (a system under test) guarantees are counted. If the
+    scenario has an expectation about a check, the expectation's result replaces the check's
+    verdict, so an expected violation does not fail the run.
+
+    A side makes the verdict UNKNOWN or worse if it was interrupted, if its machine was too busy, if
+    too little of its load was acknowledged, or if it has neither guarantees nor expectations about
+    its data.
     """
     expected = {(expectation.side.value, expectation.check) for expectation in expectations}
     verdicts = [result.verdict for result in results]
@@ -303,6 +342,6 @@ def overall(
             for check, finding in side.findings.items()
             if finding.promised and (name, check) not in expected
         ]
-        if side.doubt is not None:
+        if side.inconclusive_reason is not None:
             verdicts.append(Verdict.UNKNOWN)
-    return combine(verdicts)
+    return worst_verdict(verdicts)

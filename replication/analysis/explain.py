@@ -1,4 +1,4 @@
-"""Explains a violation with the causes that the history shows and a timeline diagram."""
+"""Adds likely causes and a timeline diagram to the witness of a violation."""
 
 from collections.abc import Iterator, Sequence
 from itertools import accumulate, islice
@@ -6,47 +6,62 @@ from typing import Any
 
 from replication.analysis import phrases
 from replication.analysis.findings import Verdict, Witness
-from replication.analysis.linearizability.models import registers, steps_of, version_read
+from replication.analysis.linearizability.models import (
+    build_search_steps,
+    register_histories,
+    returned_write_id,
+)
 from replication.analysis.linearizability.search import Budget, search
-from replication.analysis.metrics.leadership import roles
-from replication.analysis.records.diagrams import WitnessBand, WitnessBar, WitnessPicture
-from replication.analysis.view import View, begun
+from replication.analysis.metrics.leadership import role_history
+from replication.analysis.records.diagrams import FaultBand, WitnessBar, WitnessDiagram
+from replication.analysis.view import View, by_invocation
 from replication.history import Operation, OperationKind, Outcome
 
 BARS_MAX = 14
 _CAUSES_MAX = 10
 _EVENTS_MAX = 4
-_ORDERED_MAX = 2_000  # with more operations on the key, no linearization points are computed
+_LINEARIZED_OPERATIONS_MAX = (
+    2_000  # with more operations on the key, no linearization points are computed
+)
 _STEPS_MAX = 20_000
-_WORDS_CHARACTERS_MAX = 24
+_LABEL_CHARACTERS_MAX = 24
 
 
 def explain(view: View, witness: Witness) -> None:
-    """Add causes and a picture to ``witness``, as far as the history shows them."""
+    """Add to ``witness`` the causes that the history shows, and a timeline diagram."""
     shown = [view.by_index[index] for index in witness.operations if index in view.by_index]
     if shown:
         # The operation that completes last exposes the violation.
         last = max(shown, key=lambda op: (op.complete_ns or op.invoke_ns, op.index))
-        witness.causes = list(_causes(view, shown, last))[:_CAUSES_MAX]
-        witness.picture = _picture(view, shown, last)
+        witness.causes = list(_describe_causes(view, shown, last))[:_CAUSES_MAX]
+        witness.picture = _build_diagram(view, shown, last)
 
 
-def _causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator[str]:
-    """Yield sentences on the responding node, the writes it missed, and faults and events."""
+def _describe_causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator[str]:
+    """Yield sentences that explain how a violation came about.
+
+    ``shown`` are the operations of the witness, and ``last`` is the one that exposed the violation.
+    The sentences cover the responding node, the writes that it missed, active faults and related
+    node events.
+    """
     start_ns = min(op.invoke_ns for op in shown)
     end_ns = last.complete_ns or last.invoke_ns
     if last.node is not None:
-        yield from _who_answered(view, last, last.node)
+        yield from _describe_responding_node(view, last, last.node)
     if last.consistency in ("local", "one"):
         yield f"The read requested consistency '{last.consistency}'."
     returned = {version.write_id for version in last.seen}
     for write in shown:
         if write.kind.is_write and write is not last and write.write_id not in returned:
-            yield from _not_among(view, write, last)
+            yield from _describe_quorum_miss(view, write, last)
     nodes = dict.fromkeys(node for op in (last, *shown) for node in (*op.replicas, op.node))
     for window in view.faults:
-        if window.meets(start_ns, end_ns):
-            effects = (phrases.fault_on(view, node, window) for node in nodes if node is not None)
+        if window.overlaps(start_ns, end_ns):
+            effects = (
+                phrases.describe_fault_effect(view, node, window)
+                for node in nodes
+                if node is not None
+            )
             sentences = [
                 f"{effect} (fault {window.fault.number})."
                 for effect in effects
@@ -54,51 +69,66 @@ def _causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator
             ]
             # The other side of a partition would only repeat the first sentence.
             yield from sentences[:1] if window.fault.sides else sentences
-    yield from _events(view, shown, start_ns)
+    yield from _describe_events(view, shown, start_ns)
 
 
-def _who_answered(view: View, last: Operation, node: str) -> Iterator[str]:
-    """Yield the role of the responding node, and any newer leader elected by then."""
-    turn = view.once(roles).at(node, last.invoke_ns)
+def _describe_responding_node(view: View, last: Operation, node: str) -> Iterator[str]:
+    """Yield a sentence on the role and term of the ``node`` that answered operation ``last``.
+
+    The sentence also names a newer leader, if one had been elected by then.
+    """
+    turn = view.cached(role_history).at(node, last.invoke_ns)
     term = last.term or (0 if turn is None else turn.term)
     if turn is None or not term:
         return
     action = "served the read" if last.kind is OperationKind.GET else "answered"
-    elected = view.once(roles).elected_after(-1, above_term=term)
+    elected = view.cached(role_history).elected_after(-1, above_term=term)
     although = ""
     # A leader elected while the operation was in flight may have been elected after the response.
     if elected is not None and elected.node != node and elected.at_ns <= last.invoke_ns:
-        at = phrases.moment(view, elected.at_ns)
+        at = phrases.format_time(view, elected.at_ns)
         although = f", although {elected.node} had been elected in term {elected.term} at {at}"
     yield f"{node}, {turn.role} in term {term}, {action}{although}."
 
 
-def _not_among(view: View, write: Operation, last: Operation) -> Iterator[str]:
-    """Yield a sentence if no queried replica had acknowledged the write (R + W <= N)."""
+def _describe_quorum_miss(view: View, write: Operation, last: Operation) -> Iterator[str]:
+    """Yield a sentence if the read ``last`` queried no replica that acknowledged ``write``.
+
+    Quorums can miss each other in this way if R + W <= N.
+    """
     queried, holders = last.replicas, write.replicas
     if queried and holders and not set(holders) & set(queried) and write.complete_ns is not None:
         yield (
             f"None of the queried replicas had acknowledged {write.write_id}; "
-            f"{phrases.listed(holders)} had, by {phrases.moment(view, write.complete_ns)}."
+            f"{phrases.join_names(holders)} had, by {phrases.format_time(view, write.complete_ns)}."
         )
 
 
-def _events(view: View, shown: Sequence[Operation], start_ns: int) -> Iterator[str]:
+def _describe_events(view: View, shown: Sequence[Operation], start_ns: int) -> Iterator[str]:
     """Yield a sentence for each node event that mentions one of the witness's writes."""
     ids = {op.write_id for op in shown if op.write_id is not None}
     later = (event for event in view.events if event.time_ns >= start_ns)
-    for event in islice((event for event in later if _names(event.fields, ids)), _EVENTS_MAX):
-        yield f"At {phrases.moment(view, event.time_ns)} {event.node} {phrases.event(event)}."
+    for event in islice(
+        (event for event in later if _mentions_write(event.fields, ids)), _EVENTS_MAX
+    ):
+        yield (
+            f"At {phrases.format_time(view, event.time_ns)} "
+            f"{event.node} {phrases.describe_event(event)}."
+        )
 
 
-def _names(value: Any, ids: set[str]) -> bool:
-    """Return whether a field of an event, or something inside it, is one of ``ids``."""
+def _mentions_write(value: Any, ids: set[str]) -> bool:
+    """Return whether ``value`` is one of the write ``ids``, or contains one at any depth."""
     if isinstance(value, dict):
         value = list(value.values())
-    return any(_names(item, ids) for item in value) if isinstance(value, list) else value in ids
+    return (
+        any(_mentions_write(item, ids) for item in value)
+        if isinstance(value, list)
+        else value in ids
+    )
 
 
-def _picture(view: View, shown: Sequence[Operation], last: Operation) -> WitnessPicture:
+def _build_diagram(view: View, shown: Sequence[Operation], last: Operation) -> WitnessDiagram:
     start_ns = min(op.invoke_ns for op in shown)
     end_ns = max(op.complete_ns or op.invoke_ns for op in shown)
     margin_ns = max((end_ns - start_ns) // 12, 1_000)
@@ -118,68 +148,71 @@ def _picture(view: View, shown: Sequence[Operation], last: Operation) -> Witness
     )
     free_bars = max(BARS_MAX - len(shown), 0)
     hidden = len(concurrent) - free_bars
-    points = _points(view, last, end_ns) if len(keys) == 1 else {}
+    points = _linearization_points(view, last, end_ns) if len(keys) == 1 else {}
     start_ns, end_ns = start_ns - margin_ns, end_ns + margin_ns
-    return WitnessPicture(
+    return WitnessDiagram(
         start_ns,
         end_ns,
         [
-            _bar(op, op.index in proof, points.get(op.index), end_ns)
-            for op in sorted([*shown, *concurrent[:free_bars]], key=begun)
+            _operation_bar(op, op.index in proof, points.get(op.index), end_ns)
+            for op in sorted([*shown, *concurrent[:free_bars]], key=by_invocation)
         ],
         [
-            WitnessBand(window.fault.number, window.fault.words, window.start_ns, window.end_ns)
+            FaultBand(window.fault.number, window.fault.words, window.start_ns, window.end_ns)
             for window in view.faults
-            if window.meets(start_ns, end_ns)
+            if window.overlaps(start_ns, end_ns)
         ],
-        f"{phrases.plural(hidden, 'more operation')} not shown" if hidden > 0 else "",
+        f"{phrases.pluralize(hidden, 'more operation')} not shown" if hidden > 0 else "",
     )
 
 
-def _bar(each: Operation, proof: bool, point_ns: int | None, end_ns: int) -> WitnessBar:
-    unknown = each.outcome is Outcome.UNKNOWN or each.complete_ns is None
+def _operation_bar(
+    operation: Operation, proof: bool, point_ns: int | None, end_ns: int
+) -> WitnessBar:
+    unknown = operation.outcome is Outcome.UNKNOWN or operation.complete_ns is None
     return WitnessBar(
-        operation=each.index,
-        client=each.client,
-        outcome=each.outcome.value,
-        start_ns=each.invoke_ns,
-        end_ns=end_ns if unknown or each.complete_ns is None else each.complete_ns,
+        operation=operation.index,
+        client=operation.client,
+        outcome=operation.outcome.value,
+        start_ns=operation.invoke_ns,
+        end_ns=end_ns if unknown or operation.complete_ns is None else operation.complete_ns,
         open_end=unknown,
-        words=_did(each),
-        node=each.node,
+        words=_operation_label(operation),
+        node=operation.node,
         proof=proof,
         point_ns=point_ns,
     )
 
 
-def _did(each: Operation) -> str:
-    if each.kind.is_write:
-        return f"{each.kind.value} {each.write_id}"[:_WORDS_CHARACTERS_MAX]
-    if len(each.live) > 1:
-        return f"read {len(each.live)} values"
-    return f"read {version_read(each) or 'nothing'}"
+def _operation_label(operation: Operation) -> str:
+    if operation.kind.is_write:
+        return f"{operation.kind.value} {operation.write_id}"[:_LABEL_CHARACTERS_MAX]
+    if len(operation.live) > 1:
+        return f"read {len(operation.live)} values"
+    return f"read {returned_write_id(operation) or 'nothing'}"
 
 
-def _points(view: View, last: Operation, end_ns: int) -> dict[int, int]:
-    """Return linearization points for the operations up to the violation, except the last read.
+def _linearization_points(view: View, last: Operation, end_ns: int) -> dict[int, int]:
+    """Return a linearization time for each operation before a violation, by operation index.
 
-    Without that read the others are often linearizable, and their order shows which value the read
-    should have returned.
+    The read ``last``, which exposed the violation, is left out. Without it the other operations on
+    its key are often linearizable, and their order shows which value the read should have returned.
+    The result is empty if no order is found.
     """
     possible = [
         op
-        for op in view.once(registers).operations.get(last.key, [])
+        for op in view.cached(register_histories).operations.get(last.key, [])
         if op.invoke_ns <= end_ns and op.outcome is not Outcome.FAIL
     ]
     write_ids = {op.write_id for op in possible if op.kind.is_write} | {None}
     ordered = [
         op
         for op in possible
-        if op.kind.is_write or (op is not last and version_read(op) in write_ids)
+        if op.kind.is_write or (op is not last and returned_write_id(op) in write_ids)
     ]
-    if not ordered or len(ordered) > _ORDERED_MAX:
+    if not ordered or len(ordered) > _LINEARIZED_OPERATIONS_MAX:
         return {}
-    steps, model = steps_of(view, ordered)
+    steps, model = build_search_steps(view, ordered)
     order = search(steps, model, Budget(_STEPS_MAX))
     if order.verdict is not Verdict.VALID:
         return {}

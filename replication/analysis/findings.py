@@ -12,13 +12,13 @@ from enum import StrEnum
 from typing import Any
 
 from replication.analysis.records.data import (
-    ConflictLedger,
+    ConflictReport,
     ConvergenceReport,
-    Pbs,
+    PbsReport,
     ReplicationLag,
     Staleness,
 )
-from replication.analysis.records.diagrams import WitnessPicture
+from replication.analysis.records.diagrams import WitnessDiagram
 from replication.analysis.records.service import (
     Availability,
     Failover,
@@ -33,41 +33,42 @@ from replication.analysis.records.service import (
     RolePeriod,
     SnapshotInstall,
     SplitBrain,
-    StandbyNote,
+    StandbyEvent,
 )
 from replication.analysis.records.windows import ALL_CLIENTS, WindowMetrics
+from replication.compat import with_old_members
 from replication.errors import ConfigError, check_format
 from replication.history import DriverReport, FaultRecord, MachineReport
 
 
 class Verdict(StrEnum):
-    """Result of a check, in ascending order of severity."""
+    """The result of a check. The members are listed from least to most severe."""
 
     VALID = "valid"
     UNKNOWN = "unknown"
     VIOLATED = "violated"
 
 
-def combine(verdicts: Iterable[Verdict]) -> Verdict:
-    """Return the worst verdict, or UNKNOWN if there is none."""
+def worst_verdict(verdicts: Iterable[Verdict]) -> Verdict:
+    """Return the most severe of ``verdicts``, or UNKNOWN if ``verdicts`` is empty."""
     return max(verdicts, key=list(Verdict).index, default=Verdict.UNKNOWN)
 
 
 @dataclass(slots=True)
 class Witness:
-    """The few operations that prove a violation."""
+    """The evidence for one violation: a description and the few operations that prove it."""
 
     words: str  # description of the violation in one or a few sentences
     key: str | None = None  # key on which the violation occurred; None: no single key
     operations: list[int] = field(default_factory=list)  # history indexes of the proving operations
     at_ns: int | None = None  # time of the violation, in ns since the run began
     causes: list[str] = field(default_factory=list)  # sentences on the causes of the violation
-    picture: WitnessPicture | None = None
+    picture: WitnessDiagram | None = None
 
 
 @dataclass(slots=True)
 class Coverage:
-    """The operations on which a verdict is based."""
+    """Counts of the operations that a check examined to reach its verdict."""
 
     judged: int = 0  # number of operations that the check examined
     by_outcome: dict[str, int] = field(default_factory=dict)  # checked operations by outcome
@@ -95,7 +96,7 @@ class Finding:
 
 
 @dataclass(slots=True)
-class Rung:
+class ConsistencyLevelResult:
     """One level of consistency and whether it held."""
 
     name: str  # name of the level's check, or "sessions" for the session guarantees
@@ -104,14 +105,17 @@ class Rung:
 
 
 @dataclass(slots=True)
-class Ladder:
-    """The consistency levels that a side achieved, regardless of its guarantees."""
+class ConsistencyLevels:
+    """The consistency levels that a system achieved in a run, whether guaranteed or not."""
 
-    rungs: list[Rung] = field(default_factory=list)  # consistency levels, weakest first
+    rungs: list[ConsistencyLevelResult] = field(
+        default_factory=list
+    )  # consistency levels, weakest first
     strongest: str | None = None  # title of the strongest consistency level that held
     broke: str | None = None  # title of the weakest consistency level that was violated
 
 
+@with_old_members
 @dataclass(slots=True)
 class SideFindings:
     family: str
@@ -132,7 +136,7 @@ class SideFindings:
     writes: Percentiles
     availability: dict[str, Availability]  # for "reads" and "writes", also per partition side
     failovers: list[Failover]
-    conflicts: ConflictLedger
+    conflicts: ConflictReport
     convergence: ConvergenceReport
     faults: list[FaultRecord]
     roles: list[RolePeriod]
@@ -143,7 +147,7 @@ class SideFindings:
     leader_regions: list[str] = field(default_factory=list)  # the leader's regions, in time order
     split_brains: list[SplitBrain] = field(default_factory=list)
     leases: list[LeasePeriod] = field(default_factory=list)
-    standbys: list[StandbyNote] = field(default_factory=list)
+    standbys: list[StandbyEvent] = field(default_factory=list)
     leadership: Leadership | None = None
     snapshots: list[SnapshotInstall] = field(default_factory=list)
     handoffs: list[Handoff] = field(default_factory=list)
@@ -151,8 +155,8 @@ class SideFindings:
     gossip: Gossip | None = None
     staleness: Staleness = field(default_factory=Staleness)
     replication_lag: ReplicationLag | None = None  # None: nodes report no replication progress
-    ladder: Ladder = field(default_factory=Ladder)
-    pbs: Pbs | None = None
+    ladder: ConsistencyLevels = field(default_factory=ConsistencyLevels)
+    pbs: PbsReport | None = None
     throughput_per_s: float = 0.0  # acknowledged operations per second, excluding warm-up
     operations: dict[str, int] = field(default_factory=dict)  # load-phase operations by outcome
     messages_per_operation: float | None = None  # messages between nodes per operation sent
@@ -181,23 +185,29 @@ class SideFindings:
 
     @property
     def client_groups(self) -> list[str]:
-        """The client groups with their own window metrics: regions, or else partition sides."""
+        """The names of the client groups that have separate metrics for each fault window.
+
+        Clients are grouped by region if there are regions, and otherwise by side of a partition.
+        """
         groups = [w.clients for w in self.windows if not w.fault and w.clients != ALL_CLIENTS]
         return [region.name for region in self.regions if groups] or list(dict.fromkeys(groups))
 
     @property
-    def promises_nothing(self) -> bool:
-        """Whether the side guarantees none of the checked properties."""
+    def has_no_guarantees(self) -> bool:
+        """Whether this system guarantees none of the properties that were checked."""
         return not any(finding.promised for finding in self.findings.values())
 
     @property
-    def doubt(self) -> str | None:
-        """The reason why this side cannot pass regardless of its checks; None if it can."""
+    def inconclusive_reason(self) -> str | None:
+        """Why the run proves nothing about this system, even if all of its checks pass.
+
+        None if there is no such reason.
+        """
         if self.interrupted:
             return "the run was interrupted"
         if self.machine.too_busy:
             return "the machine was too busy"
-        if self.unserved is None and self.promises_nothing and not self.has_data_expectations:
+        if self.unserved is None and self.has_no_guarantees and not self.has_data_expectations:
             return "it makes no guarantees that can be checked"
         return self.unserved
 
@@ -243,7 +253,7 @@ METRIC_DEFINITIONS = 2
 
 
 def findings_to_json(run: RunFindings) -> str:
-    """Return the whole run as JSON text, in the order of the fields."""
+    """Serialise the findings of a run as the JSON text of ``findings.json``."""
     import msgspec  # imported late: checking an external history does not need it
 
     # msgspec's JSON encoder rejects lone surrogates, which keys and values may have.
@@ -252,7 +262,9 @@ def findings_to_json(run: RunFindings) -> str:
 
 
 def findings_from_json(text: str, place: str = "findings.json") -> RunFindings:
-    """Parse the output of ``findings_to_json``; raise ConfigError with the error's location.
+    """Parse the JSON text that ``findings_to_json`` wrote.
+
+    Raises ConfigError if the text is invalid. ``place`` names the file in the error message.
 
     Fields that an older version did not write get their defaults, and unknown fields are ignored.
     """

@@ -7,35 +7,38 @@ files and in the report.
 from collections.abc import Iterable
 
 from replication.analysis.findings import Witness
-from replication.analysis.view import View, Window, begun
+from replication.analysis.view import FaultWindow, View, by_invocation
 from replication.history import Operation, OperationKind, SeenVersion
-from replication.wording.amounts import duration_ns as duration_ns
-from replication.wording.phrases import event as event
-from replication.wording.phrases import listed as listed
-from replication.wording.phrases import plural as plural
+from replication.wording.amounts import format_duration_ns as format_duration_ns
+from replication.wording.phrases import describe_event as describe_event
+from replication.wording.phrases import join_names as join_names
+from replication.wording.phrases import pluralize as pluralize
 
 _VALUE_CHARACTERS_MAX = 32
-_FILLING_CHARACTERS_MIN = 4
+_PADDING_CHARACTERS_MIN = 4
 
 
-def moment(view: View, at_ns: int) -> str:
-    """Return "12.413 s"."""
+def format_time(view: View, at_ns: int) -> str:
+    """Format a time as seconds since the start of the workload, as in "12.413 s"."""
     return f"{(at_ns - view.history.load_start_ns) / 1e9:.3f} s"
 
 
-def quoted(value: str | None) -> str:
-    """Return a value in quotes, shortened and without padding."""
+def quote_value(value: str | None) -> str:
+    """Return ``value`` in quotes for display, with trailing padding and excess length cut off.
+
+    None is shown as "nothing".
+    """
     if value is None:
         return "nothing"
     bare = value.rstrip(value[-1:])
-    if len(value) - len(bare) > _FILLING_CHARACTERS_MIN:
+    if len(value) - len(bare) > _PADDING_CHARACTERS_MIN:
         return f"'{bare[:_VALUE_CHARACTERS_MAX]}...'"
     if len(value) > _VALUE_CHARACTERS_MAX:
         value = value[:_VALUE_CHARACTERS_MAX] + "..."
     return f"'{value}'"
 
 
-def write(view: View, write_id: str | None) -> str:
+def describe_write(view: View, write_id: str | None) -> str:
     """Return the description of a write: "c2:9 (put 'v9')"."""
     operation = view.writes.get(write_id or "")
     if operation is None:
@@ -43,44 +46,53 @@ def write(view: View, write_id: str | None) -> str:
     if operation.kind is OperationKind.DELETE:
         return f"{write_id} (delete)"
     verb = "put" if operation.kind is OperationKind.PUT else "compare-and-set to"
-    return f"{write_id} ({verb} {quoted(operation.value)})"
+    return f"{write_id} ({verb} {quote_value(operation.value)})"
 
 
-def made(view: View, operation: Operation) -> str:
+def describe_client_write(view: View, operation: Operation) -> str:
     """Describe a write, naming its client unless the write id already does."""
-    description = write(view, operation.write_id)
+    description = describe_write(view, operation.write_id)
     if (operation.write_id or "").startswith(f"{operation.client}:"):
         return description
     return f"{operation.client}'s {description}"
 
 
-def versions(view: View, seen: Iterable[SeenVersion]) -> str:
-    return listed([write(view, version.write_id) for version in seen])
+def describe_versions(view: View, seen: Iterable[SeenVersion]) -> str:
+    return join_names([describe_write(view, version.write_id) for version in seen])
 
 
-def effect(view: View, operation: Operation) -> str:
-    """Describe the evidence that a version existed: its acknowledgement, or a read of it."""
+def describe_evidence(view: View, operation: Operation) -> str:
+    """Return a phrase that says when and where a write was acknowledged or read.
+
+    ``operation`` is the write itself, or a read that returned it.
+    """
     how = f"read by {operation.client}" if operation.kind is OperationKind.GET else "acknowledged"
-    return f"{how}{served(operation)} at {end(view, operation)}"
+    return f"{how}{describe_serving_nodes(operation)} at {format_end_time(view, operation)}"
 
 
-def told(view: View, operation: Operation) -> str:
-    """Describe an operation: "c2:9 (put 'v9') of k at 1.203 s", or a read's result and time."""
+def describe_operation(view: View, operation: Operation) -> str:
+    """Describe a read or write with its key, node and time: "c2:9 (put 'v9') of k at 1.203 s"."""
     if operation.kind is OperationKind.GET:
-        result = versions(view, operation.seen) if operation.seen else "nothing"
+        result = describe_versions(view, operation.seen) if operation.seen else "nothing"
         action = f"{operation.client} read {result} of"
     else:
-        action = f"{made(view, operation)} of"
-    return f"{action} {operation.key}{served(operation)} at {end(view, operation)}"
+        action = f"{describe_client_write(view, operation)} of"
+    return (
+        f"{action} {operation.key}{describe_serving_nodes(operation)} "
+        f"at {format_end_time(view, operation)}"
+    )
 
 
-def end(view: View, operation: Operation) -> str:
+def format_end_time(view: View, operation: Operation) -> str:
     """Format an operation's completion time, or its invocation time if it never completed."""
-    return moment(view, operation.complete_ns or operation.invoke_ns)
+    return format_time(view, operation.complete_ns or operation.invoke_ns)
 
 
-def served(operation: Operation) -> str:
-    """Return " by n4 in term 3", or for a read " from n4 with n1 and n2", as far as known."""
+def describe_serving_nodes(operation: Operation) -> str:
+    """Return a phrase that names the nodes which served an operation, or "" if unknown.
+
+    Examples: " by n4 in term 3" for a write, " from n4 with n1 and n2" for a quorum read.
+    """
     if operation.node is None:
         return ""
     by = f" {'from' if operation.kind is OperationKind.GET else 'by'} {operation.node}"
@@ -89,32 +101,42 @@ def served(operation: Operation) -> str:
     others = [name for name in operation.replicas if name != operation.node]
     if operation.replicas and not others:
         return f"{by} alone"
-    return by + (f" with {listed(others)}" if others else "")
+    return by + (f" with {join_names(others)}" if others else "")
 
 
-def witness(
+def build_witness(
     text: str, shown: Iterable[Operation], at: Operation, at_ns: int | None = None
 ) -> Witness:
-    """Return a witness on the key of ``at`` with the operations that prove it, in order of time."""
-    ordered = sorted({op.index: op for op in shown}.values(), key=begun)
+    """Return a witness with the description ``text`` and the operations ``shown`` as evidence.
+
+    The witness takes its key from the operation ``at``. Its time is ``at_ns``, or by default the
+    completion time of ``at``.
+    """
+    ordered = sorted({op.index: op for op in shown}.values(), key=by_invocation)
     moment_ns = at.complete_ns if at_ns is None else at_ns
     return Witness(text, at.key, [op.index for op in ordered], moment_ns)
 
 
-def missed(view: View, read: Operation, why: str, shown: Iterable[Operation]) -> Witness:
-    """Return the witness for a read that missed a write; ``why`` says why it had to see it."""
-    result = f"got {versions(view, read.seen)}" if read.seen else "found nothing"
+def missed_write_witness(
+    view: View, read: Operation, why: str, shown: Iterable[Operation]
+) -> Witness:
+    """Return the witness for a read that missed a write.
+
+    ``why`` is a clause that explains why the read had to see the write.
+    """
+    result = f"got {describe_versions(view, read.seen)}" if read.seen else "found nothing"
     text = (
-        f"{read.client} began to read {read.key}{served(read)} at {moment(view, read.invoke_ns)} "
+        f"{read.client} began to read {read.key}{describe_serving_nodes(read)} at "
+        f"{format_time(view, read.invoke_ns)} "
         f"and {result}, although {why}."
     )
-    return witness(text, [*shown, read], read, read.invoke_ns)
+    return build_witness(text, [*shown, read], read, read.invoke_ns)
 
 
-def fault_on(view: View, node: str, window: Window) -> str | None:
+def describe_fault_effect(view: View, node: str, window: FaultWindow) -> str | None:
     """Describe the effect of a fault on ``node``; None if the node was not affected."""
     fault = window.fault
-    start, end = moment(view, window.start_ns), moment(view, window.end_ns)
+    start, end = format_time(view, window.start_ns), format_time(view, window.end_ns)
     if node in fault.nodes:
         match fault.kind:
             case "kill":
@@ -130,7 +152,7 @@ def fault_on(view: View, node: str, window: Window) -> str | None:
     for side in fault.sides:
         others = [name for name in view.history.nodes if name not in side]
         if node in side and others:
-            return f"{node} was partitioned from {listed(others)} from {start} to {end}"
+            return f"{node} was partitioned from {join_names(others)} from {start} to {end}"
     if node in fault.nodes:
         return f"fault '{fault.kind}' was active on {node} from {start} to {end}"
     return None

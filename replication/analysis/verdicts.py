@@ -1,4 +1,4 @@
-"""The ``Check`` type, the guarantees in force, and the evidence that a pass requires."""
+"""Defines ``Check``, which guarantees apply to a run, and the evidence needed to pass a check."""
 
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -7,20 +7,20 @@ from dataclasses import dataclass
 import numpy as np
 
 from replication.analysis.findings import Coverage, Finding, Verdict
-from replication.analysis.view import Mask, View, Window
+from replication.analysis.view import FaultWindow, Mask, View
 from replication.history import FaultRecord, Operation, OperationKind, Outcome
 
 WITNESSES_MAX = 5  # for each check
 _RULE_OF_THREE = 3
-_NOTHING = "there was nothing to check"
+_NOTHING_TO_CHECK = "there was nothing to check"
 _WEAK_LEVELS = ("local", "one", "any")
 # Errors that do not indicate unavailability: the request was rejected for its content, or not sent.
-_SERVED_ALL_THE_SAME = ("Conflict", "InvalidRequest", "NothingRead")
+_NOT_OUTAGE_ERRORS = ("Conflict", "InvalidRequest", "NothingRead")
 
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One check: its name, the anomaly that it detects, and its source."""
+    """A correctness check: its name, the anomaly that it detects, and the literature it follows."""
 
     name: str
     title: str
@@ -28,36 +28,40 @@ class Check:
     source: str
     look: Callable[[View], Finding]  # finds violations; ``judge`` also weighs the evidence
     # Whether the check applies to the workload.
-    applies: Callable[[View], bool] = lambda view: view.once(reads_show_writes)
+    applies: Callable[[View], bool] = lambda view: view.cached(versions_identify_writes)
 
     def judge(self, view: View) -> Finding:
         """Run the check, and downgrade VALID to UNKNOWN if the history is inconclusive."""
         finding = self.look(view)
-        doubts = [*view.problems[:3], *view.once(inconclusive)]
+        doubts = [*view.problems[:3], *view.cached(inconclusive_reasons)]
         if finding.coverage.judged == 0:
-            doubts.append(_NOTHING)
-        elif unserved_reason := view.once(unserved):
+            doubts.append(_NOTHING_TO_CHECK)
+        elif unserved_reason := view.cached(low_success_reason):
             doubts.append(unserved_reason)
         doubts += [f"the run failed: {problem}" for problem in view.history.problems[:1]]
-        return _weigh(finding, doubts)
+        return _apply_caveats(finding, doubts)
 
 
 # The guarantees (``History.promises``) that apply to this history. Violating a guarantee fails a
 # run; an anomaly that the side does not rule out is only reported.
 
 
-def reads_weaker(view: View, read: Operation) -> bool:
-    """Return whether ``read`` asked for less than a linearizable answer, or got less by default."""
+def is_weak_read(view: View, read: Operation) -> bool:
+    """Return whether ``read`` ran at a consistency level that allows stale results.
+
+    The level is the one that the read requested, or the store's default if it requested none.
+    """
     if read.consistency is not None:
         return read.consistency in _WEAK_LEVELS
     promises = view.history.promises
     return promises.one_order and not promises.fresh
 
 
-def promises_durability(view: View) -> bool:
-    """Return whether acknowledged writes must stay until they are replaced.
+def guarantees_durability(view: View) -> bool:
+    """Return whether the store guarantees to keep acknowledged writes until they are replaced.
 
-    Not if a retried write may have taken effect again and replaced later ones.
+    The guarantee does not apply if writes are not idempotent and one was retried, since the retry
+    may have overwritten later writes.
     """
     promises = view.history.promises
     return promises.durable and (
@@ -65,29 +69,31 @@ def promises_durability(view: View) -> bool:
     )
 
 
-def reads_show_writes(view: View) -> bool:
-    """Return whether each version corresponds to exactly one write; call through ``View.once``.
+def versions_identify_writes(view: View) -> bool:
+    """Return whether each stored version comes from exactly one write.
 
-    This is false if the store merges updates of counters and sets: one version then holds many.
+    This is false if the store merges updates of counters and sets, since one version then combines
+    many writes. Call this through ``View.cached``.
     """
     return all(op.update is None for op in view.operations)
 
 
-def coverage(view: View, *, reads: bool, judged: int | None = None) -> Coverage:
-    """Return the coverage of a check of all writes, and with ``reads`` also of all reads.
+def coverage(view: View, *, reads: bool, checked: int | None = None) -> Coverage:
+    """Count the operations that a check examined: all writes, and with ``reads`` all reads too.
 
-    It counts acknowledged operations and writes with an unknown outcome. Failed ones appear in
-    ``by_outcome`` only, since they did not happen.
+    The total includes acknowledged operations and writes with an unknown outcome. Failed operations
+    appear in ``by_outcome`` only, since they did not happen. ``checked``, if given, replaces the
+    total.
     """
-    result = counted(view.tally, len(view.by_key), reads=reads)
-    result.by_fault = dict(view.once(acknowledged_by_fault))
-    result.by_side = dict(view.once(acknowledged_by_side))
-    if judged is not None:
-        result.judged = judged
+    result = coverage_from_tally(view.tally, len(view.by_key), reads=reads)
+    result.by_fault = dict(view.cached(acknowledged_by_fault))
+    result.by_side = dict(view.cached(acknowledged_by_partition_side))
+    if checked is not None:
+        result.judged = checked
     return result
 
 
-def counted(
+def coverage_from_tally(
     tally: Counter[tuple[OperationKind, Outcome]], keys: int, *, reads: bool = True
 ) -> Coverage:
     kinds = [kind for kind in OperationKind if reads or kind.is_write]
@@ -108,77 +114,83 @@ def acknowledged_by_fault(view: View) -> dict[int, int]:
     """Return for each fault how many operations were invoked and acknowledged during it."""
     counts = {fault.number: 0 for fault in view.history.faults}
     for window in view.faults:
-        counts[window.fault.number] = int(np.count_nonzero(_acknowledged_in(view, window)))
+        counts[window.fault.number] = int(np.count_nonzero(_acknowledged_during(view, window)))
     return counts
 
 
-def acknowledged_by_side(view: View) -> dict[str, int]:
-    """Return for each side of each partition how many operations its clients got acknowledged."""
+def acknowledged_by_partition_side(view: View) -> dict[str, int]:
+    """Count the operations acknowledged to the clients on each side of each network partition."""
     counts: dict[str, int] = {}
     for window in view.faults:
         for side in window.fault.sides:
             nodes = [name for name in side if name in view.history.nodes]
             if nodes and not set(side).isdisjoint(view.columns.clients):
-                inside = _acknowledged_in(view, window) & view.columns.of(side)
+                inside = _acknowledged_during(view, window) & view.columns.client_mask(side)
                 name = f"fault {window.fault.number}, side of {', '.join(nodes)}"
                 counts[name] = int(np.count_nonzero(inside))
     return counts
 
 
-def _acknowledged_in(view: View, window: Window) -> Mask:
+def _acknowledged_during(view: View, window: FaultWindow) -> Mask:
     """Return a mask of the operations invoked and acknowledged during a fault."""
     columns = view.columns
-    ended = columns.complete <= _shows_until(view, window)
+    ended = columns.complete <= _fault_effect_end_ns(view, window)
     return columns.ok & (columns.invoke >= window.start_ns) & ended
 
 
-def _shows_until(view: View, window: Window) -> int:
-    """Return the end of a fault's effects; for a momentary fault, the end of the load."""
+def _fault_effect_end_ns(view: View, window: FaultWindow) -> int:
+    """Return when a fault stopped having an effect.
+
+    For an instantaneous fault, that is taken to be the end of the workload.
+    """
     return max(window.end_ns, view.history.load_end_ns) if window.fault.momentary else window.end_ns
 
 
-def _was_felt(view: View, fault: FaultRecord) -> bool:
+def _fault_disrupted_operations(view: View, fault: FaultRecord) -> bool:
     """Return whether any operation failed or was retried during the fault.
 
-    Even if nothing was acknowledged meanwhile, the outage is then evidence of the fault, and writes
-    acknowledged before it can still be read back.
+    Such an outage shows that the fault had an effect, even if no operation was acknowledged during
+    it. Writes acknowledged before the fault can still be read back.
     """
     columns = view.columns
     window = next(candidate for candidate in view.faults if candidate.fault is fault)
-    invoked = columns.invoke <= _shows_until(view, window)
+    invoked = columns.invoke <= _fault_effect_end_ns(view, window)
     overlapping = (
         columns.operations[index]
         for index in np.flatnonzero(invoked & (columns.complete >= window.start_ns))
     )
     return any(
-        op.attempts > 1 or (op.outcome is not Outcome.OK and op.error not in _SERVED_ALL_THE_SAME)
+        op.attempts > 1 or (op.outcome is not Outcome.OK and op.error not in _NOT_OUTAGE_ERRORS)
         for op in overlapping
     )
 
 
-def inconclusive(view: View) -> list[str]:
-    """Return why this history cannot show a pass, one sentence for each reason."""
+def inconclusive_reasons(view: View) -> list[str]:
+    """Return one sentence for each fault that makes a passing verdict inconclusive.
+
+    Such a fault was not injected, left no evidence, or was not observed by any operation.
+    """
     notes: list[str] = []
-    counts = view.once(acknowledged_by_fault)
+    counts = view.cached(acknowledged_by_fault)
     for fault in view.history.faults:
         name = f"fault {fault.number} ({fault.words})"
         if fault.injected_ns is None:
             notes.append(f"{name} was not injected: {fault.problem or 'no reason is recorded'}")
         elif not fault.effective:
             notes.append(f"{name} left no evidence that it took effect")
-        elif counts[fault.number] == 0 and not _was_felt(view, fault):
+        elif counts[fault.number] == 0 and not _fault_disrupted_operations(view, fault):
             notes.append(
                 f"no operation was acknowledged during {name}, so its effect was not observed"
             )
     return notes
 
 
-def unserved(view: View) -> str | None:
-    """Return why too little of the load was acknowledged for a verdict; None if enough was.
+def low_success_reason(view: View) -> str | None:
+    """Return an explanation if too few operations succeeded for a verdict, and None otherwise.
 
-    The acknowledged operations must be at least as many as the failures outside any fault. Warm-up
-    and final reads do not count, since the scenario asks about the load. Call through
-    ``View.once``.
+    The acknowledged operations must be at least as many as those that failed while no fault was
+    active. Warm-up and final reads do not count, since the scenario asks about the measured
+    workload. Call this through ``View.cached``.
     """
     columns = view.columns
     acknowledged = int(np.count_nonzero(columns.measured & columns.ok))
@@ -188,7 +200,7 @@ def unserved(view: View) -> str | None:
     for window in view.faults:
         failed &= (columns.intended > window.end_ns) | (columns.complete < window.start_ns)
     errors = (columns.operations[index].error for index in np.flatnonzero(failed))
-    unexplained = sum(error not in _SERVED_ALL_THE_SAME for error in errors)
+    unexplained = sum(error not in _NOT_OUTAGE_ERRORS for error in errors)
     if unexplained <= acknowledged:
         return None
     return (
@@ -197,28 +209,29 @@ def unserved(view: View) -> str | None:
     )
 
 
-def conclude_file(finding: Finding, doubts: Sequence[str]) -> Finding:
-    """Finalise the finding for an external history, where every acknowledged operation is load.
+def finalize_external_history_finding(finding: Finding, caveats: Sequence[str]) -> Finding:
+    """Downgrade the finding for an external history file to UNKNOWN if it lacks evidence.
 
-    ``doubts`` are further reasons against a pass.
+    A VALID finding is downgraded if no operation was checked, if none was acknowledged, or if the
+    caller gives further reasons in ``caveats``.
     """
     if not finding.coverage.judged:
-        doubts = [*doubts, _NOTHING]
+        caveats = [*caveats, _NOTHING_TO_CHECK]
     elif not finding.coverage.by_outcome.get(Outcome.OK):
-        doubts = [*doubts, "no operation was acknowledged"]
-    return _weigh(finding, doubts)
+        caveats = [*caveats, "no operation was acknowledged"]
+    return _apply_caveats(finding, caveats)
 
 
-def _weigh(finding: Finding, doubts: Sequence[str]) -> Finding:
-    """Return the finding with ``doubts`` in its notes: any of them turns VALID into UNKNOWN.
+def _apply_caveats(finding: Finding, caveats: Sequence[str]) -> Finding:
+    """Add ``caveats`` to the finding's notes, and downgrade VALID to UNKNOWN if there are any.
 
-    VIOLATED stays unchanged, since the violation was observed.
+    A VIOLATED verdict stays unchanged, since the violation was observed. Returns the same finding.
     """
-    finding.coverage.notes += doubts
+    finding.coverage.notes += caveats
     if finding.verdict is Verdict.UNKNOWN:
         finding.reason = finding.reason or finding.summary
-    elif finding.verdict is Verdict.VALID and doubts:
-        finding.verdict, finding.reason = Verdict.UNKNOWN, doubts[0]
+    elif finding.verdict is Verdict.VALID and caveats:
+        finding.verdict, finding.reason = Verdict.UNKNOWN, caveats[0]
     else:
         finding.reason = ""
     judged = finding.coverage.judged

@@ -1,4 +1,4 @@
-"""A history with the indexes that the checks share, built once."""
+"""Defines ``View``: a history together with the indexes that all checks and metrics share."""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
@@ -10,6 +10,7 @@ from typing import Any, TypeAlias, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from replication.compat import old_names, with_old_members
 from replication.history import (
     FaultRecord,
     History,
@@ -31,22 +32,22 @@ _OUTCOME_CODES = {Outcome.OK: OK, Outcome.FAIL: FAIL, Outcome.UNKNOWN: UNKNOWN}
 
 
 # Sort key: invocation time.
-begun: Callable[[Operation], tuple[int, int]] = attrgetter("invoke_ns", "index")
+by_invocation: Callable[[Operation], tuple[int, int]] = attrgetter("invoke_ns", "index")
 
 
-def ended(operation: Operation) -> tuple[int, int]:
-    """Sort key: completion time."""
+def by_completion(operation: Operation) -> tuple[int, int]:
+    """Return a key for sorting operations by completion time."""
     return end_ns(operation), operation.index
 
 
 def end_ns(operation: Operation) -> int:
-    """Return when an operation ended, ``NEVER`` if it did not."""
+    """Return the completion time of an operation, or ``NEVER`` if it did not complete."""
     return NEVER if operation.complete_ns is None else operation.complete_ns
 
 
 @dataclass(slots=True)
-class Columns:
-    """The operations of warm-up and load as arrays, in order of time."""
+class OperationColumns:
+    """The operations of the workload and its warm-up as parallel arrays, in invocation order."""
 
     intended: Times  # the due time; for a read-modify-write that of its read, plus think time
     invoke: Times
@@ -60,8 +61,8 @@ class Columns:
     operations: list[Operation]
     clients: list[str]
 
-    def of(self, clients: Iterable[str]) -> Mask:
-        """Return a mask of the operations of these clients."""
+    def client_mask(self, clients: Iterable[str]) -> Mask:
+        """Return a boolean mask that selects the operations issued by any of ``clients``."""
         selected = set(clients)
         return np.array([client in selected for client in self.clients], dtype=np.bool_)[
             self.client
@@ -69,27 +70,28 @@ class Columns:
 
 
 @dataclass(frozen=True, slots=True)
-class Window:
+class FaultWindow:
     """A fault that took place, from its injection until it was healed."""
 
     fault: FaultRecord
     start_ns: int
     end_ns: int
 
-    def meets(self, start_ns: int, end_ns: int) -> bool:
+    def overlaps(self, start_ns: int, end_ns: int) -> bool:
         """Return whether the fault was active at any time in the closed interval."""
         return self.start_ns <= end_ns and start_ns <= self.end_ns
 
 
+@with_old_members
 class View:
     """A history with its indexes and cached results. Treat it as immutable."""
 
     def __init__(self, history: History) -> None:
         self.history = history
-        self.operations = sorted(history.operations, key=begun)
+        self.operations = sorted(history.operations, key=by_invocation)
         self.events = sorted(history.events, key=lambda event: event.time_ns)
         self.faults = [
-            Window(fault, fault.injected_ns, self.healed_ns(fault))
+            FaultWindow(fault, fault.injected_ns, self.healed_ns(fault))
             for fault in history.faults
             if fault.injected_ns is not None
         ]
@@ -102,24 +104,24 @@ class View:
         self.first_seen_ns: dict[str, int] = {}  # by write id: end of its first read
         self.tally = Counter((op.kind, op.outcome) for op in history.operations)
         self.final_reads: dict[str, list[Operation]] = {}  # successful final reads, by key
-        self.held: dict[str, list[ReplicaContents]] = {}  # owners' final contents, by key
+        self.final_contents: dict[str, list[ReplicaContents]] = {}  # owners' final contents, by key
         self.problems: list[str] = []  # reasons to doubt the history itself
-        self._told: dict[str, list[NodeEvent]] = {}
+        self._events_by_name: dict[str, list[NodeEvent]] = {}
         self._finals: dict[str, list[SeenVersion] | None] = {}
         self._memo: dict[Callable[[View], Any], Any] = {}
         for operation in self.operations:
             self.by_key.setdefault(operation.key, []).append(operation)
             if operation.kind.is_write:
-                self._take_write(operation)
+                self._index_write(operation)
             elif operation.outcome is Outcome.OK:
-                self._take_read(operation)
+                self._index_read(operation)
         for contents in history.contents:
             if contents.owner:
-                self.held.setdefault(contents.key, []).append(contents)
+                self.final_contents.setdefault(contents.key, []).append(contents)
         for event in self.events:
-            self._told.setdefault(event.name, []).append(event)
+            self._events_by_name.setdefault(event.name, []).append(event)
 
-    def _take_write(self, write: Operation) -> None:
+    def _index_write(self, write: Operation) -> None:
         if write.write_id is None or write.write_id in self.writes:
             self.problems.append(
                 f"operation {write.index} has a missing or duplicate write id: {write.write_id}"
@@ -127,7 +129,7 @@ class View:
         else:
             self.writes[write.write_id] = write
 
-    def _take_read(self, read: Operation) -> None:
+    def _index_read(self, read: Operation) -> None:
         assert read.complete_ns is not None, (
             f"operation {read.index} is ok but has no completion time"
         )
@@ -138,32 +140,36 @@ class View:
         if read.phase is Phase.FINAL:
             self.final_reads.setdefault(read.key, []).append(read)
 
-    def once(self, compute: Callable[["View"], T]) -> T:
+    def cached(self, compute: Callable[["View"], T]) -> T:
         """Return ``compute(self)``, computed at most once."""
         if compute not in self._memo:
             self._memo[compute] = compute(self)
         result: T = self._memo[compute]
         return result
 
-    def told(self, name: str) -> list[NodeEvent]:
+    def events_named(self, name: str) -> list[NodeEvent]:
         """Return the events with this name, in order of time."""
-        return self._told.get(name, [])
+        return self._events_by_name.get(name, [])
 
     def healed_ns(self, fault: FaultRecord) -> int:
-        """Return when a fault was healed; by default at the final heal of all faults."""
+        """Return when ``fault`` was healed.
+
+        A fault without its own healing time lasts until all faults are healed at the end of the
+        run.
+        """
         return self.history.heal_ns if fault.healed_ns is None else fault.healed_ns
 
-    def sources(self, versions: Iterable[SeenVersion]) -> list[Operation]:
+    def source_writes(self, versions: Iterable[SeenVersion]) -> list[Operation]:
         """Return the writes that created these versions, skipping unknown write ids."""
         return [
             self.writes[version.write_id] for version in versions if version.write_id in self.writes
         ]
 
     def effective_end_ns(self, write_id: str) -> int | None:
-        """Return when the write had taken effect at the latest; None if unknown.
+        """Return the time by which a write had certainly taken effect, or None if it is unknown.
 
-        That is its acknowledgement or the end of the first read that returned it, whichever was
-        first.
+        That is the time of its acknowledgement, or the end of the first read that returned it,
+        whichever is earlier.
         """
         write = self.writes.get(write_id)
         seen = self.first_seen_ns.get(write_id)
@@ -176,18 +182,20 @@ class View:
         return write.complete_ns if seen is None else min(seen, write.complete_ns)
 
     def final_versions(self, key: str) -> list[SeenVersion] | None:
-        """Return the versions of ``key`` readable at the end; None if it was not inspected.
+        """Return the versions of ``key`` that can still be read at the end of the run.
 
-        With a total order per key, the final read is authoritative, unless it may come from a
-        lagging node: then the owners' final contents are. Without a total order, a version that
-        only one owner has can still be read and repaired, so it counts too.
+        Returns None if the key was not inspected at the end.
+
+        With a total order per key, the final read is authoritative. If that read may come from a
+        lagging node, the final contents of the key's replicas are used instead. Without a total
+        order, a version that only one replica has can still be read and repaired, so it counts too.
         """
         if key not in self._finals:
             self._finals[key] = self._final_versions(key)
         return self._finals[key]
 
     def _final_versions(self, key: str) -> list[SeenVersion] | None:
-        reads, replicas = self.final_reads.get(key), self.held.get(key)
+        reads, replicas = self.final_reads.get(key), self.final_contents.get(key)
         if not reads and not replicas:
             return None
         promises = self.history.promises
@@ -202,16 +210,17 @@ class View:
 
     @cached_property
     def final_ids(self) -> set[str]:
-        """The ids of all writes that can still be read, of any key."""
+        """The ids of all writes, on any key, that can still be read at the end of the run."""
         return {
             version.write_id for key in self.by_key for version in self.final_versions(key) or ()
         }
 
-    def _due_times(self, operations: Iterable[Operation]) -> Iterator[int]:
-        """Yield when each operation was due, charging the latency of a read to its dependent write.
+    def _scheduled_start_times(self, operations: Iterable[Operation]) -> Iterator[int]:
+        """Yield the scheduled start time of each operation, from which latency is measured.
 
-        The load driver plans such a write when the read has ended. Counting from there would hide
-        every stall that the read has absorbed (coordinated omission).
+        In a read-modify-write, the load driver schedules the write only when the read has ended.
+        Measuring from there would hide every stall that the read absorbed (coordinated omission),
+        so the write's time is moved back by the latency of its read.
         """
         history = self.history
         # Histories up to format 3 name only the data type.
@@ -226,7 +235,7 @@ class View:
                 yield operation.intended_ns
 
     @cached_property
-    def columns(self) -> Columns:
+    def columns(self) -> OperationColumns:
         operations = [
             op for op in self.operations if op.phase is not Phase.FINAL and not op.is_preload
         ]
@@ -238,8 +247,8 @@ class View:
             return np.fromiter(values, dtype=np.int64, count=len(operations))
 
         outcome = column(_OUTCOME_CODES[op.outcome] for op in operations).astype(np.int8)
-        return Columns(
-            intended=column(self._due_times(operations)),
+        return OperationColumns(
+            intended=column(self._scheduled_start_times(operations)),
             invoke=column(op.invoke_ns for op in operations),
             complete=column(end_ns(op) for op in operations),
             outcome=outcome,
@@ -251,3 +260,6 @@ class View:
             operations=operations,
             clients=list(clients),
         )
+
+
+__getattr__ = old_names(__name__)

@@ -30,8 +30,11 @@ class Model:
     derived: bool = False  # True: ``outage`` is derived from documented timeouts, not quoted
 
     @property
-    def outage_words(self) -> str:
-        """The downtime and its source, such as "60 to 120 s, documented"."""
+    def outage_description(self) -> str:
+        """The write downtime after losing the leader, and the source of that figure.
+
+        Example: "60 to 120 s, documented".
+        """
         if self.outage is None:
             return "until a manual failover"
         low, high = self.outage
@@ -45,7 +48,7 @@ class Model:
 
 
 @cache
-def models() -> dict[str, Model]:
+def load_models() -> dict[str, Model]:
     from tomllib import loads  # imported late: node processes don't need it
 
     tables = loads(FILE.read_text(encoding="utf-8"))

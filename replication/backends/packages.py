@@ -1,4 +1,4 @@
-"""Packages that only some features need, and how to get them."""
+"""Builds the install commands for optional dependencies."""
 
 import shlex
 import shutil
@@ -8,15 +8,15 @@ from importlib.util import find_spec
 
 
 def install_command(extra: str) -> str:
-    """Return the command that installs the packages of an extra for this interpreter.
+    """Return the shell command that installs the optional dependency group ``extra``.
 
-    The command lists the packages themselves, because a package index may have an unrelated project
-    with this project's name.
+    The command installs into the running interpreter. It lists the group's packages by name instead
+    of ``replication[extra]``, because a package index may have an unrelated project with that name.
     """
     marker = f"extra == '{extra}'"
     requirements = [requirement.partition(";") for requirement in requires("replication") or ()]
     names = [name.strip() for name, _, rest in requirements if marker in rest.replace('"', "'")]
-    assert names, f"the project defines the extra {extra}"
+    assert names, f"the project has no optional dependency group named {extra}"
     if find_spec("pip") is None and shutil.which("uv"):
         return shlex.join(["uv", "pip", "install", "--python", sys.executable, *names])
     return shlex.join([sys.executable, "-m", "pip", "install", *names])

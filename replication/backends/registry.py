@@ -7,10 +7,10 @@ from functools import cache
 from importlib import import_module
 from typing import Any
 
-from replication.backends.models import models
+from replication.backends.models import load_models
 from replication.errors import ConfigError
 from replication.protocol import Backend, Family
-from replication.wording.error_location import line_of
+from replication.wording.error_location import format_error_location
 
 ATTACH = "attach:"
 LIKE = "like:"
@@ -19,35 +19,45 @@ PROGRAM = "node:"
 
 @cache
 def installed_backends() -> dict[str, str]:
-    """Return the path of each registered backend by name. Nodes get a path and skip this lookup."""
+    """Return the import path of each backend that is registered as an entry point, by name.
+
+    Node processes are given the import path directly, so they skip this lookup.
+    """
     from importlib.metadata import entry_points
 
     return {entry.name: entry.value for entry in entry_points(group="replication.backends")}
 
 
-def _hidden(module: str) -> str:
-    """Return an error message if a file shadows the module's package, otherwise an empty string."""
+def _shadowing_error(module: str) -> str:
+    """Return an error message if a Python file shadows the top-level package of ``module``.
+
+    Returns "" if the package is not shadowed.
+    """
     top_level = sys.modules.get(module.partition(".")[0])
     if "." not in module or top_level is None or hasattr(top_level, "__path__"):
         return ""
     return f"{top_level.__file__} shadows the package {top_level.__name__!r}; rename the file"
 
 
-def on_side(name: str, family: Family) -> str:
-    """Return the backend name, with the side added for a program, which can run on either."""
+def add_side_to_program_name(name: str, family: Family) -> str:
+    """Insert the side into an external program's backend name: "node:PATH" to "node:SIDE:PATH".
+
+    A program can run as either side, so its name must say which. Other backend names are returned
+    unchanged.
+    """
     return f"{PROGRAM}{family}:{name.removeprefix(PROGRAM)}" if name.startswith(PROGRAM) else name
 
 
 def backend_path(name: str) -> str:
     """Return the path from which ``load_backend`` loads a backend: "package.module:attribute"."""
-    return name if ":" in name else installed_backends()[_registered(name)]
+    return name if ":" in name else installed_backends()[_registered_name(name)]
 
 
-def _registered(name: str) -> str:
+def _registered_name(name: str) -> str:
     return name if name in installed_backends() else name.lower()
 
 
-def _at(path: str) -> Any:
+def _import_object(path: str) -> Any:
     module, _, attribute = path.partition(":")
     return getattr(import_module(module), attribute)
 
@@ -61,25 +71,29 @@ def load_backend(name: str) -> Backend:
     Raises ConfigError, listing the installed backends, if there is no such backend.
     """
     if name.startswith(ATTACH):
-        attached: Callable[[str], Backend] = _at("replication.engines.attach.system:attached")
+        attached: Callable[[str], Backend] = _import_object(
+            "replication.engines.attach.system:attached"
+        )
         return attached(name.removeprefix(ATTACH))
     if name.startswith(LIKE):
-        return modelled(name.removeprefix(LIKE))
+        return load_model_backend(name.removeprefix(LIKE))
     if name.startswith(PROGRAM):
-        program: Callable[[str], Backend] = _at("replication.maelstrom.backend:program")
+        program: Callable[[str], Backend] = _import_object("replication.maelstrom.backend:program")
         return program(name.removeprefix(PROGRAM))
-    if ":" not in name and _registered(name) not in installed_backends():
+    if ":" not in name and _registered_name(name) not in installed_backends():
         installed = f"; installed: {', '.join(sorted(installed_backends()))}"
-        hint = f'; did you mean "{LIKE}{name}"?' if name in models() else installed
+        hint = f'; did you mean "{LIKE}{name}"?' if name in load_models() else installed
         raise ConfigError([f"no backend {name!r}{hint}"])
     path = backend_path(name)
     try:
-        backend = _at(path)
+        backend = _import_object(path)
     except (ImportError, AttributeError) as error:
-        reason = _hidden(path.partition(":")[0]) or str(error)
+        reason = _shadowing_error(path.partition(":")[0]) or str(error)
         raise ConfigError([f"backend {name!r} cannot be loaded: {reason}"]) from None
     except Exception as error:  # a third-party module can raise anything
-        where = "" if isinstance(error, SyntaxError) else line_of(error)  # it has its own line
+        where = (
+            "" if isinstance(error, SyntaxError) else format_error_location(error)
+        )  # it has its own line
         reason = f"{type(error).__name__}: {error}{where}"
         raise ConfigError([f"backend {name!r} cannot be loaded: {reason}"]) from None
     if not isinstance(backend, Backend):
@@ -87,11 +101,11 @@ def load_backend(name: str) -> Backend:
     return backend
 
 
-def modelled(name: str) -> Backend:
+def load_model_backend(name: str) -> Backend:
     """Return the backend that models a system; raise ConfigError if there is no such model."""
-    model = models().get(name.lower())
+    model = load_models().get(name.lower())
     if model is None:
-        raise ConfigError([f'no model "{LIKE}{name}"; available: {", ".join(models())}'])
+        raise ConfigError([f'no model "{LIKE}{name}"; available: {", ".join(load_models())}'])
     backend = load_backend(model.backend)
     title = f"{backend.title} modelled on {model.system}"
     return replace(backend, name=f"{LIKE}{name.lower()}", title=title, model=model)

@@ -1,7 +1,7 @@
 """Executors for independent jobs: the cores of this machine, or a Dask cluster.
 
-Callers pass their jobs to ``in_order``. A job is a module-level function and an argument, both
-picklable, and depends on nothing else. So it does not matter where it runs, or whether it runs
+Callers pass their jobs to ``submit_in_order``. A job is a module-level function and an argument,
+both picklable, and depends on nothing else. So it does not matter where it runs, or whether it runs
 twice because a worker was lost.
 """
 
@@ -25,13 +25,15 @@ from replication.backends.packages import install_command
 from replication.errors import ConfigError, ReplicationError
 from replication.host.parent_watch import die_with_launcher
 
-AHEAD = 4  # jobs submitted ahead per worker, so that a slow job does not stall the others
-AHEAD_MIN = 8
-OURS = ("replication", "leader", "leaderless")
+JOBS_AHEAD_PER_WORKER = (
+    4  # jobs submitted ahead per worker, so that a slow job does not stall the others
+)
+JOBS_AHEAD_MIN = 8
+PROJECT_PACKAGES = ("replication", "leader", "leaderless")
 CONNECT_S = 10
 HASH_SEED = "PYTHONHASHSEED"  # compared if set here: set iteration order in a core depends on it
 
-Where = int | str | None  # a process count, a Dask scheduler's address, or None: one per core
+WorkerSpec = int | str | None  # a process count, a Dask scheduler's address, or None: one per core
 J = TypeVar("J")
 R = TypeVar("R")
 
@@ -44,7 +46,7 @@ class Workers:
     count: Callable[[], int]
 
 
-def in_order(
+def submit_in_order(
     workers: Workers, work: Callable[[J], R], jobs: Iterable[J]
 ) -> Iterator[tuple[J, "Future[R]"]]:
     """Yield each job with the future of its result, in the order of ``jobs``.
@@ -56,7 +58,7 @@ def in_order(
     in_flight: deque[tuple[J, Future[R]]] = deque()
     try:
         while True:
-            ahead = max(AHEAD_MIN, AHEAD * workers.count())
+            ahead = max(JOBS_AHEAD_MIN, JOBS_AHEAD_PER_WORKER * workers.count())
             while len(in_flight) < ahead and (job := next(remaining, None)) is not None:
                 in_flight.append((job, workers.executor.submit(work, job)))
             if not in_flight:
@@ -68,17 +70,21 @@ def in_order(
 
 
 @contextmanager
-def open_workers(where: Where, jobs: int, backends: Iterable[str] = ()) -> Iterator[Workers]:
-    """Provide workers for this many jobs, with the code of these backends.
+def open_workers(
+    worker_spec: WorkerSpec, jobs: int, backends: Iterable[str] = ()
+) -> Iterator[Workers]:
+    """Open a pool of workers: local processes, or the Dask cluster that ``worker_spec`` names.
 
-    Raises ConfigError if the Dask cluster is unreachable or its workers have different code.
+    No more local processes are started than there are ``jobs``. Dask workers must have the same
+    code as this machine, both for this project and for ``backends``. Raises ConfigError if their
+    code differs or the Dask cluster is unreachable.
     """
-    if isinstance(where, str):
-        with _cluster(where, code_of(backends)) as workers:
+    if isinstance(worker_spec, str):
+        with _open_dask_workers(worker_spec, code_digests(backends)) as workers:
             yield workers
         return
-    count = min(where or cpu_count() or 1, max(jobs, 1))
-    executor = _Here() if count == 1 else _Processes(count)
+    count = min(worker_spec or cpu_count() or 1, max(jobs, 1))
+    executor = _InlineExecutor() if count == 1 else _ProcessExecutor(count)
     try:
         yield Workers(executor, lambda: count)
     except BrokenExecutor:
@@ -88,8 +94,11 @@ def open_workers(where: Where, jobs: int, backends: Iterable[str] = ()) -> Itera
         executor.shutdown(cancel_futures=True)
 
 
-class _Processes(ProcessPoolExecutor):
-    """Local worker processes. They block Ctrl-C, which a terminal sends to the process group."""
+class _ProcessExecutor(ProcessPoolExecutor):
+    """A pool of local worker processes that block SIGINT.
+
+    A terminal sends Ctrl-C to the whole process group, but only the parent should handle it.
+    """
 
     def __init__(self, count: int) -> None:
         # Spawned rather than forked: the caller may hold threads or gRPC state.
@@ -104,14 +113,14 @@ class _Processes(ProcessPoolExecutor):
             signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
-class _Here(Executor):
+class _InlineExecutor(Executor):
     """An in-process executor that runs a job when its result is requested."""
 
     def submit(self, fn: Callable[..., R], /, *args: Any, **kwargs: Any) -> "Future[R]":
-        return _Later(partial(fn, *args, **kwargs))
+        return _LazyFuture(partial(fn, *args, **kwargs))
 
 
-class _Later(Future[R]):
+class _LazyFuture(Future[R]):
     def __init__(self, work: Callable[[], R]) -> None:
         super().__init__()
         self._work = work
@@ -123,7 +132,7 @@ class _Later(Future[R]):
 
 
 @contextmanager
-def _cluster(address: str, code: dict[str, str]) -> Iterator[Workers]:
+def _open_dask_workers(address: str, code: dict[str, str]) -> Iterator[Workers]:
     try:
         from distributed import Client, KilledWorker
     except ImportError:
@@ -135,20 +144,22 @@ def _cluster(address: str, code: dict[str, str]) -> Iterator[Workers]:
         raise ConfigError([f"{address}: cannot connect to a Dask scheduler ({error})"]) from None
     with client:
         try:
-            by_worker = client.run(_refuse_other, code)
+            by_worker = client.run(_require_same_code, code)
         except ImportError as error:
-            raise ConfigError([f"{address}: a worker lacks this package ({error})"]) from None
+            raise ConfigError(
+                [f"{address}: a Dask worker cannot import this project ({error})"]
+            ) from None
         if not by_worker:
             raise ConfigError([f"{address} has no workers; start one: dask worker {address}"])
         try:
-            yield Workers(_Cluster(client, code), lambda: sum(client.nthreads().values()))
+            yield Workers(_DaskExecutor(client, code), lambda: sum(client.nthreads().values()))
         except (CancelledError, KilledWorker) as error:
             raise ReplicationError(
                 f"{address}: the Dask cluster aborted a job: {error!r}"
             ) from None
 
 
-class _Cluster(Executor):
+class _DaskExecutor(Executor):
     """A Dask executor, which reruns a job if its worker was lost.
 
     Each worker verifies its code before its first job, since workers may join later.
@@ -159,15 +170,15 @@ class _Cluster(Executor):
         self._code = code
 
     def submit(self, fn: Callable[..., R], /, *args: Any, **kwargs: Any) -> "Future[R]":
-        return self._executor.submit(_do, self._code, partial(fn, *args, **kwargs))
+        return self._executor.submit(_run_verified_job, self._code, partial(fn, *args, **kwargs))
 
 
-def _do(code: dict[str, str], work: Callable[[], R]) -> R:
-    _refuse_other(code)
+def _run_verified_job(code: dict[str, str], work: Callable[[], R]) -> R:
+    _require_same_code(code)
     return work()
 
 
-def _refuse_other(code: dict[str, str]) -> None:
+def _require_same_code(code: dict[str, str]) -> None:
     """Raise ConfigError if this worker's code differs from the Dask client's."""
     for name, digest in code.items():
         if _code_digest(name) != digest:
@@ -176,12 +187,15 @@ def _refuse_other(code: dict[str, str]) -> None:
             raise ConfigError([problem])
 
 
-def code_of(backends: Iterable[str]) -> dict[str, str]:
-    """Return digests of this project's code and of the backends at ``package.module:attribute``."""
+def code_digests(backends: Iterable[str]) -> dict[str, str]:
+    """Return a source code hash for each package of this project and of ``backends``, by name.
+
+    Each backend is given as ``package.module:attribute``.
+    """
     names = [path.partition(":")[0].partition(".")[0] for path in backends]
     names = [name for name in names if name not in ("like", "attach", "node")]
     order = [HASH_SEED] if HASH_SEED in environ else []
-    return {name: _code_digest(name) for name in (*OURS, *names, *order)}
+    return {name: _code_digest(name) for name in (*PROJECT_PACKAGES, *names, *order)}
 
 
 @cache
@@ -197,12 +211,12 @@ def _code_digest(name: str) -> str:
             digest.update(f"{path.relative_to(place)}\n".encode())
             digest.update(path.read_bytes())
     if spec.submodule_search_locations is None and spec.origin is not None:
-        for path in _with_neighbours(Path(spec.origin)):
+        for path in _module_and_local_imports(Path(spec.origin)):
             digest.update(path.read_bytes())
     return digest.hexdigest()
 
 
-def _with_neighbours(module: Path) -> list[Path]:
+def _module_and_local_imports(module: Path) -> list[Path]:
     """Return a single-file module and the modules in its folder that it imports, transitively."""
     files = [module]
     for path in files:

@@ -13,11 +13,14 @@ from typing import NamedTuple
 import click
 from click.shell_completion import CompletionItem
 
-from replication.cli.exit_codes import Edge, ExitCode, write_plainly
+from replication.cli.exit_codes import ErrorHandlingCommand, ExitCode, enable_ascii_fallback
 
 
 class CommandEntry(NamedTuple):
-    """A command as ``--help`` lists it; ``module`` defines it as ``<name>_command``."""
+    """An entry in the command list of ``--help``.
+
+    The module ``replication.cli.<module>`` defines the command as ``<name>_command``.
+    """
 
     name: str
     module: str
@@ -94,7 +97,7 @@ Exit codes: 0 all expectations met, 1 violated, 2 usage error,
 """
 
 
-class LazyGroup(Edge, click.Group):
+class LazyGroup(ErrorHandlingCommand, click.Group):
     """A command group that imports a command's module only when the command is called."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
@@ -147,20 +150,21 @@ def main() -> None:
     sys.path.append(os.getcwd())  # finds a user's own backend, like `python -m`
 
 
-SIMULATING = (["simulate"], ["fuzz"], ["lab"], ["decide"])
+SIMULATING_COMMANDS = (["simulate"], ["fuzz"], ["lab"], ["decide"])
 HASH_SEED = "6640"  # the same as Dask's workers use
 
 
 def run() -> None:
     """Entry point of the ``replication`` command.
 
-    A simulation must depend only on its seed, even if a core iterates over a set. Python randomizes
-    hashes per process, so commands that simulate re-execute with a fixed PYTHONHASHSEED.
+    A simulation must depend only on its seed, even if protocol code iterates over a set. Python
+    randomizes hashes per process, so commands that run simulations first restart the interpreter
+    with a fixed PYTHONHASHSEED.
     """
-    if sys.argv[1:2] in SIMULATING and os.environ.get("PYTHONHASHSEED") != HASH_SEED:
+    if sys.argv[1:2] in SIMULATING_COMMANDS and os.environ.get("PYTHONHASHSEED") != HASH_SEED:
         environment = {**os.environ, "PYTHONHASHSEED": HASH_SEED}
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], environment)
-    write_plainly()
+    enable_ascii_fallback()
     main()
 
 

@@ -16,11 +16,11 @@ from replication.analysis.transactions.isolation import TransactionFinding
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import (
     format_option,
+    ignored_option,
     initial_option,
     model_option,
-    refuse_model_of_run,
+    reject_file_options,
     runs_option,
-    without_effect,
 )
 from replication.errors import ConfigError
 
@@ -35,7 +35,7 @@ _WIDTH = 96
     "--steps",
     metavar="N",
     type=click.IntRange(min=1),
-    help="Step limit of the search (default: about a minute); then the verdict is unknown.",
+    help="Stop checking after N search steps with verdict unknown (default: about a minute).",
 )
 @click.option(
     "--level",
@@ -45,8 +45,8 @@ _WIDTH = 96
     "equal-in-the-end (eventual consistency). For transactions, an isolation level such as "
     "snapshot-isolation.",
 )
-@without_effect("--timeout", type=float)
-@without_effect("--all", is_flag=True)
+@ignored_option("--timeout", type=float)
+@ignored_option("--all", is_flag=True)
 @runs_option
 @format_option("text", "json")
 def check_command(
@@ -60,9 +60,10 @@ def check_command(
 ) -> None:
     """Check a stored run, or a history file from any tool.
 
-    For a run, all checks are repeated. A file is checked for linearizability, and its transactions
-    for their isolation level. It may be CSV or JSON Lines with one operation per line, a Jepsen
-    history or its folder, a Porcupine log, or this tool's history.jsonl; "-" is standard input.
+    For a run, all checks are repeated. A history file is checked for linearizability or, if it has
+    transactions, for its isolation level. FILE may be CSV or JSON Lines with one operation per
+    line, a Jepsen history or its folder, a Porcupine log, or this tool's history.jsonl. Use "-" to
+    read standard input.
 
     \b
     $ replication check runs/latest
@@ -71,32 +72,32 @@ def check_command(
     $ replication check transactions.edn --level snapshot-isolation
     Models: register, cas-register, counter, append, set, queue, fifo-queue, mutex, multi-register.
     """
-    from replication.formats.sources import is_source
+    from replication.formats.sources import is_history_source
 
-    if not is_source(target):
-        refuse_model_of_run(model, initial)
+    if not is_history_source(target):
+        reject_file_options(model, initial)
         if level is not None:
             raise click.UsageError(
                 "--level is only for history files: a run records its guarantees"
             )
         _check_run(target, runs, output)
-    from replication.formats.loader import judge_file
+    from replication.formats.loader import check_file
 
-    finding = judge_file(Path(target), model=model, initial=initial, steps=steps, level=level)
+    finding = check_file(Path(target), model=model, initial=initial, steps=steps, level=level)
     if output == "json":
         click.echo(json.dumps(asdict(finding), indent=2, ensure_ascii=False))
     else:
-        for line in _finding_lines("", finding):
+        for line in _format_finding_lines("", finding):
             click.echo(line)
     raise SystemExit(int(exit_code(finding.verdict, [], False)))
 
 
 def _check_run(target: str, runs: Path, output: str) -> NoReturn:
     from replication import api
-    from replication.report.model import Head
-    from replication.report.run_directory import find_one
+    from replication.report.model import SideHeading
+    from replication.report.run_directory import find_single_run
 
-    findings = api.check_run(find_one(runs, target))
+    findings = api.check_run(find_single_run(runs, target))
     if output == "json":
         sides = {
             name: {check: asdict(finding) for check, finding in side.findings.items()}
@@ -107,21 +108,27 @@ def _check_run(target: str, runs: Path, output: str) -> NoReturn:
     else:
         for name, side in findings.sides.items():
             for finding in side.findings.values():
-                for line in _finding_lines(f"{name}  ", finding):
+                for line in _format_finding_lines(f"{name}  ", finding):
                     click.echo(line)
-        guarantees = "; ".join(Head(*entry).kept for entry in findings.sides.items())
+        guarantees = "; ".join(
+            SideHeading(*entry).verdict_sentence for entry in findings.sides.items()
+        )
         click.echo(f"verdict: {findings.verdict.value} ({guarantees})")
     problems = [problem for side in findings.sides.values() for problem in side.problems]
     interrupted = any(side.interrupted for side in findings.sides.values())
     raise SystemExit(int(exit_code(findings.verdict, problems, interrupted)))
 
 
-def _finding_lines(side: str, finding: Finding) -> list[str]:
-    from replication.report.formats import SYMBOLS, sentence, verdict_mark
+def _format_finding_lines(side: str, finding: Finding) -> list[str]:
+    from replication.report.formats import SYMBOLS, sanitize_prose, verdict_mark
 
     mark = verdict_mark(finding.verdict, finding.promised)
-    lines = [f"{mark}  {side}{finding.title}: {sentence(finding.summary)}"]
-    parts = [f"{amount:,} {name}" for name, amount in finding.coverage.by_kind.items()]
+    lines = [f"{mark}  {side}{finding.title}: {sanitize_prose(finding.summary)}"]
+    parts = [
+        # "cas" and "transactions" need no plural ending.
+        f"{amount:,} {name}{'' if amount == 1 or name.endswith('s') else 's'}"
+        for name, amount in finding.coverage.by_kind.items()
+    ]
     parts += [f"{amount:,} {name}" for name, amount in finding.coverage.by_outcome.items()]
     if parts:
         lines.append(f"   checked: {', '.join(parts)}")
@@ -132,11 +139,11 @@ def _finding_lines(side: str, finding: Finding) -> list[str]:
         )
         lines.append(f"   {' '.join(levels)}")
     notes = (note for note in finding.coverage.notes if note != finding.summary)
-    lines += [f"   note: {sentence(note)}" for note in notes]
+    lines += [f"   note: {sanitize_prose(note)}" for note in notes]
     for number, witness in enumerate(finding.witnesses, 1):
         description = " ".join([witness.words, *witness.causes[:2]])
         if description.rstrip(".") != finding.summary:
-            lines.append(f"   {number}. {sentence(description)}")
+            lines.append(f"   {number}. {sanitize_prose(description)}")
     hidden = finding.violations - len(finding.witnesses)
     if finding.witnesses and hidden > 0:
         lines.append(f"   and {hidden:,} more")
@@ -168,7 +175,13 @@ def checks_command(output: str) -> None:
 
 @click.command("export")
 @click.argument("run", default="latest")
-@click.option("--side", type=click.Choice(["leader", "leaderless"]), default="leader")
+@click.option(
+    "--side",
+    type=click.Choice(["leader", "leaderless"]),
+    default="leader",
+    show_default=True,
+    help="Export the history of the leader-based or of the leaderless cluster.",
+)
 @click.option(
     "--as",
     "form",
@@ -186,9 +199,9 @@ def export_command(run: str, side: str, form: str, runs: Path) -> None:
     """
     from replication.formats.export import export
     from replication.history.files import read_history
-    from replication.report.run_directory import find_one
+    from replication.report.run_directory import find_single_run
 
-    click.echo(export(read_history(find_one(runs, run) / side), form), nl=False)
+    click.echo(export(read_history(find_single_run(runs, run) / side), form), nl=False)
 
 
 @click.command("explain")
@@ -202,54 +215,61 @@ def explain_command(
 ) -> None:
     """Explain a violation, step by step and with its causes.
 
-    By default the first violation, otherwise the Nth. Violated guarantees come first, then the
-    other anomalies in order of time. It reads the same history files as `check`. A simulated run is
-    replayed, and its report then begins with the steps that led to the violation.
+    N selects the violation; the default is the first. Violated guarantees come first, then the
+    other anomalies in order of time. FILE is any history file that `check` accepts. A simulated run
+    is replayed, and the steps that led to the violation are added to the top of its report.
 
     \b
     $ replication explain
     $ replication explain runs/latest 2
     $ replication explain history.edn --model cas-register --initial 0
     """
-    from replication.formats.sources import is_source
-    from replication.report.formats import readable
+    from replication.formats.sources import is_history_source
+    from replication.report.formats import sanitize
 
-    if is_source(target):
-        from replication.formats.loader import judge_file
+    if is_history_source(target):
+        from replication.formats.loader import check_file
 
-        finding = readable(judge_file(Path(target), model=model, initial=initial))
-        explanations = [_file_story(finding, witness) for witness in finding.witnesses]
+        finding = sanitize(check_file(Path(target), model=model, initial=initial))
+        explanations = [_explain_file_violation(finding, witness) for witness in finding.witnesses]
     else:
-        from replication.report.run_directory import find_one, read_findings
+        from replication.report.run_directory import find_single_run, read_findings
 
-        refuse_model_of_run(model, initial)
-        violations = _violations(readable(read_findings(find_one(runs, target))))
-        explanations = [_run_story(*violation) for violation in violations]
+        reject_file_options(model, initial)
+        violations = _list_violations(sanitize(read_findings(find_single_run(runs, target))))
+        explanations = [_explain_run_violation(*violation) for violation in violations]
     if not explanations:
         click.echo("no violation was found")
         return
     if number > len(explanations):
-        raise ConfigError([f"there is no violation {number}: the last is {len(explanations)}"])
+        raise ConfigError([f"there is no violation {number}: found only {len(explanations)}"])
     click.echo(f"violation {number} of {len(explanations)}, ", nl=False)
     for line in explanations[number - 1]:
         click.echo(line)
-    if not is_source(target) and (page := _page(runs, target, violations[number - 1][3])):
+    if not is_history_source(target) and (
+        page := _write_traced_report(runs, target, violations[number - 1][3])
+    ):
         click.echo(f"\nReport: {page}")
 
 
-def _page(runs: Path, run: str, witness: Witness) -> Path | None:
-    """Return the report of a simulated run, with the steps that led to the violation first."""
-    from replication.report.run_directory import find_one, read_findings
-    from replication.trace.rerun import retrace
+def _write_traced_report(runs: Path, run: str, witness: Witness) -> Path | None:
+    """Add a trace of the violation to a run's HTML report, and return the report's path.
 
-    folder = find_one(runs, run)
-    return retrace(folder, read_findings(folder), witness)
+    The trace shows the steps that led to the violation. Returns None if the run cannot be traced,
+    for example because it was not simulated.
+    """
+    from replication.report.run_directory import find_single_run, read_findings
+    from replication.trace.rerun import add_trace_to_report
+
+    folder = find_single_run(runs, run)
+    return add_trace_to_report(folder, read_findings(folder), witness)
 
 
-def _violations(findings: RunFindings) -> list[tuple[str, SideFindings, Finding, Witness]]:
-    """Return every witness: those of violated guarantees first, then in order of time.
+def _list_violations(findings: RunFindings) -> list[tuple[str, SideFindings, Finding, Witness]]:
+    """Return all violations of a run as (side name, side findings, check result, witness).
 
-    A violation that several checks found in the same operations is returned once.
+    Violations of guarantees come first, and each group is sorted by time. A violation that several
+    checks found in the same operations is returned once.
     """
     violations = [
         (name, side, finding, witness)
@@ -268,33 +288,35 @@ def _violations(findings: RunFindings) -> list[tuple[str, SideFindings, Finding,
     return unique
 
 
-def _run_story(name: str, side: SideFindings, finding: Finding, witness: Witness) -> Iterator[str]:
+def _explain_run_violation(
+    name: str, side: SideFindings, finding: Finding, witness: Witness
+) -> Iterator[str]:
     from replication.report import formats, witness_chart
 
     places = [f"{name}: {side.title}", finding.title]
     if witness.key is not None:
         places.append(f"key {witness.key}")
     if witness.at_ns is not None:
-        places.append(f"at {formats.moment(witness.at_ns, side.load_start_ns)}")
+        places.append(f"at {formats.format_time(witness.at_ns, side.load_start_ns)}")
     yield ", ".join(places) + ("" if finding.promised else " (not guaranteed by this side)")
-    yield from _words(witness)
+    yield from _format_witness_lines(witness)
     if witness.picture is not None:
         yield ""
-        yield from witness_chart.text_lines(side, witness.picture)
+        yield from witness_chart.draw_witness_as_text(side, witness.picture)
 
 
-def _file_story(finding: Finding, witness: Witness) -> Iterator[str]:
+def _explain_file_violation(finding: Finding, witness: Witness) -> Iterator[str]:
     from replication.report import witness_chart
 
     key = "" if witness.key is None else f", key {witness.key}"
     yield finding.title + key
-    yield from _words(witness)
+    yield from _format_witness_lines(witness)
     if witness.picture is not None:
         yield ""
-        yield from witness_chart.text_lines(None, witness.picture)
+        yield from witness_chart.draw_witness_as_text(None, witness.picture)
 
 
-def _words(witness: Witness) -> Iterator[str]:
+def _format_witness_lines(witness: Witness) -> Iterator[str]:
     yield ""
     yield click.wrap_text(witness.words, _WIDTH, "  ", "  ")
     if witness.causes:

@@ -1,4 +1,7 @@
-"""Manually operated clusters: ``up``, ``down`` and ``status``; also ``node``, for launchers."""
+"""The commands ``up``, ``down`` and ``status``, which manage long-running clusters.
+
+The hidden command ``node`` runs a single node, for programs that launch node processes.
+"""
 
 import asyncio
 import json
@@ -24,16 +27,22 @@ if TYPE_CHECKING:
     from replication.service.state import ClusterState
     from replication.v1.control_pb2 import NodeStatus, StatusResponse
 
-UP = "up"
-NODES, DATABASE_NODES = 5, 3  # default cluster sizes
-SLOW_NS = 5_000_000_000  # ``up`` warns if a failover may take longer
-WATCH_SECONDS = 0.2  # between updates
+UP_FOLDER = "up"
+DEFAULT_NODES, DEFAULT_DATABASE_NODES = 5, 3  # default cluster sizes
+SLOW_FAILOVER_NS = 5_000_000_000  # ``up`` warns if a failover may take longer
+WATCH_INTERVAL_S = 0.2  # between updates
 WATCH_TIMEOUT_S = 0.3  # then a node counts as not answering
-NAME, NAME_WORDS = r"[A-Za-z0-9_][A-Za-z0-9._-]*", "letters, digits, dots, - and _"
+NAME_PATTERN, NAME_PATTERN_DESCRIPTION = (
+    r"[A-Za-z0-9_][A-Za-z0-9._-]*",
+    "letters, digits, dots, - and _",
+)
 
 
 def find_cluster(runs: Path, name: str | None) -> "ClusterState":
-    """Return the cluster of this name, or the only one that is up; raise ConfigError otherwise."""
+    """Return the running cluster called ``name``, or the only running one if ``name`` is None.
+
+    Raises ConfigError unless exactly one running cluster matches.
+    """
     clusters = find_clusters(runs, name)
     if len(clusters) > 1:
         names = ", ".join(state.name for state in clusters)
@@ -42,21 +51,26 @@ def find_cluster(runs: Path, name: str | None) -> "ClusterState":
 
 
 def find_clusters(runs: Path, name: str | None) -> "list[ClusterState]":
-    """Return the cluster of this name, or all that are up; raise ConfigError if there is none."""
-    alive = alive_clusters(runs)
+    """Return the running cluster called ``name``, or all running ones if ``name`` is None.
+
+    Raises ConfigError if no running cluster matches.
+    """
+    alive = running_clusters(runs)
     if not alive:
-        raise ConfigError([f"no cluster is up in {runs / UP}; start one: replication up raft"])
+        raise ConfigError(
+            [f"no cluster is up in {runs / UP_FOLDER}; start one: replication up raft"]
+        )
     matching = [state for state in alive if name in (None, state.name)]
     if not matching:
         names = ", ".join(state.name for state in alive)
-        raise ConfigError([f"no cluster named {name!r} is up; these are: {names}"])
+        raise ConfigError([f"no cluster named {name!r} is up; running clusters: {names}"])
     return matching
 
 
-def alive_clusters(runs: Path) -> "list[ClusterState]":
+def running_clusters(runs: Path) -> "list[ClusterState]":
     from replication.service.state import list_states
 
-    return [state for state in list_states(runs / UP) if state.is_alive]
+    return [state for state in list_states(runs / UP_FOLDER) if state.is_alive]
 
 
 @click.command("up")
@@ -65,7 +79,8 @@ def alive_clusters(runs: Path) -> "list[ClusterState]":
 @click.option(
     "--nodes",
     type=click.IntRange(1, 51),
-    help=f"Number of nodes. Default: as last time, or {NODES} ({DATABASE_NODES} for databases).",
+    help=f"Number of nodes. Default: the cluster's previous size, or {DEFAULT_NODES} for a new "
+    f"cluster ({DEFAULT_DATABASE_NODES} for a real database).",
 )
 @click.option(
     "--set",
@@ -114,7 +129,7 @@ def up_command(
     """
     from replication.cluster.launcher import ClusterSpec
     from replication.plan.model import BackendChoice
-    from replication.service.detached import describe_corrupt_node, start_protocol
+    from replication.service.detached import describe_corrupt_node, start_protocol_cluster
 
     definition = load_backend(backend)
     name = name or definition.name.replace(":", "-")
@@ -122,20 +137,24 @@ def up_command(
         raise ConfigError(
             [f"up: {definition.title} is a program, expected a built-in protocol or a database"]
         )
-    if not re.fullmatch(NAME, name):  # it becomes the name of a folder
-        raise ConfigError([f'up: --name: "{name}" is not a valid name, expected {NAME_WORDS}'])
-    folder = runs / UP / name
+    if not re.fullmatch(NAME_PATTERN, name):  # it becomes the name of a folder
+        raise ConfigError(
+            [f'up: --name: "{name}" is not a valid name, expected {NAME_PATTERN_DESCRIPTION}']
+        )
+    folder = runs / UP_FOLDER / name
     if definition.engine is not None:
         if sync != "always":
             raise ConfigError(["up: --sync applies only to built-in protocols"])
-        _up_database(definition, name, nodes or DATABASE_NODES, overrides, folder)
+        _up_database(definition, name, nodes or DEFAULT_DATABASE_NODES, overrides, folder)
         return
-    nodes, settings = _as_before(definition, backend_path(backend), folder, nodes, overrides)
+    nodes, settings = _resolve_nodes_and_settings(
+        definition, backend_path(backend), folder, nodes, overrides
+    )
     promises = definition.promises(settings, nodes)
-    if promises.election and folder.exists() and promises.election.failover_ns > SLOW_NS:
+    if promises.election and folder.exists() and promises.election.failover_ns > SLOW_FAILOVER_NS:
         seconds = promises.election.failover_ns / 1e9
         click.echo(f"{name} has existing data: electing a leader may take up to {seconds:g} s.")
-    state = start_protocol(
+    state = start_protocol_cluster(
         name,
         ClusterSpec(
             nodes=tuple(f"n{number}" for number in range(1, nodes + 1)),
@@ -158,22 +177,26 @@ def _up_database(
     backend: "Backend", name: str, nodes: int, overrides: Sequence[str], folder: Path
 ) -> None:
     from replication.plan.load import apply_overrides
-    from replication.service.detached import start_database
+    from replication.service.detached import start_database_cluster
 
     chosen, errors = apply_overrides({}, overrides)
     if errors:
         raise ConfigError([f"up: {problem}" for problem in errors])
-    state = start_database(name, backend.name, nodes, chosen, folder)
+    state = start_database_cluster(name, backend.name, nodes, chosen, folder)
     click.echo(f"{name} is up: {nodes} nodes")
     click.echo(f"leader  {state.url}")
     for node, address in state.endpoints.items():
         click.echo(f"{node:7} {address}")
 
 
-def _as_before(
+def _resolve_nodes_and_settings(
     backend: "Backend", path: str, folder: Path, nodes: int | None, overrides: Sequence[str]
 ) -> tuple[int, Any]:
-    """Return the number of nodes and the settings: as given, else as stored, else the defaults."""
+    """Return the node count and the backend settings with which to start a cluster.
+
+    Command-line values take precedence over the values that an earlier start stored in ``folder``.
+    Defaults apply to the rest.
+    """
     from replication.host.config import build_settings
     from replication.plan.load import apply_overrides
     from replication.plan.problems import Problems
@@ -183,11 +206,11 @@ def _as_before(
     stored = read_spec(folder) if (folder / SPEC_FILE).exists() else None
     if stored is not None and stored.backend.path != path:
         stored = None  # a different backend: refused at startup
-    nodes = nodes or (len(stored.nodes) if stored else NODES)
+    nodes = nodes or (len(stored.nodes) if stored else DEFAULT_NODES)
     problems = Problems("up")
     chosen, errors = apply_overrides({}, overrides)
     for problem in errors:
-        problems.add_sentence((), problem)
+        problems.add_full_message((), problem)
     settings = read_settings(backend, chosen, (backend.name,), None if stored else nodes, problems)
     problems.raise_if_any()
     if stored is not None:
@@ -214,7 +237,7 @@ def down_command(name: str | None, everything: bool, runs: Path) -> None:
     from replication.service.detached import stop_cluster
     from replication.service.state import list_states
 
-    states = list_states(runs / UP) if everything else [find_cluster(runs, name)]
+    states = list_states(runs / UP_FOLDER) if everything else [find_cluster(runs, name)]
     for state in states:
         outcome = "is down" if stop_cluster(state) else "was already down"
         click.echo(f"{state.name} {outcome}")
@@ -243,7 +266,7 @@ def status_command(name: str | None, watch: bool, runs: Path, output: str) -> No
     if watch and output == "json":
         raise ConfigError(["--watch cannot be combined with --format json"])
     if watch:
-        asyncio.run(_show_always(runs, name))
+        asyncio.run(_show_live_status(runs, name))
         return
     if output == "json":
         from google.protobuf.json_format import MessageToDict
@@ -259,38 +282,41 @@ def status_command(name: str | None, watch: bool, runs: Path, output: str) -> No
 
     for state in find_clusters(runs, name):
         click.echo(f"{state.name} ({state.folder})")
-        Console().print(_table(state, query_statuses(state)))
+        Console().print(_status_table(state, query_statuses(state)))
 
 
-async def _show_always(runs: Path, name: str | None) -> None:
-    """Update the tables until Ctrl-C."""
+async def _show_live_status(runs: Path, name: str | None) -> None:
+    """Show the status tables of the running clusters, and refresh them until Ctrl-C."""
     from rich.console import Group
     from rich.live import Live
 
-    async with aclosing(watch(runs, name)) as updates:
+    async with aclosing(poll_statuses(runs, name)) as updates:
         with Live(auto_refresh=False) as live:
             async for clusters in updates:
                 parts: list[Table | str] = []
                 for state, statuses in clusters:
-                    parts += [state.name, _table(state, statuses)]
+                    parts += [state.name, _status_table(state, statuses)]
                 placeholder = "no cluster is up" if name is None else f"{name} is not up"
                 live.update(Group(*(parts or [placeholder])), refresh=True)
 
 
-async def watch(
+async def poll_statuses(
     runs: Path, name: str | None
 ) -> "AsyncGenerator[list[tuple[ClusterState, dict[str, StatusResponse]]]]":
-    """Poll the clusters that are up, and yield each with the statuses of its nodes."""
+    """Poll the running clusters forever; after each poll, yield (cluster, node statuses) pairs.
+
+    If ``name`` is given, only the cluster of that name is polled.
+    """
     from replication.service.detached import query_statuses
 
     while True:
-        up = [state for state in alive_clusters(runs) if name in (None, state.name)]
+        up = [state for state in running_clusters(runs) if name in (None, state.name)]
         queries = (asyncio.to_thread(query_statuses, state, WATCH_TIMEOUT_S) for state in up)
         yield list(zip(up, await asyncio.gather(*queries), strict=True))
-        await asyncio.sleep(WATCH_SECONDS)
+        await asyncio.sleep(WATCH_INTERVAL_S)
 
 
-def _table(state: "ClusterState", statuses: "dict[str, StatusResponse]") -> "Table":
+def _status_table(state: "ClusterState", statuses: "dict[str, StatusResponse]") -> "Table":
     from rich.box import SIMPLE
     from rich.table import Table
 
@@ -309,16 +335,19 @@ def _table(state: "ClusterState", statuses: "dict[str, StatusResponse]") -> "Tab
     return table
 
 
-def _role(status: "NodeStatus") -> str:
+def _format_role(status: "NodeStatus") -> str:
     return event_pb2.Role.Name(status.role).removeprefix("ROLE_").lower().replace("_", "-")
 
 
-def _alive(status: "NodeStatus") -> str:
+def _format_alive_peers(status: "NodeStatus") -> str:
     return f"{sum(peer.alive for peer in status.peers)} of {len(status.peers)}"
 
 
-def _behind(status: "NodeStatus") -> str:
-    """Return which followers of a leader lack entries, and how many."""
+def _format_follower_lag(status: "NodeStatus") -> str:
+    """Format how many log entries each lagging follower is behind its leader, as in "n2 4".
+
+    Returns "none" if no follower lags, and "" if ``status`` is not that of a leader.
+    """
     if status.role != event_pb2.ROLE_LEADER:
         return ""
     lags = [(peer.node, status.last_index - peer.match_index) for peer in status.peers]
@@ -327,23 +356,23 @@ def _behind(status: "NodeStatus") -> str:
 
 _COLUMNS: "dict[Family, dict[str, Callable[[NodeStatus], object]]]" = {
     Family.LEADER: {
-        "role": _role,
+        "role": _format_role,
         "term": lambda status: status.term,
         "leader": lambda status: status.leader or "unknown",
         "commit": lambda status: status.commit_index,
         "applied": lambda status: status.applied_index,
-        "behind": _behind,
+        "behind": _format_follower_lag,
         "keys": lambda status: status.keys,
     },
     Family.LEADERLESS: {
-        "role": _role,
-        "peers alive": _alive,
+        "role": _format_role,
+        "peers alive": _format_alive_peers,
         "keys": lambda status: status.keys,
     },
 }
 
 _DATABASE_COLUMNS: "dict[str, Callable[[NodeStatus], object]]" = {
-    "role": _role,
+    "role": _format_role,
     "term": lambda status: status.term,
     "leader": lambda status: status.leader or "unknown",
 }

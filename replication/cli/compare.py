@@ -1,4 +1,6 @@
-"""``compare`` and ``run``: a scenario on real processes, with every variant, listed value and seed.
+"""The commands ``compare`` and ``run``, which run a scenario on real processes.
+
+The scenario runs once for each combination of variant, ``--set`` value and seed.
 
 ``--set w=1,2,3`` is a list of values, and several lists give all combinations. A comma inside
 brackets or quotes is part of a value.
@@ -15,9 +17,9 @@ import click
 from rich.console import Console
 from rich.text import Text
 
-from replication.analysis.findings import RunFindings, combine, findings_to_json
+from replication.analysis.findings import RunFindings, findings_to_json, worst_verdict
 from replication.batch import sweeps
-from replication.batch.sweeps import Choice
+from replication.batch.sweeps import PlannedRun
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import (
     CSV,
@@ -25,33 +27,40 @@ from replication.cli.options import (
     MARKDOWN,
     SEED_MAX,
     TEXT,
-    Seeds,
+    SeedRangeType,
+    combine_options,
     format_option,
     full_option,
     quiet_option,
     runs_option,
-    together,
 )
 from replication.errors import ConfigError
 from replication.plan.scenario import Scenario
-from replication.plan.unused_settings import used_settings, warnings
+from replication.plan.unused_settings import unused_setting_warnings, used_settings
 from replication.protocol import Family
 from replication.runner.execute import Progress, Stage
 
-run_options = together(  # of ``compare``, ``run`` and ``simulate``
+run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
     click.argument("scenario"),
-    click.option("--leader", metavar="NAME", help="Leader-based system; a,b compares several."),
-    click.option("--leaderless", metavar="NAME", help="Leaderless system; a,b compares several."),
+    click.option(
+        "--leader", metavar="NAME", help="The leader-based system; separate several with commas."
+    ),
+    click.option(
+        "--leaderless", metavar="NAME", help="The leaderless system; separate several with commas."
+    ),
     click.option(
         "--set",
         "overrides",
         multiple=True,
         metavar="PATH=VALUE",
-        help="Change a setting; w=1,2,3 tries each value.",
+        help="Override a setting. A list such as w=1,2,3 runs the scenario once per value.",
     ),
     click.option("--seed", type=click.IntRange(0, SEED_MAX), help="Seed for all random choices."),
     click.option(
-        "--seeds", type=Seeds(), metavar="A-B", help="Run once per seed; tables show the median."
+        "--seeds",
+        type=SeedRangeType(),
+        metavar="A-B",
+        help="Run the scenario once for each seed from A to B, and report the medians.",
     ),
     click.option(
         "--control", is_flag=True, help="Also run without the faults, and show both side by side."
@@ -78,14 +87,14 @@ def compare_command(**options: Any) -> None:
     $ replication compare real-crash --leader etcd,raft
     $ replication compare leader-crash --leader my_package.my_module:backend --seed 7
     """
-    _run("compare", tuple(Family), options)
+    _run_on_processes("compare", tuple(Family), options)
 
 
 @click.command("run")
 @click.option(
     "--side",
     type=click.Choice([family.value for family in Family]),
-    help="The side to run; by default, the one named by --leader or --leaderless.",
+    help="Which cluster to run. Not needed if you give only one of --leader and --leaderless.",
 )
 @run_options
 def run_command(side: str | None, **options: Any) -> None:
@@ -98,22 +107,24 @@ def run_command(side: str | None, **options: Any) -> None:
     named = [family for family in Family if options[family]]
     if side is None and len(named) != 1:
         raise click.UsageError("Missing option '--side'. Choose from: leader, leaderless")
-    _run("run", (Family(side) if side else named[0],), options)
+    _run_on_processes("run", (Family(side) if side else named[0],), options)
 
 
-def _run(command: str, families: Sequence[Family], options: dict[str, Any]) -> None:
+def _run_on_processes(command: str, families: Sequence[Family], options: dict[str, Any]) -> None:
     from replication import api
-    from replication.engines.install.preflight import costs, refuse
+    from replication.engines.install.preflight import check_prerequisites, describe_resource_needs
 
-    chosen = choices(command, families, options)
+    chosen = plan_requested_runs(command, families, options)
     for choice in chosen:
-        refuse(choice.scenario.plan, choice.families)  # before any run begins
+        check_prerequisites(choice.scenario.plan, choice.families)  # before any run begins
     if not options["quiet"]:
         plans = ((choice.scenario.plan, choice.families) for choice in chosen)
-        for line in dict.fromkeys(line for plan in plans for line in costs(*plan)):
+        for line in dict.fromkeys(
+            line for plan in plans for line in describe_resource_needs(*plan)
+        ):
             click.echo(line, err=True)
 
-    def run(wave: Sequence[Choice]) -> Iterator[RunFindings]:
+    def run(wave: Sequence[PlannedRun]) -> Iterator[RunFindings]:
         for choice in wave:
             with progress_line(Console(stderr=True), options["quiet"]) as on_progress:
                 yield api.run(
@@ -122,64 +133,69 @@ def _run(command: str, families: Sequence[Family], options: dict[str, Any]) -> N
                     choice.seed,
                     options["runs"],
                     on_progress,
-                    choice.again,
+                    choice.reproduce_command,
                 )
 
-    run_all(chosen, run, options)
+    run_and_report(chosen, run, options)
 
 
 def print_findings(
-    found: Sequence[Any],
+    runs: Sequence[Any],
     output: str,
     full: bool = False,
     comparison: Path | None = None,
     interrupted: bool = False,
 ) -> NoReturn:
-    """Print the reports of one or more runs in one of the formats, and exit with their code.
+    """Print the reports of one or more runs in the format ``output``, then exit.
 
-    Several runs are variants of a scenario: one table has them all, and the worst verdict counts.
-    As JSON they are a list. ``full`` prints every table of every run.
+    Several runs are shown together in one table, or as a list in JSON. The exit code reflects the
+    worst verdict among the runs. With ``full``, every table of every run is printed.
     """
     from replication.report import variants
-    from replication.report.page import markdown
+    from replication.report.page import render_markdown
     from replication.report.spreadsheet import as_csv
     from replication.report.summary import summarize
-    from replication.report.terminal import print_answer, print_summary
+    from replication.report.terminal import print_short_summary, print_summary
 
     if output == JSON:
-        documents = [findings_to_json(findings) for findings in found]
+        documents = [findings_to_json(findings) for findings in runs]
         many = len(documents) > 1
         sys.stdout.write(f"[{','.join(documents)}]\n" if many else documents[0])
     elif output == CSV:
-        sys.stdout.write(as_csv(found))
+        sys.stdout.write(as_csv(runs))
     elif output == MARKDOWN:
-        reports = (markdown(summarize(run)) for run in found)
-        sys.stdout.write("\n".join(reports) if full else variants.markdown_table(found))
+        reports = (render_markdown(summarize(run)) for run in runs)
+        sys.stdout.write("\n".join(reports) if full else variants.markdown_table(runs))
     else:
-        show = print_summary if full else print_answer
-        for findings in found if full or len(found) == 1 else ():
+        show = print_summary if full else print_short_summary
+        for findings in runs if full or len(runs) == 1 else ():
             page = None if findings.folder is None else f"{findings.folder}/report.html"
             show(Console(), summarize(findings), page)
-        if len(found) > 1:
-            variants.print_table(Console(), found, comparison)
-    sides = [side for findings in found for side in findings.sides.values()]
+        if len(runs) > 1:
+            variants.print_table(Console(), runs, comparison)
+    sides = [side for findings in runs for side in findings.sides.values()]
     problems = [problem for side in sides for problem in side.problems]
     for problem in problems:
         click.echo(f"the run failed: {problem}", err=True)
     interrupted = interrupted or any(side.interrupted for side in sides)
-    verdict = combine(run.verdict for run in variants.split_controls(found)[0])
+    verdict = worst_verdict(run.verdict for run in variants.split_controls(runs)[0])
     raise SystemExit(int(exit_code(verdict, problems, interrupted)))
 
 
 RUNS_MAX = 200  # each needs a folder and a place on the comparison page
 
 
-def choices(command: str, families: Sequence[Family], options: dict[str, Any]) -> list[Choice]:
-    """Return the runs that a command line asks for, or raise ConfigError before any begins."""
+def plan_requested_runs(
+    command: str, families: Sequence[Family], options: dict[str, Any]
+) -> list[PlannedRun]:
+    """Return one planned run for each variant, setting value and seed on the command line.
+
+    Raises ConfigError if the scenario is invalid or there would be too many runs.
+    """
     from replication import api
 
     assignments = [override.partition("=") for override in options["overrides"]]
-    values = {path: split(text) for path, _, text in assignments}
+    values = {path: split_values(text) for path, _, text in assignments}
     for family in Family:
         if options[family]:
             values[f"cluster.{family}"] = options[family].split(",")
@@ -190,26 +206,28 @@ def choices(command: str, families: Sequence[Family], options: dict[str, Any]) -
         raise click.UsageError(f"{seeds[0]} is a seed variation; use `replication fuzz` for it")
     if seed is not None:
         seeds = [seed]
-    _want_few(prod(map(len, values.values())) * len(seeds or [0]))
-    variants = sweeps.variants(api.load_scenario, options["scenario"], (), values, families)
-    runs = sweeps.choices(command, families, variants, seeds)
+    _check_run_count(prod(map(len, values.values())) * len(seeds or [0]))
+    variants = sweeps.expand_variants(api.load_scenario, options["scenario"], (), values, families)
+    runs = sweeps.plan_runs(command, families, variants, seeds)
     if options.get("control"):
-        controls = sweeps.controls(api.load_scenario, runs)
+        controls = sweeps.plan_control_runs(api.load_scenario, runs)
         if not controls:
             click.echo("--control has no effect: this scenario injects no fault", err=True)
         runs += controls
-    _want_few(len(runs))
+    _check_run_count(len(runs))
     return runs
 
 
-def _want_few(runs: int) -> None:
+def _check_run_count(runs: int) -> None:
     if runs > RUNS_MAX:
         more = "`replication fuzz` accepts any number of seeds"
-        raise ConfigError([f"that would be {runs:,} runs, expected at most {RUNS_MAX}; {more}"])
+        raise ConfigError(
+            [f"these options request {runs:,} runs, expected at most {RUNS_MAX}; {more}"]
+        )
 
 
-def split(text: str) -> list[str]:
-    """Return the values between commas that are outside brackets and quotes."""
+def split_values(text: str) -> list[str]:
+    """Split ``text`` at commas, except at commas inside brackets or quotes."""
     values, depth, quote = [""], 0, ""
     for character in text:
         if quote:
@@ -225,20 +243,20 @@ def split(text: str) -> list[str]:
     return values
 
 
-def run_all(
-    chosen: Sequence[Choice],
-    run: Callable[[Sequence[Choice]], Iterator[RunFindings]],
+def run_and_report(
+    planned_runs: Sequence[PlannedRun],
+    run: Callable[[Sequence[PlannedRun]], Iterator[RunFindings]],
     options: dict[str, Any],
 ) -> NoReturn:
     """Execute the runs, write the comparison page, print the results, and exit."""
     from replication import api
     from replication.report.run_directory import write_comparison
 
-    warn_of_unused_settings([choice.scenario for choice in chosen])
+    warn_of_unused_settings([choice.scenario for choice in planned_runs])
     results: dict[tuple[int, int, bool], RunFindings] = {}
     interrupted = False
     try:
-        for choice, findings in sweeps.run_each(api.load_scenario, chosen, run):
+        for choice, findings in sweeps.run_sweep(api.load_scenario, planned_runs, run):
             results[choice.variant, choice.seed, findings.control] = findings
     except KeyboardInterrupt:
         if not results:
@@ -250,21 +268,30 @@ def run_all(
 
 
 def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:
-    """Name the settings that have no effect on any run of a command, also with ``--quiet``."""
+    """Print a warning for each setting that has no effect in any of the ``scenarios``.
+
+    ``--quiet`` does not suppress these warnings.
+    """
     unused = {path: reason for scenario in scenarios for path, reason in scenario.unused.items()}
     used = used_settings(scenario.plan for scenario in scenarios) if unused else set()
-    for warning in warnings({path: unused[path] for path in unused if path not in used}):
+    for warning in unused_setting_warnings(
+        {path: unused[path] for path in unused if path not in used}
+    ):
         click.echo(f"warning: {warning}", err=True)
 
 
 @contextmanager
 def progress_line(console: Console, quiet: bool) -> Iterator[Callable[[Progress], None]]:
-    """Yield a progress callback: a live line in a terminal, otherwise a line per stage."""
+    """Yield a callback that displays the progress of a run on ``console``.
+
+    In a terminal, the callback updates a single status line. Otherwise it prints a line for each
+    stage of the run. With ``quiet`` it prints nothing.
+    """
     if quiet:
         yield lambda _: None
     elif console.is_terminal:
         with console.status(Text("starting")) as status:
-            yield lambda progress: status.update(Text(in_words(progress)))
+            yield lambda progress: status.update(Text(format_progress(progress)))
     else:
         last = ("", Stage.DONE, "")
 
@@ -272,13 +299,13 @@ def progress_line(console: Console, quiet: bool) -> Iterator[Callable[[Progress]
             nonlocal last
             current = (progress.family.value, progress.stage, progress.fault)
             if current != last and progress.stage is not Stage.DONE:
-                console.print(Text(in_words(progress)), soft_wrap=True)
+                console.print(Text(format_progress(progress)), soft_wrap=True)
             last = current
 
         yield print_stage
 
 
-def in_words(progress: Progress) -> str:
+def format_progress(progress: Progress) -> str:
     text = f"{progress.family.value}: {progress.stage.value}"
     if progress.stage is Stage.LOADING:
         text += f" {progress.elapsed_ns / 1e9:.1f} of {progress.total_ns / 1e9:g} s"

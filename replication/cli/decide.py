@@ -9,19 +9,19 @@ import click
 
 from replication.cli.options import SEED_MAX, runs_option, workers_option
 
-ANSWERS = "needs.toml"  # in the folder of the runs
+ANSWERS_FILE = "needs.toml"  # in the folder of the runs
 
 
 @click.command("decide")
 @click.argument("needs", required=False, type=click.Path(dir_okay=False, path_type=Path))
-@click.option("--example", is_flag=True, help="Print an example NEEDS file.")
-@click.option("--real", is_flag=True, help="Measure real processes, one run at a time.")
+@click.option("--example", is_flag=True, help="Print an example requirements (NEEDS) file.")
+@click.option("--real", is_flag=True, help="Measure on real processes instead of in the simulator.")
 @click.option(
     "--seed",
     type=click.IntRange(0, SEED_MAX - 100),
     default=1,
     show_default=True,
-    help="The first seed.",
+    help="The first of the consecutive random seeds used for the runs.",
 )
 @workers_option
 @runs_option
@@ -48,7 +48,7 @@ def decide_command(
 
     from replication.decide import measure
     from replication.decide.needs import make_needs, needs_toml, read_needs
-    from replication.decide.page import sentences
+    from replication.decide.page import terminal_lines
 
     if real and workers is not None:
         raise click.UsageError("--workers cannot be used with --real, which runs sequentially")
@@ -56,43 +56,44 @@ def decide_command(
         click.echo(needs_toml(), nl=False)
         return
     if needs is None and sys.stdin.isatty():
-        needs = _ask(runs / ANSWERS)
+        needs = _prompt_for_requirements(runs / ANSWERS_FILE)
     requirements = read_needs(needs) if needs else make_needs({}, "the defaults")
     with Console(stderr=True).status("measuring") as status:
         advice, page = measure.decide(
             requirements, runs, status.update, real=real, workers=workers, seed=seed
         )
-    for sentence in sentences(advice):
+    for sentence in terminal_lines(advice):
         click.echo(sentence)
     click.echo(f"\nReport: {page}")
 
 
-def _ask(kept: Path) -> Path:
-    """Prompt for each question until its answer is valid; return the file of the answers.
+def _prompt_for_requirements(answers_path: Path) -> Path:
+    """Ask the user for their requirements, save them to ``answers_path``, and return that path.
 
-    The file is updated after each answer, and supplies the defaults of the next call.
+    A question is repeated until its answer is valid. The file is updated after each answer, and its
+    answers are offered as defaults the next time.
     """
-    from replication.decide.needs import QUESTIONS, understood
+    from replication.decide.needs import QUESTIONS, parse_typed_answer
     from replication.plan.files import read_toml
-    from replication.plan.reference import Key
+    from replication.plan.reference import ReferenceKey
     from replication.plan.units import to_toml
 
-    def make_parser(key: Key) -> Callable[[str], Any]:
+    def make_parser(key: ReferenceKey) -> Callable[[str], Any]:
         def parse_answer(text: str) -> Any:
             try:
-                return understood(key, text)
+                return parse_typed_answer(key, text)
             except ValueError as error:
                 raise click.UsageError(str(error)) from None
 
         return parse_answer
 
-    answers = read_toml(kept) if kept.exists() else {}
-    kept.parent.mkdir(parents=True, exist_ok=True)
+    answers = read_toml(answers_path) if answers_path.exists() else {}
+    answers_path.parent.mkdir(parents=True, exist_ok=True)
     for key in QUESTIONS:
-        before = _shown(answers.get(key.name, key.value))
+        before = _format_answer(answers.get(key.name, key.value))
         try:
             answers[key.name] = click.prompt(
-                key.meaning,
+                key.description,
                 default=before,
                 show_default=bool(before),
                 value_proc=make_parser(key),
@@ -101,13 +102,15 @@ def _ask(kept: Path) -> Path:
             # Piped answers written for an earlier release end before the last question.
             if key is not QUESTIONS[-1] or sys.stdin.isatty():
                 raise
-        kept.write_text(to_toml(answers, "The answers to replication decide"), encoding="utf-8")
-    click.echo(f"Answers saved. To reuse them: replication decide {kept}", err=True)
-    return kept
+        answers_path.write_text(
+            to_toml(answers, "The answers to replication decide"), encoding="utf-8"
+        )
+    click.echo(f"Answers saved. To reuse them: replication decide {answers_path}", err=True)
+    return answers_path
 
 
-def _shown(value: Any) -> str:
-    """Format an answer as a user would type it."""
+def _format_answer(value: Any) -> str:
+    """Format the value of a requirement as a user would type it, such as "yes" for True."""
     if isinstance(value, bool):
         return "yes" if value else "no"
     return ", ".join(map(str, value)) if isinstance(value, list | tuple) else str(value)

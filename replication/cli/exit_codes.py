@@ -1,4 +1,4 @@
-"""Maps errors to messages, and verdicts to exit codes."""
+"""The exit codes of the commands, and the conversion of exceptions to error messages."""
 
 import codecs
 import sys
@@ -28,7 +28,10 @@ class ExitCode(IntEnum):
 
 
 def exit_code(verdict: "Verdict", problems: Sequence[str], interrupted: bool) -> ExitCode:
-    """Return the exit code of a run. A violation counts even if the run failed afterwards."""
+    """Return the exit code for a run's verdict and its execution ``problems``.
+
+    An interruption takes precedence over a violation, and a violation over execution problems.
+    """
     if interrupted:
         return ExitCode.INTERRUPTED
     if verdict == "violated":
@@ -38,55 +41,60 @@ def exit_code(verdict: "Verdict", problems: Sequence[str], interrupted: bool) ->
     return ExitCode.MET if verdict == "valid" else ExitCode.UNKNOWN
 
 
-_PLAIN = {"✔": "+", "✘": "x", "○": "o", "…": "..."}
+_ASCII_REPLACEMENTS = {"✔": "+", "✘": "x", "○": "o", "…": "..."}
 
 
-def _plainer(error: UnicodeError) -> tuple[str, int]:
-    """Return ASCII replacements for characters that the terminal cannot encode."""
+def _replace_unencodable(error: UnicodeError) -> tuple[str, int]:
+    """Codec error handler that substitutes ASCII for characters the terminal cannot encode.
+
+    Returns the replacement text and the position at which encoding continues.
+    """
     assert isinstance(error, UnicodeEncodeError), "this handler is only used for output"
     unencodable = error.object[error.start : error.end]
-    return "".join(_PLAIN.get(character, "?") for character in unencodable), error.end
+    return "".join(_ASCII_REPLACEMENTS.get(character, "?") for character in unencodable), error.end
 
 
-def write_plainly() -> None:
-    """Make standard output and error replace unencodable characters, e.g. in Latin-1."""
-    codecs.register_error("replication.plainer", _plainer)
+def enable_ascii_fallback() -> None:
+    """Make stdout and stderr print ASCII substitutes for characters that they cannot encode."""
+    codecs.register_error("replication.plainer", _replace_unencodable)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper):
             stream.reconfigure(errors="replication.plainer")
 
 
-def fail(message: str, code: ExitCode) -> NoReturn:
+def exit_with_error(message: str, code: ExitCode) -> NoReturn:
     """Print ``message`` to standard error, and exit with ``code``."""
     for line in message.splitlines():
         click.echo(line, err=True)
     raise SystemExit(int(code))
 
 
-class Edge(click.Command):
+class ErrorHandlingCommand(click.Command):
     """A command that prints known errors as one-line messages, and tracebacks only for bugs."""
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
-        """See click; Ctrl-C exits with 130 at any point."""
+        """Run the command; exit with code 130 on Ctrl-C, and with code 4 on an unexpected error."""
         try:
             return super().main(*args, **kwargs)
         except KeyboardInterrupt:
-            fail("interrupted", ExitCode.INTERRUPTED)
+            exit_with_error("interrupted", ExitCode.INTERRUPTED)
         except Exception:
-            fail(traceback.format_exc(), ExitCode.BROKEN)  # Python's own 1 would mean "violated"
+            exit_with_error(
+                traceback.format_exc(), ExitCode.BROKEN
+            )  # Python's own 1 would mean "violated"
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
             return super().invoke(ctx)
         except ConfigError as error:
-            fail("\n".join(error.problems), ExitCode.USAGE)
+            exit_with_error("\n".join(error.problems), ExitCode.USAGE)
         except OperationError as error:
-            fail(f"{error.reason}: {error.message}", ExitCode.VIOLATED)
+            exit_with_error(f"{error.reason}: {error.message}", ExitCode.VIOLATED)
         except ReplicationError as error:
-            fail(str(error), ExitCode.BROKEN)
+            exit_with_error(str(error), ExitCode.BROKEN)
         except OSError as error:
             if error.filename is None:
                 raise
-            fail(f"{error.filename}: {error.strerror}", ExitCode.BROKEN)
+            exit_with_error(f"{error.filename}: {error.strerror}", ExitCode.BROKEN)
         except (click.Abort, KeyboardInterrupt):  # otherwise click's main exits with 1
-            fail("interrupted", ExitCode.INTERRUPTED)
+            exit_with_error("interrupted", ExitCode.INTERRUPTED)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 import click
 
 from replication.cli.clusters import find_cluster
-from replication.cli.options import cluster_option, runs_option, together
+from replication.cli.options import cluster_option, combine_options, runs_option
 
 if TYPE_CHECKING:
     from replication.service.messages import Action
@@ -111,7 +111,9 @@ def _add_subcommand(action: "Action", help_text: str, *, takes_nodes: bool) -> N
         for line in run_fault_action(find_cluster(runs, cluster), action, nodes):
             click.echo(line)
 
-    options = together(*([_nodes_argument] if takes_nodes else []), cluster_option, runs_option)
+    options = combine_options(
+        *([_nodes_argument] if takes_nodes else []), cluster_option, runs_option
+    )
     fault_command.command(action, help=help_text)(options(run_action))
 
 

@@ -1,4 +1,4 @@
-"""``fuzz``: random scenarios in virtual time, one for each seed."""
+"""The ``fuzz`` command, which simulates one random scenario per seed to find protocol bugs."""
 
 import json
 import re
@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 from rich.console import Console
 
-from replication.batch.sweeps import again
-from replication.cli.exit_codes import ExitCode, fail
+from replication.batch.sweeps import format_reproduce_command
+from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.options import (
     JSON,
     MARKDOWN,
     TEXT,
-    Seeds,
+    SeedRangeType,
     format_option,
     quiet_option,
     runs_option,
@@ -27,15 +27,15 @@ from replication.cli.options import (
 )
 from replication.errors import ConfigError
 from replication.protocol import Family
-from replication.wording.phrases import plural
+from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:
     from replication.fuzz.campaign import Campaign
-    from replication.fuzz.coverage import Topic
+    from replication.fuzz.coverage import CoverageTopic
     from replication.fuzz.seeds import Seed, SeedResult
     from replication.plan.scenario import Scenario
 
-COVERED: "Sequence[Topic]" = ("faults", "pairs", "states")
+COVERAGE_TOPICS: "Sequence[CoverageTopic]" = ("faults", "pairs", "states")
 HEADINGS: Sequence[str] = (
     *("side", "seeds", "failed", "operations", "acknowledged"),
     *("faults", "kinds", "overlaps", "states", "virtual time"),
@@ -43,39 +43,45 @@ HEADINGS: Sequence[str] = (
 
 
 @dataclass(slots=True)
-class Told:
-    """A failure, and what is needed to investigate it."""
+class FailureReport:
+    """A failing seed, with the command that reproduces it and its timeline or shrunk scenario."""
 
     result: "SeedResult"
-    replay: str  # the command that repeats it
-    story: tuple[str, ...] = ()  # the trace, line by line
+    reproduce_command: str  # the command that repeats it
+    timeline: tuple[str, ...] = ()  # the trace, line by line
     file: str | None = None  # a small scenario with the same failure
     size: tuple[int, int, int] = (0, 0, 0)  # faults, operations, and simulations to find it
 
 
-def in_words(campaign: "Campaign", failures: Sequence[Told], *, markdown: bool) -> str:
-    """Return the text report: a summary, a row per side, and each failure with its command."""
+def format_text_report(
+    campaign: "Campaign", failures: Sequence[FailureReport], *, markdown: bool
+) -> str:
+    """Return the report of a fuzzing campaign as plain text or Markdown.
+
+    The report has a summary, a table row per cluster, and each failure with the command that
+    reproduces it.
+    """
     title = [f"## {campaign.name}, simulated", ""] if markdown else []
-    lines = [*title, _answer(campaign), "", *_table(campaign, markdown), ""]
+    lines = [*title, _format_summary(campaign), "", *_table_lines(campaign, markdown), ""]
     for failure in failures:
-        lines += [*_failure(failure), ""]
+        lines += [*_failure_lines(failure), ""]
     more = sum(totals.failed for totals in campaign.totals.values()) - len(failures)
     if more:
-        lines.append(f"{more:,} more failed")
+        lines.append(f"{more:,} more failures are not shown")
     text = "\n".join(lines).rstrip("\n")
     return f"{text}\n"
 
 
-def _answer(campaign: "Campaign") -> str:
+def _format_summary(campaign: "Campaign") -> str:
     failed = campaign.failed_seeds
-    seeds = min(campaign.tried, len(campaign.seeds))
-    varied = campaign.tried - seeds
+    seeds = min(campaign.seeds_tried, len(campaign.seeds))
+    varied = campaign.seeds_tried - seeds
     variations = f" and {varied:,} variations" * (varied > 0)
     if not seeds:
         return "No seed was completed."
     if not failed:
         text = f"0 of {seeds:,} seeds{variations} failed."
-        unchecked = _unjudged(campaign)
+        unchecked = _no_guarantee_notes(campaign)
         all_unchecked = len(unchecked) == len(campaign.families)
         return " ".join([*([] if all_unchecked else [text]), *unchecked])
     first = campaign.failed[0]
@@ -84,41 +90,45 @@ def _answer(campaign: "Campaign") -> str:
     return f"{failed:,} of {seeds:,} seeds{variations} failed; the first was {text}."
 
 
-def _unjudged(campaign: "Campaign") -> list[str]:
-    """Return a sentence for each side without guarantees, on which no check can fail."""
+def _no_guarantee_notes(campaign: "Campaign") -> list[str]:
+    """Return a note for each cluster that declares no guarantees and so cannot fail a check."""
     return [
         f"The {family.value} side makes no guarantees that can be checked. It lost "
-        f"{plural(totals.lost, 'acknowledged write')}."
+        f"{pluralize(totals.lost, 'acknowledged write')}."
         for family, totals in campaign.totals.items()
-        if totals.promises_nothing
+        if totals.has_no_guarantees
     ]
 
 
-def as_json(campaign: "Campaign", interrupted: bool, failures: Sequence[Told]) -> str:
-    """Return the report as one JSON object, including the names of the covered items."""
+def format_json_report(
+    campaign: "Campaign", interrupted: bool, failures: Sequence[FailureReport]
+) -> str:
+    """Return the report of a fuzzing campaign as JSON, listing the faults and states covered."""
     record = {
         "scenario": campaign.name,
         "seeds": [campaign.seeds[0], campaign.seeds[-1]],
         "interrupted": interrupted,
-        "sides": {family.value: totals for family, totals in _totals(campaign)},
+        "sides": {family.value: totals for family, totals in _totals_by_side(campaign)},
         "failed": [_failure_json(failure) for failure in failures],
     }
     return json.dumps(record, indent=2) + "\n"
 
 
-def _totals(campaign: "Campaign") -> Iterator[tuple[Family, dict[str, Any]]]:
+def _totals_by_side(campaign: "Campaign") -> Iterator[tuple[Family, dict[str, Any]]]:
     for family, side_totals in campaign.totals.items():
         covered = sorted(campaign.covered[family])
-        topics = {topic: [item for other, item in covered if other == topic] for topic in COVERED}
+        topics = {
+            topic: [item for other, item in covered if other == topic] for topic in COVERAGE_TOPICS
+        }
         totals = asdict(side_totals)
         seconds = round(totals.pop("virtual_ns") / 1e9)
         if side_totals.seeds:
             yield family, {**totals, "virtual_seconds": seconds, "covered": topics}
 
 
-def _table(campaign: "Campaign", markdown: bool) -> Iterator[str]:
+def _table_lines(campaign: "Campaign", markdown: bool) -> Iterator[str]:
     rows: list[Sequence[str]] = [HEADINGS]
-    for family, totals in _totals(campaign):
+    for family, totals in _totals_by_side(campaign):
         success_rate = totals["acknowledged"] / max(totals["operations"], 1)
         rows.append(
             (
@@ -143,31 +153,33 @@ def _table(campaign: "Campaign", markdown: bool) -> Iterator[str]:
         yield "  ".join((f"{row[0]:{widths[0]}}", *cells))
 
 
-def _failure(told: Told) -> Iterator[str]:
-    result, failure = told.result, told.result.failure
+def _failure_lines(report: FailureReport) -> Iterator[str]:
+    result, failure = report.result, report.result.failure
     assert failure is not None, "a failed seed has a failure"
     yield f"seed {result.seed}, {result.family.value}: {failure.check}"
     yield f"    {failure.text}"
-    yield f"    Reproduce: {told.replay}"
-    if told.file is not None:
-        faults, operations, simulations = told.size
+    yield f"    Reproduce: {report.reproduce_command}"
+    if report.file is not None:
+        faults, operations, simulations = report.size
         yield (
-            f"    Shrunk to: {told.file} ({faults} faults and {operations} operations, after "
+            f"    Shrunk to: {report.file} ({faults} faults and {operations} operations, after "
             f"{simulations:,} simulations)"
         )
         side = result.family.value
-        yield f"               {shlex.join(('replication', 'simulate', told.file, '--side', side))}"
-        yield f"               {shlex.join(('replication', 'compare', told.file))}"
-    if told.story:
+        yield (
+            f"               {shlex.join(('replication', 'simulate', report.file, '--side', side))}"
+        )
+        yield f"               {shlex.join(('replication', 'compare', report.file))}"
+    if report.timeline:
         yield ""
-        yield from (f"    {line}" for line in told.story)
+        yield from (f"    {line}" for line in report.timeline)
 
 
-def _failure_json(told: Told) -> dict[str, Any]:
-    result, failure = told.result, told.result.failure
+def _failure_json(report: FailureReport) -> dict[str, Any]:
+    result, failure = report.result, report.result.failure
     assert failure is not None, "a failed seed has a failure"
-    faults, operations, simulations = told.size
-    small = {"file": told.file, "faults": faults, "operations": operations}
+    faults, operations, simulations = report.size
+    small = {"file": report.file, "faults": faults, "operations": operations}
     return {
         "seed": result.seed,
         "side": result.family.value,
@@ -175,9 +187,9 @@ def _failure_json(told: Told) -> dict[str, Any]:
         "text": failure.text,
         "time_ns": failure.time_ns,
         "in_flight": failure.in_flight,
-        "again": told.replay,
-        "shrunk": None if told.file is None else {**small, "simulations": simulations},
-        "story": list(told.story),
+        "again": report.reproduce_command,
+        "shrunk": None if report.file is None else {**small, "simulations": simulations},
+        "story": list(report.timeline),
     }
 
 
@@ -193,11 +205,13 @@ def _failure_json(told: Told) -> dict[str, Any]:
     help="Change a setting, such as swarm.nodes=[7].",
 )
 @click.option(
-    "--side", type=click.Choice([family.value for family in Family]), help="Run this side only."
+    "--side",
+    type=click.Choice([family.value for family in Family]),
+    help="Run only the leader-based or only the leaderless cluster.",
 )
 @click.option(
     "--seeds",
-    type=Seeds(),
+    type=SeedRangeType(),
     metavar="A-B",
     required=True,
     help="Seeds to try; each generates a random scenario.",
@@ -207,7 +221,7 @@ def _failure_json(told: Told) -> dict[str, Any]:
     type=click.IntRange(min=0),
     default=0,
     metavar="N",
-    help="Then try N variations of the seeds with the most coverage.",
+    help="After --seeds, try N mutations of the scenarios that had the most coverage.",
 )
 @click.option("--keep-going", is_flag=True, help="Continue after a failure.")
 @click.option("--shrink", is_flag=True, help="Shrink each kind of failure to a minimal scenario.")
@@ -223,8 +237,8 @@ def fuzz_command(side: str | None, seeds: "Sequence[Seed]", **options: Any) -> N
     serve requests, converge and have met its guarantees. A failure can be reproduced from its
     seed.
 
-    With --vary, seeds that reached rare states are tried again with other faults, and so are the
-    variations that reached new ones. That finds rare bugs sooner than more seeds do.
+    With --vary, scenarios that reached rare states are run again with different faults. A variation
+    that reaches a new state is varied in turn. This finds rare bugs sooner than trying more seeds.
 
     Progress is saved in --out: after an interruption, the same command resumes. If the code has
     changed, it starts over, beginning with the seeds that failed or had the most coverage.
@@ -234,39 +248,46 @@ def fuzz_command(side: str | None, seeds: "Sequence[Seed]", **options: Any) -> N
     $ replication fuzz flaky-network --seeds 42 --side leader --shrink
     $ replication fuzz storm --seeds 1-300 --vary 1000000 --workers tcp://host:8786
     """
-    fuzz(seeds, tuple(Family) if side is None else (Family(side),), options)
+    run_fuzzer(seeds, tuple(Family) if side is None else (Family(side),), options)
 
 
-def fuzz(seeds: "Sequence[Seed]", families: Sequence[Family], options: dict[str, Any]) -> NoReturn:
-    """Try all seeds, print the results, and exit."""
+def run_fuzzer(
+    seeds: "Sequence[Seed]", families: Sequence[Family], options: dict[str, Any]
+) -> NoReturn:
+    """Simulate a random scenario for each seed, print the fuzzing report, and exit."""
     from replication.fuzz.campaign import Campaign
 
-    scenario = _loaded(options, families)
+    scenario = _load_scenario(options, families)
     sides = scenario.plan.sides(families)
     campaign = Campaign(scenario.name, seeds, sides, options["keep_going"], options["vary"])
-    interrupted = _try_all(campaign, scenario, options)
+    interrupted = _run_campaign(campaign, scenario, options)
     failures = [
-        Told(result, again("fuzz", scenario, (result.family,), str(result.seed), "--seeds"))
+        FailureReport(
+            result,
+            format_reproduce_command(
+                "fuzz", scenario, (result.family,), str(result.seed), "--seeds"
+            ),
+        )
         for result in campaign.failed
     ]
     if options["shrink"] and not interrupted:
-        interrupted = _shrink_each_kind(failures, scenario, options)
+        interrupted = _shrink_distinct_failures(failures, scenario, options)
     elif campaign.size == 1 and failures:
-        failures[0].story = _story(failures[0].result, scenario)
+        failures[0].timeline = _failure_timeline(failures[0].result, scenario)
     match options["output"]:
         case output if output == JSON:
-            sys.stdout.write(as_json(campaign, interrupted, failures))
+            sys.stdout.write(format_json_report(campaign, interrupted, failures))
         case output:
-            sys.stdout.write(in_words(campaign, failures, markdown=output == MARKDOWN))
+            sys.stdout.write(format_text_report(campaign, failures, markdown=output == MARKDOWN))
     if interrupted:
         message = "interrupted: these are the results so far; run the same command to resume"
-        fail(message, ExitCode.INTERRUPTED)
+        exit_with_error(message, ExitCode.INTERRUPTED)
     if failures:
         raise SystemExit(int(ExitCode.VIOLATED))
-    raise SystemExit(int(ExitCode.UNKNOWN if _unjudged(campaign) else ExitCode.MET))
+    raise SystemExit(int(ExitCode.UNKNOWN if _no_guarantee_notes(campaign) else ExitCode.MET))
 
 
-def _loaded(options: dict[str, Any], families: Sequence[Family]) -> "Scenario":
+def _load_scenario(options: dict[str, Any], families: Sequence[Family]) -> "Scenario":
     from replication import api
 
     systems = [f"cluster.{family}={options[family]}" for family in Family if options[family]]
@@ -280,39 +301,48 @@ def _loaded(options: dict[str, Any], families: Sequence[Family]) -> "Scenario":
     return scenario
 
 
-def _try_all(campaign: "Campaign", scenario: "Scenario", options: dict[str, Any]) -> bool:
+def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: dict[str, Any]) -> bool:
     """Run the remaining seeds of a campaign; return whether it was interrupted."""
-    from replication.batch.workers import code_of, open_workers
-    from replication.fuzz.campaign import journal
-    from replication.fuzz.seeds import plan_of, swarm
+    from replication.batch.workers import code_digests, open_workers
+    from replication.fuzz.campaign import open_journal
+    from replication.fuzz.seeds import plan_for_seed, run_seeds
 
     raw, name = scenario.plan.scenario, campaign.name
     # A configuration error affects all seeds: report it before any process is started.
-    plan = plan_of(raw, name, campaign.seeds[0])
+    plan = plan_for_seed(raw, name, campaign.seeds[0])
     backends = [plan.backends[family].path for family in campaign.families]
     console = Console(stderr=True, quiet=options["quiet"])
     try:
         with (
-            journal(_file(campaign, raw, options["runs"]), campaign, code_of(backends)) as written,
+            open_journal(
+                _journal_path(campaign, raw, options["runs"]), campaign, code_digests(backends)
+            ) as written,
             open_workers(options["workers"], campaign.size - campaign.done, backends) as workers,
             console.status("starting") as live,
         ):
-            if written.before:
-                console.print(written.before)
-            for result in () if campaign.over else swarm(raw, name, campaign.tasks(), workers):
+            if written.resume_note:
+                console.print(written.resume_note)
+            for result in (
+                ()
+                if campaign.is_finished
+                else run_seeds(raw, name, campaign.remaining_tasks(), workers)
+            ):
                 written.add(campaign.add(result))
                 failed = sum(totals.failed for totals in campaign.totals.values())
                 done = f"{campaign.done:,} of {campaign.size:,} simulations"
                 live.update(f"{done}, {failed:,} failed")
-                if campaign.over:
+                if campaign.is_finished:
                     break
     except KeyboardInterrupt:
         return True
     return False
 
 
-def _file(campaign: "Campaign", raw: Mapping[str, Any], runs: Path) -> Path:
-    """Return the path of a campaign's journal, which is the same for the same command."""
+def _journal_path(campaign: "Campaign", raw: Mapping[str, Any], runs: Path) -> Path:
+    """Return the path of the file in which a fuzzing campaign saves its progress.
+
+    The same command always gets the same path, so that it can resume after an interruption.
+    """
     seeds = [campaign.seeds[0], campaign.seeds[-1]]
     parameters = [campaign.families, campaign.keep_going, campaign.variations]
     digest = sha256(json.dumps([raw, seeds, parameters], sort_keys=True).encode()).hexdigest()[:8]
@@ -320,18 +350,21 @@ def _file(campaign: "Campaign", raw: Mapping[str, Any], runs: Path) -> Path:
     return runs / "campaigns" / f"{name}.jsonl"
 
 
-def _story(result: "SeedResult", scenario: "Scenario") -> tuple[str, ...]:
+def _failure_timeline(result: "SeedResult", scenario: "Scenario") -> tuple[str, ...]:
     from replication.fuzz.seeds import simulate_seed
-    from replication.fuzz.timeline import story
+    from replication.fuzz.timeline import format_timeline
 
     simulated = simulate_seed(scenario.plan.scenario, scenario.name, result.seed, result.family)
-    return tuple(story(simulated.history, result.failure))
+    return tuple(format_timeline(simulated.history, result.failure))
 
 
-def _shrink_each_kind(
-    failures: "Sequence[Told]", scenario: "Scenario", options: dict[str, Any]
+def _shrink_distinct_failures(
+    failures: "Sequence[FailureReport]", scenario: "Scenario", options: dict[str, Any]
 ) -> bool:
-    """Shrink the first failure of each kind to a scenario file; return True if interrupted."""
+    """Shrink one failure per cluster and failed check to a minimal scenario file.
+
+    Stores the file's path in the failure's report. Returns True if the user interrupted.
+    """
     from replication.fuzz.shrinking import shrink_seed
 
     seen: set[tuple[Family, str]] = set()
@@ -358,7 +391,7 @@ def _shrink_each_kind(
         folder.mkdir(parents=True, exist_ok=True)
         path = folder / f"{scenario.name}-{result.seed}-{result.family.value}.toml"
         path.write_text(shrunk.toml(), encoding="utf-8")
-        failure.file, failure.story = str(path), shrunk.story
+        failure.file, failure.timeline = str(path), shrunk.timeline
         failure.size = (shrunk.faults, shrunk.operations, shrunk.simulations)
         if shrunk.interrupted:
             return True

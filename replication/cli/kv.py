@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from replication.cli.exit_codes import ExitCode
-from replication.cli.options import cluster_option, runs_option, together
+from replication.cli.options import cluster_option, combine_options, runs_option
 from replication.errors import ConfigError
 from replication.history import Operation, OperationKind, Outcome
 
@@ -21,10 +21,19 @@ if TYPE_CHECKING:
     from replication.protocol import StorageResponse
     from replication.service.state import ClusterState
 
-LEVELS = ("one", "quorum", "local-quorum", "all", "any", "linearizable", "lease", "local")
+CONSISTENCY_LEVELS = (
+    "one",
+    "quorum",
+    "local-quorum",
+    "all",
+    "any",
+    "linearizable",
+    "lease",
+    "local",
+)
 
 
-class Context(click.ParamType[bytes]):
+class CausalContextParam(click.ParamType[bytes]):
     """A causal context in base64, as ``kv get --json`` prints it."""
 
     name = "context"
@@ -38,12 +47,12 @@ class Context(click.ParamType[bytes]):
             self.fail("expected a base64 context, as `kv get --json` prints it", param, ctx)
 
 
-_options = together(  # of every operation
+_common_options = combine_options(  # of every operation
     cluster_option,
     click.option("--node", metavar="NODE", help="Send the request to this node only."),
     click.option(
         "--consistency",
-        type=click.Choice(LEVELS),
+        type=click.Choice(CONSISTENCY_LEVELS),
         help="Consistency level; by default the cluster's.",
     ),
     click.option(
@@ -51,7 +60,7 @@ _options = together(  # of every operation
         type=click.FloatRange(0.01, 60),
         default=2.0,
         show_default=True,
-        help="Timeout in seconds.",
+        help="Seconds to wait for each operation.",
     ),
     click.option("--json", "as_json", is_flag=True, help="Print the full response as JSON."),
     runs_option,
@@ -59,18 +68,18 @@ _options = together(  # of every operation
 replicas_option = click.option(
     "--replicas",
     type=click.IntRange(1, 51),
-    help="Leaderless: quorum size (R or W) for this request.",
+    help="Quorum size (R or W) for this request. Leaderless clusters only.",
 )
 context_option = click.option(
     "--context",
-    type=Context(),
+    type=CausalContextParam(),
     default=b"",
     help="Causal context from an earlier read; the write replaces the versions it read.",
 )
 blind_option = click.option(
     "--blind",
     is_flag=True,
-    help="Leaderless: write without reading first; old values stay as siblings.",
+    help="Write without reading the key first, so old values stay as siblings. Leaderless only.",
 )
 
 
@@ -90,7 +99,7 @@ def kv_command() -> None:
 @kv_command.command("get")
 @click.argument("key")
 @replicas_option
-@_options
+@_common_options
 def get_command(key: str, **options: Any) -> None:
     """Print the value of KEY.
 
@@ -101,7 +110,7 @@ def get_command(key: str, **options: Any) -> None:
     $ replication kv get color
     blue
     """
-    operation, response = _perform(OperationKind.GET, key, options)
+    operation, response = _run_single_key_operation(OperationKind.GET, key, options)
     live = operation.live
     if options["as_json"]:
         _print_json(operation, response)
@@ -123,7 +132,7 @@ def get_command(key: str, **options: Any) -> None:
 @replicas_option
 @context_option
 @blind_option
-@_options
+@_common_options
 def put_command(key: str, value: str, **options: Any) -> None:
     """Store VALUE under KEY.
 
@@ -133,7 +142,7 @@ def put_command(key: str, value: str, **options: Any) -> None:
     $ replication kv put color blue
     ok by n2, term 1, log index 4
     """
-    _write(OperationKind.PUT, key, options, value=value)
+    _write_and_print(OperationKind.PUT, key, options, value=value)
 
 
 @kv_command.command("delete")
@@ -141,7 +150,7 @@ def put_command(key: str, value: str, **options: Any) -> None:
 @replicas_option
 @context_option
 @blind_option
-@_options
+@_common_options
 def delete_command(key: str, **options: Any) -> None:
     """Delete KEY, leaving a tombstone.
 
@@ -149,14 +158,14 @@ def delete_command(key: str, **options: Any) -> None:
     $ replication kv delete color
     ok by n2, term 1, log index 5
     """
-    _write(OperationKind.DELETE, key, options)
+    _write_and_print(OperationKind.DELETE, key, options)
 
 
 @kv_command.command("cas")
 @click.argument("key")
 @click.argument("value")
 @click.option("--expected", help="The value that KEY must have; by default KEY must not exist.")
-@_options
+@_common_options
 def cas_command(key: str, value: str, expected: str | None, **options: Any) -> None:
     """Compare and set: store VALUE if KEY has the expected value.
 
@@ -164,7 +173,7 @@ def cas_command(key: str, value: str, expected: str | None, **options: Any) -> N
     $ replication kv cas color green --expected blue
     ok by n2, term 1, log index 6
     """
-    _write(OperationKind.COMPARE_AND_SET, key, options, value=value, expected=expected)
+    _write_and_print(OperationKind.COMPARE_AND_SET, key, options, value=value, expected=expected)
 
 
 @kv_command.command("transact")
@@ -174,9 +183,9 @@ def cas_command(key: str, value: str, expected: str | None, **options: Any) -> N
     "conditions",
     multiple=True,
     metavar="KEY=VALUE",
-    help="Write only if KEY has this value. KEY alone: only if it does not exist.",
+    help="Write only if KEY has this value or, without =VALUE, only if KEY does not exist.",
 )
-@_options
+@_common_options
 def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **options: Any) -> None:
     """Read or write several keys atomically.
 
@@ -187,13 +196,16 @@ def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **optio
     ada=45
     bob=55
     """
-    requested, expected = dict(map(_pair, what)), dict(map(_pair, conditions))
+    requested, expected = (
+        dict(map(_parse_assignment, what)),
+        dict(map(_parse_assignment, conditions)),
+    )
     reads = {*requested.values()} == {None}
     if reads and conditions:
         raise ConfigError(["--if applies only to writes; give KEY=VALUE arguments"])
     if not reads and None in requested.values():
         raise ConfigError(["expected either keys to read, or KEY=VALUE for each key to write"])
-    operation, response = _together(requested, expected, options)
+    operation, response = _run_transaction(requested, expected, options)
     answers = getattr(response, "reads", [response]) if reads else ()
     values = {
         key: version.value.decode(errors="replace")
@@ -206,25 +218,29 @@ def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **optio
     elif options["as_json"]:
         _print_json(operation, response)
     elif not reads:
-        click.echo(f"ok by {served_by(operation)}")
+        click.echo(f"ok by {format_served_by(operation)}")
     for key, value in () if options["as_json"] else values.items():
         click.echo(f"{key}={value}")
 
 
-def _pair(text: str) -> tuple[str, str | None]:
+def _parse_assignment(text: str) -> tuple[str, str | None]:
     key, separator, value = text.partition("=")
     return key, value if separator else None
 
 
-def _together(
-    asked: dict[str, str | None], expected: dict[str, str | None], options: dict[str, Any]
+def _run_transaction(
+    requested: dict[str, str | None], expected: dict[str, str | None], options: dict[str, Any]
 ) -> "tuple[Operation, StorageResponse]":
-    """Run one transaction: read the keys without a value, or write if all conditions hold."""
+    """Run one transaction on the cluster; return the recorded operation and the response.
+
+    ``requested`` maps each key to the value to write, or to None to read the key. The writes happen
+    only if every key in ``expected`` has the given value.
+    """
     from replication.plan.model import PlannedOperation
 
     client = f"cli-{secrets.token_hex(4)}"
     parts = []
-    for number, (key, value) in enumerate(asked.items(), 1):
+    for number, (key, value) in enumerate(requested.items(), 1):
         kind = OperationKind.GET if value is None else OperationKind.PUT
         if key in expected:
             kind = OperationKind.COMPARE_AND_SET
@@ -236,18 +252,18 @@ def _together(
         parts.append(replace(check, expects_last=True))
     level = options["consistency"]
     first, *others = (replace(part, consistency=level, transaction=client) for part in parts)
-    return _run(replace(first, also=tuple(others)), options)
+    return _run_operation(replace(first, also=tuple(others)), options)
 
 
-def _write(kind: OperationKind, key: str, options: dict[str, Any], **fields: Any) -> None:
-    operation, response = _perform(kind, key, options, **fields)
+def _write_and_print(kind: OperationKind, key: str, options: dict[str, Any], **fields: Any) -> None:
+    operation, response = _run_single_key_operation(kind, key, options, **fields)
     if options["as_json"]:
         _print_json(operation, response)
     else:
-        click.echo(f"ok by {served_by(operation)}")
+        click.echo(f"ok by {format_served_by(operation)}")
 
 
-def served_by(operation: Operation) -> str:
+def format_served_by(operation: Operation) -> str:
     text = operation.node or "?"
     if operation.term is not None:
         text += f", term {operation.term}, log index {operation.log_index}"
@@ -258,7 +274,7 @@ def served_by(operation: Operation) -> str:
     return text
 
 
-def _perform(
+def _run_single_key_operation(
     kind: OperationKind, key: str, options: dict[str, Any], **fields: Any
 ) -> "tuple[Operation, StorageResponse]":
     from replication.plan.model import PlannedOperation
@@ -273,10 +289,10 @@ def _perform(
         replicas=options.get("replicas") or 0,
         **fields,
     )
-    return _run(planned, options)
+    return _run_operation(planned, options)
 
 
-def _run(
+def _run_operation(
     planned: "PlannedOperation", options: dict[str, Any]
 ) -> "tuple[Operation, StorageResponse]":
     from replication.cli.clusters import find_cluster
@@ -295,23 +311,26 @@ def _run(
         raise ConfigError(problems)
     steps = [planned]
     if state.family is Family.LEADERLESS and not (options.get("blind", True) or context):
-        steps.insert(0, _read_before(planned))
-    call = _call(state, steps, options["node"], options["timeout"], context)
+        steps.insert(0, _preceding_read(planned))
+    call = _send_operations(state, steps, options["node"], options["timeout"], context)
     operation, response = asyncio.run(call)
     if operation.outcome is not Outcome.OK or response is None:
         if operation.kind is not planned.kind:
             click.echo("nothing was written: the preceding read failed; --blind skips it", err=True)
-        _refuse(operation)
+        _exit_with_failure(operation)
     return operation, response
 
 
-def _read_before(write: "PlannedOperation") -> "PlannedOperation":
-    """Return the read that ``write`` is based on; it needs no more replicas than the write."""
+def _preceding_read(write: "PlannedOperation") -> "PlannedOperation":
+    """Return the read that fetches the causal context for ``write``.
+
+    The read waits for no more replicas than the write does.
+    """
     level = "one" if write.consistency == "any" else write.consistency
     return replace(write, kind=OperationKind.GET, value=None, consistency=level)
 
 
-async def _call(
+async def _send_operations(
     state: "ClusterState",
     steps: "Sequence[PlannedOperation]",
     node: str | None,
@@ -327,7 +346,7 @@ async def _call(
     client = PlannedClient(name, node or nodes[0], Route.PINNED if node else Route.FOLLOW)
     session = Session(client, state.family, nodes, int(timeout_s * 1e9))
     if context:
-        session.carry(key, context)
+        session.set_context(key, context)
     calls = create_kv_client(state)
     try:
         for step in steps:  # a write carries the context of the read before it
@@ -339,7 +358,7 @@ async def _call(
     return finished.operation, response
 
 
-def _refuse(operation: Operation) -> NoReturn:
+def _exit_with_failure(operation: Operation) -> NoReturn:
     """Exit with an error that distinguishes a definite failure from an unknown outcome."""
     definite = operation.outcome is Outcome.FAIL
     outcome = "failed" if definite else "outcome unknown (it may have taken effect, or may still)"

@@ -1,4 +1,4 @@
-"""Coursework: ``replication lab``."""
+"""The ``replication lab`` commands, with which students work on labs and lecturers grade them."""
 
 import json
 import shutil
@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from replication.cli.exit_codes import ExitCode, fail
+from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.lab_watch import watch_command
-from replication.cli.options import Workers, format_option
+from replication.cli.options import WorkersType, format_option
 from replication.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from typing import TextIO
 
     from replication.lab.catalogue import Lab, Question, Task
-    from replication.lab.checker import Result
+    from replication.lab.checker import PartResult
 
 WIDTH_MAX = 100
 INDENT = "     "
@@ -41,19 +41,19 @@ def lab_command(context: click.Context) -> None:
     $ cd quorums && replication lab check
     """
     if context.invoked_subcommand is None:
-        _list()
+        _print_labs()
 
 
 lab_command.add_command(watch_command)
 
 
-def _list() -> None:
+def _print_labs() -> None:
     from rich.console import Console
     from rich.table import Table
 
     from replication.lab.catalogue import Task, all_labs
 
-    scores = _points_so_far()
+    scores = _read_lab_scores()
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
     for name in ("", "Lab", "Hours", "Points"):
         table.add_column(name, justify="left" if name == "Lab" else "right")
@@ -66,8 +66,8 @@ def _list() -> None:
     click.echo("\nStart one: replication lab start 5 quorums")
 
 
-def _points_so_far() -> dict[str, int]:
-    """Return the score of each lab begun in the current folder or one level below."""
+def _read_lab_scores() -> dict[str, int]:
+    """Return the latest score by lab name, for labs in the current folder or its subfolders."""
     from replication.lab.catalogue import LOCK, read_task
     from replication.lab.checker import RESULTS
 
@@ -93,7 +93,7 @@ def start_command(lab: str, folder: Path | None, student: str | None, course: st
     """
     from msgspec.structs import asdict
 
-    from replication.lab.catalogue import ANSWERS, LOCK, WHOSE, Task, find_lab
+    from replication.lab.catalogue import ANSWERS, LOCK, LOCK_COPY_KEY, Task, find_lab
     from replication.plan.units import to_toml, toml_value
 
     definition = find_lab(lab)
@@ -112,21 +112,21 @@ def start_command(lab: str, folder: Path | None, student: str | None, course: st
     for name, template in definition.files.items():
         text = template.read_text(encoding="utf-8")
         if name == ANSWERS:
-            text += f"\n# {comment}\n{WHOSE} = {toml_value(lock)}\n"
+            text += f"\n# {comment}\n{LOCK_COPY_KEY} = {toml_value(lock)}\n"
         (folder / name).write_text(text, encoding="utf-8")
-    (folder / "README.md").write_text(sheet(definition, task), encoding="utf-8")
+    (folder / "README.md").write_text(render_instructions(definition, task), encoding="utf-8")
     (folder / LOCK).write_text(to_toml(lock, comment), encoding="utf-8")
     click.echo(f"Read {folder}/README.md, write {' and '.join(definition.files)}, then:")
     click.echo(f"cd {folder} && replication lab check")
 
 
-def sheet(lab: "Lab", task: "Task") -> str:
-    """Return the instructions of ``lab``, with this course's variation of the task."""
+def render_instructions(lab: "Lab", task: "Task") -> str:
+    """Return the instructions of ``lab``, including the task variation and seed from ``task``."""
     text = (lab.folder / "README.md").read_text(encoding="utf-8")
     twist = task.twist(lab)
     if twist is not None:
         text = f"{text}\n## Your task\n\n{twist.task.strip()}\n"
-    return text.replace("{seed}", str(task.own_seed))
+    return text.replace("{seed}", str(task.experiment_seed))
 
 
 @lab_command.command("check")
@@ -136,7 +136,7 @@ def sheet(lab: "Lab", task: "Task") -> str:
 @click.option(
     "--key",
     type=click.File(encoding="utf-8"),
-    help="For graders: seeds.key from `lab grade`, to check the hidden seeds too.",
+    help="For graders: also check the hidden seeds, using the seeds.key file from `lab grade`.",
 )
 @click.option("--course", help="For graders: the course code that you gave to students.")
 @click.option("--lab", "wanted", help="For graders: check the submission as this lab.")
@@ -144,7 +144,7 @@ def sheet(lab: "Lab", task: "Task") -> str:
 @click.option(
     "--node",
     type=click.Path(path_type=Path),
-    help="Check this Maelstrom node program instead; FOLDER may be a lab number.",
+    help="Check a Maelstrom node program instead of a Python file. FOLDER may be a lab number.",
 )
 def check_command(
     folder: Path,
@@ -166,21 +166,21 @@ def check_command(
     $ replication lab check 5 --node ./my-node
     """
     from replication.lab.catalogue import LOCK, Task, find_lab, find_task, read_task
-    from replication.lab.checker import RESULTS, check, points, write_results
+    from replication.lab.checker import RESULTS, check_lab, total_points, write_results
 
     if key is not None:
-        results, folder = results or folder / RESULTS, _handed_in(folder)
+        results, folder = results or folder / RESULTS, _unpack_submission(folder)
     started_task = find_task(folder)
     if node is not None and started_task is None and folder != Path():
         wanted, folder = find_lab(str(folder)).name, Path()
     # A solution file uploaded alone has no task, and thus no student's seeds.
     known = started_task if wanted else read_task(folder)
-    task = (known or Task(wanted or "")).of_course(course)
+    task = (known or Task(wanted or "")).with_course(course)
     lab = find_lab(wanted or task.lab)
     if part is not None and part > len(task.parts(lab)):
         raise ConfigError([f"{lab.name} has no part {part}, only 1 to {len(task.parts(lab))}"])
 
-    def keep(found: "Sequence[Result]") -> None:
+    def keep(found: "Sequence[PartResult]") -> None:
         if part is None and seed is None:
             write_results(results or folder / RESULTS, found)
 
@@ -188,28 +188,28 @@ def check_command(
         from replication.lab.programs import check_program
 
         found = check_program(
-            lab, task, node, only=part, seed=seed, tell=partial(click.echo, err=True)
+            lab, task, node, only=part, seed=seed, on_progress=partial(click.echo, err=True)
         )
         if started_task or results:
             keep(found)
     else:
         secret = None if key is None else key.read()
-        found = check(lab, task, folder, key=secret, only=part, seed=seed, keep=keep)
+        found = check_lab(lab, task, folder, key=secret, only=part, seed=seed, on_results=keep)
     shown = [result for result in found if part in (None, result.number)]
-    score, score_max = points(shown)
+    score, score_max = total_points(shown)
     if key is not None:  # checked one at a time, so print the id for a lecturer to compare
         click.echo(f"{lab.name} of {task.student or f'an unknown student: {LOCK} is missing'}")
     click.echo(f"{score} of {score_max} points")
     for result in shown:
-        _tell(result, folder, lab, node, graded=key is not None)
+        _print_result(result, folder, lab, node, graded=key is not None)
     # Parts that cannot test an external program do not fail it, but zero points is no pass.
     if not score or any(
-        result.score < result.part.points and not result.untested for result in shown
+        result.score < result.part.points and not result.skip_reason for result in shown
     ):
         raise SystemExit(int(ExitCode.VIOLATED))
 
 
-def _handed_in(submission: Path) -> Path:
+def _unpack_submission(submission: Path) -> Path:
     """Unpack a submission into a temporary folder, under the file names that the lab expects."""
     from tempfile import TemporaryDirectory
 
@@ -220,60 +220,77 @@ def _handed_in(submission: Path) -> Path:
     return folder
 
 
-def _tell(result: "Result", folder: Path, lab: "Lab", node: Path | None, graded: bool) -> None:
-    """Print the result of a part. When grading, skip the report page and the second run."""
-    from replication.lab.checker import read_source, reason
-    from replication.lab.explanation import explained, write_page
+def _print_result(
+    result: "PartResult", folder: Path, lab: "Lab", node: Path | None, graded: bool
+) -> None:
+    """Print the score of one part of a lab and, if the part failed, the reasons.
+
+    With ``graded``, the failure is not replayed for an explanation and no report is written.
+    """
+    from replication.lab.checker import failure_reasons, read_source
+    from replication.lab.explanation import explain_failure, write_failure_report
 
     trace = None
-    if result.miss is not None and not result.part.question and node is None and not graded:
-        result.miss, trace = explained(lab, result, read_source(folder / lab.file)[0])
+    if result.failure is not None and not result.part.question and node is None and not graded:
+        result.failure, trace = explain_failure(lab, result, read_source(folder / lab.file)[0])
     mark = "✔" if result.score else "✘" if result.ran else "-"
     points = f"{result.score} of {result.part.points}"
     click.secho(f"\n{mark} {result.number}  {result.part.name}: {points}", bold=True)
     width = min(shutil.get_terminal_size().columns, WIDTH_MAX)
-    for line in reason(result):
+    for line in failure_reasons(result):
         click.echo(fill(line, width, initial_indent=INDENT, subsequent_indent=INDENT))
-    if result.miss is None:
+    if result.failure is None:
         return
-    for command in _runs(result, lab):
+    for command in _simulate_commands(result, lab):
         click.echo(f"{INDENT}Run: {command}")
     if result.seed is not None and not result.part.question:
         program = "" if node is None else f"{lab.number} --node {node} "
         again = f"replication lab check {program}--part {result.number} --seed {result.seed}"
         click.echo(f"{INDENT}Reproduce: {again}")
         if result.part.scenario and node is None and not graded:
-            click.echo(f"{INDENT}Debug:     {_by_hand(result, lab)}")
+            click.echo(f"{INDENT}Debug:     {_debug_command(result, lab)}")
             watched = f"{result.number} --seed {result.seed}"
             click.echo(f"{INDENT}Watch:     replication lab watch {watched}")
-    page = None if graded else write_page(folder / "runs", result.number, result.miss, trace)
+    page = (
+        None
+        if graded
+        else write_failure_report(folder / "runs", result.number, result.failure, trace)
+    )
     if page:
         click.echo(f"{INDENT}Report:    {page}")
-    _show_printed(result.miss.printed, page)
+    _print_student_output(result.failure.printed, page)
 
 
-def _runs(result: "Result", lab: "Lab") -> "Iterator[str]":
-    """Yield the commands that produce the runs the questions are about, as in the instructions."""
-    runs = [(_file_of(question), question.side) for part in lab.part for question in part.question]
-    for scenario in dict.fromkeys(map(_file_of, result.part.question)):
+def _simulate_commands(result: "PartResult", lab: "Lab") -> "Iterator[str]":
+    """Yield the ``simulate`` commands that a student must run to answer a part's questions.
+
+    The commands are the same as in the lab's instructions.
+    """
+    runs = [
+        (_scenario_file(question), question.side) for part in lab.part for question in part.question
+    ]
+    for scenario in dict.fromkeys(map(_scenario_file, result.part.question)):
         sides = {side for other, side in runs if other == scenario}
         side = f" --side {sides.pop()}" if len(sides) == 1 else ""
         yield f"replication simulate {scenario}{side} --seed {result.seed}"
 
 
-def _file_of(question: "Question") -> str:
+def _scenario_file(question: "Question") -> str:
     return question.scenario.partition(":")[0]
 
 
-def _by_hand(result: "Result", lab: "Lab") -> str:
-    """Return the command that gives the same run, where ``breakpoint()`` works."""
+def _debug_command(result: "PartResult", lab: "Lab") -> str:
+    """Return a ``simulate`` command that repeats a lab run so that ``breakpoint()`` works."""
     scenario, module = Path(result.part.scenario).name, Path(lab.file).stem
     chosen = f"--side {lab.side} --{lab.side} {module}:backend"
     return f"replication simulate {scenario} {chosen} --seed {result.seed}"
 
 
-def _show_printed(printed: str, page: Path | None) -> None:
-    """Show the end of the student's output; save all of it next to the report page."""
+def _print_student_output(printed: str, page: Path | None) -> None:
+    """Print the last lines that the student's code printed.
+
+    If there is a report ``page``, the whole output is saved next to it as ``printed.txt``.
+    """
     lines = printed.splitlines()
     if not lines:
         return
@@ -304,18 +321,24 @@ def submit_command(folder: Path) -> None:
 
 @lab_command.command("grade")
 @click.argument("submissions", type=click.Path(exists=True, file_okay=False, path_type=Path))
-@click.option("--out", type=click.Path(file_okay=False, path_type=Path), default=Path("grades"))
+@click.option(
+    "--out",
+    type=click.Path(file_okay=False, path_type=Path),
+    default=Path("grades"),
+    show_default=True,
+    help="The folder to write the results to.",
+)
 @click.option("--course", help="The course code that you gave to your students.")
 @click.option(
     "--workers",
-    type=Workers(cluster=False),
+    type=WorkersType(cluster=False),
     metavar="N",
     help="Submissions to grade in parallel; by default one per core.",
 )
 def grade_command(submissions: Path, out: Path, course: str | None, workers: int | None) -> None:
     """Grade the zips, folders and files in SUBMISSIONS.
 
-    Each is also checked on hidden seeds. Prints a line for each, and writes a table to grades.csv.
+    Each submission is also checked on hidden seeds. Grades are printed and written to grades.csv.
     Progress is saved in --out: after an interruption, the same command resumes. Student code runs
     in sandboxes, on this machine only.
 
@@ -335,7 +358,7 @@ def grade_command(submissions: Path, out: Path, course: str | None, workers: int
             path = write_grades(out, sorted(grades, key=lambda result: result.name))
             click.echo(f"{len(grades)} graded: {path}")
     if grader_errors := sum(result.broke for result in grades):
-        fail(
+        exit_with_error(
             f"{grader_errors} not graded: internal error in the grader. Try again.", ExitCode.BROKEN
         )
 
@@ -343,7 +366,13 @@ def grade_command(submissions: Path, out: Path, course: str | None, workers: int
 @lab_command.command("gradescope")
 @click.argument("lab")
 @click.option("--course", default="", help="The course code that you gave to your students.")
-@click.option("--out", type=click.Path(dir_okay=False, path_type=Path), default="autograder.zip")
+@click.option(
+    "--out",
+    type=click.Path(dir_okay=False, path_type=Path),
+    default="autograder.zip",
+    show_default=True,
+    help="The zip file to write.",
+)
 def gradescope_command(lab: str, course: str, out: Path) -> None:
     """Pack the autograder of LAB for Gradescope.
 
@@ -368,9 +397,9 @@ def guide_command(output: str) -> None:
     from rich.console import Console
     from rich.markdown import Markdown
 
-    from replication.lab.catalogue import guide
+    from replication.lab.catalogue import render_guide
 
     if output == "md":
-        click.echo(guide(), nl=False)
+        click.echo(render_guide(), nl=False)
     else:
-        Console().print(Markdown(guide()))
+        Console().print(Markdown(render_guide()))

@@ -1,4 +1,4 @@
-"""``replication lab watch``: shows a failed part on the live page, just before the failure."""
+"""``replication lab watch``: replays a failed lab run in the browser."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -9,7 +9,7 @@ from replication.errors import ConfigError
 
 if TYPE_CHECKING:
     from replication.lab.catalogue import Lab, Task
-    from replication.lab.checker import Result
+    from replication.lab.checker import PartResult
     from replication.live.failure_replay import Failure
 
 
@@ -38,21 +38,26 @@ def watch_command(
     $ replication lab watch
     $ replication lab watch 2 quorums
     """
-    from replication.cli.live import serve
+    from replication.cli.live import serve_page
     from replication.lab.catalogue import find_lab, read_task
     from replication.live.server import Server
 
     task = read_task(folder)
     lab = find_lab(task.lab)
-    result = _failed(lab, task, folder, part, seed)
-    failure = _failure(lab, result, folder)
-    click.echo(f"Part {result.number}, seed {result.seed}: {failure.words}")
-    serve(Server(port, failure=failure), "", browser)
+    result = _first_failed_part(lab, task, folder, part, seed)
+    failure = _load_failure(lab, result, folder)
+    click.echo(f"Part {result.number}, seed {result.seed}: {failure.message}")
+    serve_page(Server(port, failure=failure), "", browser)
 
 
-def _failed(lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int | None) -> "Result":
-    """Return the first part that fails in the simulator; raise ConfigError if none does."""
-    from replication.lab.checker import check
+def _first_failed_part(
+    lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int | None
+) -> "PartResult":
+    """Check the simulated parts of a lab in order; return the result of the first that fails.
+
+    If ``part`` is given, only that part is checked. Raises ConfigError if no part fails.
+    """
+    from replication.lab.checker import check_lab
 
     parts = dict(enumerate(task.parts(lab), 1))
     if part is not None and part not in parts:
@@ -63,8 +68,8 @@ def _failed(lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int 
     if part not in (None, *runs):
         raise ConfigError([f"part {part} is not a simulated run; use `replication lab check`"])
     for number in runs if part is None else [part]:
-        result = check(lab, task, folder, only=number, seed=seed)[number - 1]
-        if result.miss is not None:
+        result = check_lab(lab, task, folder, only=number, seed=seed)[number - 1]
+        if result.failure is not None:
             return result
     which = f"part {part}" if part else "every simulated part"
     raise ConfigError(
@@ -72,21 +77,24 @@ def _failed(lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int 
     )
 
 
-def _failure(lab: "Lab", result: "Result", folder: Path) -> "Failure":
-    """Return the run that failed, with the student's protocol; raise ConfigError if none ran."""
+def _load_failure(lab: "Lab", result: "PartResult", folder: Path) -> "Failure":
+    """Load the student's protocol, and return the data needed to replay its failed run.
+
+    Raises ConfigError if the part failed without a run that could be replayed.
+    """
     from replication.lab.checker import read_source
-    from replication.lab.explanation import explained
-    from replication.lab.failure_time import moment_of
-    from replication.lab.submission import load
+    from replication.lab.explanation import explain_failure
+    from replication.lab.failure_time import find_failure_point
+    from replication.lab.submission import load_submission
     from replication.live.failure_replay import Failure
     from replication.plan.scenario import make_plan, read_scenario
     from replication.protocol import Family
 
     source, _ = read_source(folder / lab.file)
-    result.miss, trace = explained(lab, result, source)
-    moment = moment_of(lab, result)
+    result.failure, trace = explain_failure(lab, result, source)
+    moment = find_failure_point(lab, result)
     if moment is None:
-        raise ConfigError([f"part {result.number} has no run to watch: {result.miss.message}"])
-    load(source)
+        raise ConfigError([f"part {result.number} has no run to watch: {result.failure.message}"])
+    load_submission(source)
     plan = make_plan(read_scenario(moment.scenario, source.module, source.name), moment.seed)
-    return Failure(plan, Family(lab.side), moment.at_ns, result.miss.message, trace)
+    return Failure(plan, Family(lab.side), moment.at_ns, result.failure.message, trace)

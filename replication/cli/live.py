@@ -13,7 +13,7 @@ from replication.errors import ConfigError
 from replication.protocol import Family
 
 if TYPE_CHECKING:
-    from replication.live.engine import Stage
+    from replication.live.engine import AnySession
     from replication.live.server import Server
     from replication.service.state import ClusterState
 
@@ -79,13 +79,13 @@ def live_command(
     $ replication up dynamo --set quorum=sloppy
     $ replication live --real
     """
-    from replication.live.library import Installed
-    from replication.live.server import Server, query
+    from replication.live.library import InstalledScenarios
+    from replication.live.server import Server, url_fragment
 
     if real and (scenario or overrides or folder or seed is not None):
         raise ConfigError(["--real cannot be combined with a scenario, --seed, --set or --export"])
     if real:
-        serve(Server(port, _finder(runs, leader, leaderless)), "", browser)
+        serve_page(Server(port, _running_clusters_factory(runs, leader, leaderless)), "", browser)
         return
     chosen = {"leader": leader, "leaderless": leaderless}
     systems = [f"cluster.{family}={name}" for family, name in chosen.items() if name]
@@ -96,26 +96,33 @@ def live_command(
         page = export(folder, pyodide, scenario, overrides, seed)
         click.echo(f"Site: {page}\nPut the folder on any web server.")
         return
-    Installed().plan(scenario, overrides, seed)  # report errors here, not on the page
-    serve(Server(port), query(scenario, seed, overrides), browser)
+    InstalledScenarios().plan(scenario, overrides, seed)  # report errors here, not on the page
+    serve_page(Server(port), url_fragment(scenario, seed, overrides), browser)
 
 
-def _finder(runs: Path, leader: str | None, leaderless: str | None) -> "Callable[[], Stage]":
-    """Return a factory for the live view of running clusters; ConfigError if one is missing."""
-    from replication.cli.clusters import alive_clusters
-    from replication.live.real import RealShow, choose
+def _running_clusters_factory(
+    runs: Path, leader: str | None, leaderless: str | None
+) -> "Callable[[], AnySession]":
+    """Return a function that creates a live-page session for the running clusters.
+
+    Raises ConfigError immediately if the leader-based or the leaderless cluster is not running.
+    """
+    from replication.cli.clusters import running_clusters
+    from replication.live.real import RealClusterSession, choose_clusters
 
     names = {Family.LEADER: leader, Family.LEADERLESS: leaderless}
 
     def built_in_clusters() -> "list[ClusterState]":
-        return [cluster for cluster in alive_clusters(runs) if not cluster.url]  # no real databases
+        return [
+            cluster for cluster in running_clusters(runs) if not cluster.url
+        ]  # no real databases
 
-    choose(built_in_clusters(), names)
-    return lambda: RealShow(choose(built_in_clusters(), names))
+    choose_clusters(built_in_clusters(), names)
+    return lambda: RealClusterSession(choose_clusters(built_in_clusters(), names))
 
 
-def serve(server: "Server", query: str, browser: bool) -> None:
-    """Serve the page until Ctrl-C."""
+def serve_page(server: "Server", query: str, browser: bool) -> None:
+    """Print the URL of the live page, optionally open a browser, and serve until Ctrl-C."""
     click.echo(f"{server.address}{query}\nPress Ctrl-C to stop.")
     if browser:
         # Process arguments are visible to all users, so the browser gets the key from the server.

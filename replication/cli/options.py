@@ -12,7 +12,7 @@ TEXT, JSON, MARKDOWN, CSV = "text", "json", "md", "csv"
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 
-def together(*options: Decorator) -> Decorator:
+def combine_options(*options: Decorator) -> Decorator:
     """Return one decorator that adds several options, in this order."""
 
     def add_options(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -23,7 +23,7 @@ def together(*options: Decorator) -> Decorator:
     return add_options
 
 
-def listed_names(text: str) -> list[str]:
+def parse_system_names(text: str) -> list[str]:
     """Parse a comma-separated list of systems, ignoring case and spaces: "Redis, etcd"."""
     return [name for item in text.split(",") if (name := item.strip().lower())]
 
@@ -54,7 +54,7 @@ full_option = click.option("--full", is_flag=True, help="Print all tables, not o
 
 
 def format_option(*formats: str) -> Decorator:
-    """Return ``--format``, the first of ``formats`` being the default."""
+    """Return a decorator that adds the ``--format`` option, with ``formats[0]`` as its default."""
     return click.option(
         "--format",
         "output",
@@ -65,13 +65,16 @@ def format_option(*formats: str) -> Decorator:
     )
 
 
-def refuse_model_of_run(model: str | None, initial: str | None) -> None:
+def reject_file_options(model: str | None, initial: str | None) -> None:
     if model is not None or initial is not None:
         raise click.UsageError("--model and --initial are only for history files, not for runs")
 
 
-class Workers(click.ParamType[int | str]):
-    """A number of worker processes or, if ``cluster`` is set, the address of a Dask cluster."""
+class WorkersType(click.ParamType[int | str]):
+    """Click type for ``--workers``: a number of processes, or the address of a Dask cluster.
+
+    With ``cluster=False``, only a number is accepted.
+    """
 
     name = "workers"
 
@@ -92,13 +95,13 @@ class Workers(click.ParamType[int | str]):
 
 workers_option = click.option(
     "--workers",
-    type=Workers(),
+    type=WorkersType(),
     metavar="N|ADDRESS",
     help="Number of processes (default: one per core), or a Dask cluster: tcp://host:8786.",
 )
 
 
-def without_effect(flag: str, **kind: Any) -> Decorator:
+def ignored_option(flag: str, **kind: Any) -> Decorator:
     """Return a hidden option that is accepted for compatibility and only prints a warning."""
 
     def warn(ctx: click.Context, param: click.Parameter, value: object) -> None:
@@ -108,8 +111,11 @@ def without_effect(flag: str, **kind: Any) -> Decorator:
     return click.option(flag, hidden=True, expose_value=False, callback=warn, **kind)
 
 
-class Seeds(click.ParamType[Sequence[int | str]]):
-    """An inclusive range of seeds A-B, a single seed, or a variation such as 7+1."""
+class SeedRangeType(click.ParamType[Sequence[int | str]]):
+    """Click type for ``--seeds``: an inclusive range such as 1-100, or a single seed.
+
+    It also accepts a fuzzer's variation of a seed, such as "7+1" (variation 1 of seed 7).
+    """
 
     name = "seeds"
 

@@ -11,7 +11,7 @@ import click
     "--pyodide",
     metavar="FOLDER",
     default="",
-    help="Folder of Pyodide; includes the live page in the site.",
+    help="Include the interactive live page, using Pyodide (Python for browsers) from FOLDER.",
 )
 def publish_command(folder: Path, pyodide: str) -> None:
     """Build a website of the manual, database results and labs.
@@ -24,9 +24,9 @@ def publish_command(folder: Path, pyodide: str) -> None:
     $ replication publish site
     $ replication publish site --pyodide node_modules/pyodide
     """
-    from replication.cli.exit_codes import ExitCode, fail
-    from replication.record.site import publish
+    from replication.cli.exit_codes import ExitCode, exit_with_error
+    from replication.record.site import build_site
 
-    if problems := publish(Path.cwd(), folder, pyodide):
-        fail("\n".join(problems), ExitCode.VIOLATED)
+    if problems := build_site(Path.cwd(), folder, pyodide):
+        exit_with_error("\n".join(problems), ExitCode.VIOLATED)
     click.echo(f"Open {folder / 'index.html'}")

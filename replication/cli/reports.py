@@ -66,17 +66,22 @@ def report_command(
     $ replication report runs/20261123T215503Z-leader-crash-1 --fresh
     """
     from replication.cli.compare import print_findings
-    from replication.report.page import picture
-    from replication.report.run_directory import find_one, find_run, read_all, read_findings
+    from replication.report.page import render_overview_svg
+    from replication.report.run_directory import (
+        find_run,
+        find_single_run,
+        read_all_findings,
+        read_findings,
+    )
     from replication.report.summary import summarize
 
     if fresh:
         from replication import api
 
-        findings = [api.analyse(find_one(runs, run))]
+        findings = [api.analyse(find_single_run(runs, run))]
     else:
-        findings = read_all(find_run(runs, run))
+        findings = read_all_findings(find_run(runs, run))
     if svg is not None:
-        one = read_findings(find_one(runs, run))
-        svg.write_text(picture(summarize(one)), encoding="utf-8")
+        one = read_findings(find_single_run(runs, run))
+        svg.write_text(render_overview_svg(summarize(one)), encoding="utf-8")
     print_findings(findings, output, full)

@@ -14,9 +14,9 @@ from replication.cli.options import format_option
 from replication.errors import ConfigError
 from replication.plan.describe import describe
 from replication.plan.load import list_scenarios, new_scenario, scenarios_page
-from replication.plan.metrics import MEASURES, measure_lines, measures_called
-from replication.plan.problems import hint_at
-from replication.plan.reference import all_tables, backend_table, part_of
+from replication.plan.metrics import METRICS, format_metric_list, select_metrics
+from replication.plan.problems import did_you_mean
+from replication.plan.reference import all_reference_tables, backend_reference_table, select_tables
 from replication.protocol import Backend
 
 set_option = click.option(
@@ -45,7 +45,8 @@ def scenarios_command(show_all: bool, output: str) -> None:
     \b
     $ replication scenarios
     Failover:
-      leader-crash        How long are writes down after the leader dies?
+      leader-crash        How long are writes unavailable after the leader
+                          crashes?
     ...
     $ replication scenarios --all
     """
@@ -63,10 +64,10 @@ def scenarios_command(show_all: bool, output: str) -> None:
         for name, question in questions.items():
             click.echo(f"{name:{width}}  {question}")
     else:
-        click.echo(_format_featured(questions))
+        click.echo(_format_featured_scenarios(questions))
 
 
-def _format_featured(questions: Mapping[str, str]) -> str:
+def _format_featured_scenarios(questions: Mapping[str, str]) -> str:
     """Return the featured scenarios under their topics, wrapped to the terminal's width."""
     featured = [name for names in FEATURED_SCENARIOS.values() for name in names]
     width = max(map(len, featured))
@@ -89,8 +90,7 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
 
     \b
     $ replication show leader-crash
-    The leader crashes and comes back
-    How long are writes down after the leader dies?
+    How long are writes unavailable after the leader crashes?
     ...
     """
     from replication.api import load_scenario
@@ -116,9 +116,11 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
     "described",
     metavar="FILE",
     type=click.Path(path_type=Path),
-    help="Instead, write a description of your own cluster, derived from FILE.",
+    help="Write a site file for your own cluster, from a Compose file, pod list or host list.",
 )
-@click.option("--engine", metavar="NAME", help="With --attach: the database, if FILE has several.")
+@click.option(
+    "--engine", metavar="NAME", help="With --attach: which database to test, such as etcd."
+)
 @click.option(
     "--database", is_flag=True, help="Create an adapter for your own database in the folder PATH."
 )
@@ -127,10 +129,11 @@ def new_command(
 ) -> None:
     """Write a new scenario file to start from.
 
-    It runs as it is, and its comments say what to change.
+    The new scenario runs without changes, and its comments explain what you can edit.
 
     With --attach it writes a file for --leader attach:PATH. FILE is a Compose file, the output of
-    `kubectl get pods -o json`, or a list of SSH hosts, one per line. Without a PATH it is printed.
+    `kubectl get pods -o json`, or a list of SSH hosts, one per line. Without PATH, the result
+    is printed.
 
     With --database it writes a folder with one file: an adapter for testing your own database.
 
@@ -145,13 +148,16 @@ def new_command(
     if database and described is not None:
         raise click.UsageError("--attach and --database are mutually exclusive.")
     if described is not None:
-        from replication.engines.attach.discovery import describe
+        from replication.engines.attach.discovery import generate_site_file
 
-        text, use = describe(described, engine), f"run real-crash --leader attach:{path}"
+        text, use = generate_site_file(described, engine), f"run real-crash --leader attach:{path}"
     elif path is None:
         raise click.UsageError("Missing argument 'PATH'.")
     elif database:
-        text, use = _new_database(path), f"run real-crash --side leader --leader {path}:backend"
+        text, use = (
+            _create_adapter_folder(path),
+            f"run real-crash --side leader --leader {path}:backend",
+        )
         path = path / "__init__.py"
     else:
         text, use = new_scenario(path), f"simulate {path}"
@@ -166,7 +172,7 @@ def new_command(
     click.echo(f"wrote {path}; try: replication {use}")
 
 
-def _new_database(path: Path) -> str:
+def _create_adapter_folder(path: Path) -> str:
     """Create the folder of a database adapter, and return the initial text of its module."""
     name = str(path)
     if not name.isidentifier() or iskeyword(name):
@@ -216,50 +222,54 @@ def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None
 def settings_command(part: str | None, output: str) -> None:
     """List all settings of scenarios and systems.
 
-    They are written as in a scenario file, with default and meaning. PART is a table, a system, a
-    key or a metric; "measures" lists all metrics. For a model, such as like:rds, the source of each
-    value is shown. With --format md it prints the whole page scenarios/README.md.
+    Settings are printed in scenario file syntax, each with its default and meaning. PART limits the
+    list to one table, system, key or metric; "measures" lists all metrics. For a model, such as
+    like:rds, the source of each value is shown. --format md prints the whole page
+    scenarios/README.md.
 
     \b
     $ replication settings workload.arrival
     [workload.arrival]     # when operations start
-    # kind = "open"        # open: at a rate; closed: one after the other
-    # rate = "400/s"       # open: operations of all clients together
+    ...
+    # rate = "400/s"       # open: total rate of all clients
     ...
     $ replication settings raft
     $ replication settings measures
     """
     if part and part.startswith(LIKE):
-        click.echo("\n".join(_model(load_backend(part))))
+        click.echo("\n".join(_describe_model(load_backend(part))))
         return
-    tables = all_tables(map(load_backend, installed_backends()))
+    tables = all_reference_tables(map(load_backend, installed_backends()))
     if output == "md":
         click.echo(scenarios_page(tables), nl=False)
         return
-    matching = part_of(tables, part) if part else tables
-    measures = measures_called(part) if part else []
+    matching = select_tables(tables, part) if part else tables
+    measures = select_metrics(part) if part else []
     if part and not matching and not measures:
         names = [name for table in tables for name in (table.path, table.path.rpartition(".")[2])]
         names += [key.name for table in tables for key in table.keys]
-        names += [metric.name for metric in MEASURES]
-        hint = hint_at(part, names) or "; `replication settings` lists everything"
+        names += [metric.name for metric in METRICS]
+        hint = did_you_mean(part, names) or "; `replication settings` lists everything"
         raise ConfigError([f'no table, system, key or metric is named "{part}"{hint}'])
-    parts = [table.lines() for table in matching] + [measure_lines(measures)] * bool(measures)
+    parts = [table.lines() for table in matching] + [format_metric_list(measures)] * bool(measures)
     click.echo("\n\n".join("\n".join(lines) for lines in parts))
 
 
-def _model(backend: Backend) -> Iterator[str]:
-    """Yield the description of a model: its sources, what it omits, and its settings."""
+def _describe_model(backend: Backend) -> Iterator[str]:
+    """Yield lines that describe a product model such as ``like:rds``.
+
+    The lines give the model's sources, the product features that it omits, and its settings.
+    """
     model = backend.model
     assert model is not None, "a like: backend has a model"
     yield f"{backend.title}."
     if model.outage:
-        yield f"Outage after the leader's machine is lost: {model.outage_words}."
+        yield f"Outage after the leader's machine is lost: {model.outage_description}."
         if model.derived:
-            yield "This is not documented, but estimated: its timeouts plus time for an election."
+            yield "This outage is not documented. It is estimated as timeouts plus election time."
     yield f"Source: {model.source}."
     yield f"Not modelled: {model.lacks}."
     if model.original:
         yield f"Measured on the real system: {model.original}"
     yield ""
-    yield from backend_table(backend).lines()
+    yield from backend_reference_table(backend).lines()

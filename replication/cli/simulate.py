@@ -1,4 +1,7 @@
-"""``simulate``: a scenario in virtual time, with every variant, listed value and seed."""
+"""The ``simulate`` command, which runs a scenario in the deterministic simulator.
+
+The scenario runs once for each combination of variant, ``--set`` value and seed.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -6,14 +9,14 @@ from typing import Any
 import click
 
 from replication.analysis.findings import RunFindings
-from replication.batch.sweeps import Choice
-from replication.cli.compare import RUNS_MAX, choices, run_all, run_options
-from replication.cli.options import Workers, together, workers_option
+from replication.batch.sweeps import PlannedRun
+from replication.cli.compare import RUNS_MAX, plan_requested_runs, run_and_report, run_options
+from replication.cli.options import WorkersType, combine_options, workers_option
 from replication.protocol import Family
 
 MANY_NODES = 500  # memory is quadratic: each node tracks every other
-OF_FUZZ = ("vary", "keep_going", "shrink")
-fuzz_options = together(  # hidden options of ``fuzz``, accepted for compatibility
+FUZZ_OPTION_NAMES = ("vary", "keep_going", "shrink")
+fuzz_options = combine_options(  # hidden options of ``fuzz``, accepted for compatibility
     click.option("--vary", type=click.IntRange(min=0), default=0, hidden=True),
     click.option("--keep-going", is_flag=True, hidden=True),
     click.option("--shrink", is_flag=True, hidden=True),
@@ -23,13 +26,15 @@ fuzz_options = together(  # hidden options of ``fuzz``, accepted for compatibili
 @click.command("simulate")
 @run_options
 @click.option(
-    "--side", type=click.Choice([family.value for family in Family]), help="Run this side only."
+    "--side",
+    type=click.Choice([family.value for family in Family]),
+    help="Run only the leader-based or only the leaderless cluster.",
 )
 @click.option(
     "--medians", is_flag=True, help="With --seeds: repeat the scenario instead of fuzzing it."
 )
 @workers_option
-@click.option("--jobs", type=Workers(), hidden=True)  # alias of --workers, for compatibility
+@click.option("--jobs", type=WorkersType(), hidden=True)  # alias of --workers, for compatibility
 @fuzz_options
 def simulate_command(side: str | None, **options: Any) -> None:
     """Run SCENARIO in a deterministic simulation.
@@ -47,7 +52,7 @@ def simulate_command(side: str | None, **options: Any) -> None:
     """
     families = tuple(Family) if side is None else (Family(side),)
     options["workers"] = options.pop("jobs") or options["workers"]
-    misplaced = [f"--{name.replace('_', '-')}" for name in OF_FUZZ if options[name]]
+    misplaced = [f"--{name.replace('_', '-')}" for name in FUZZ_OPTION_NAMES if options[name]]
     if misplaced and options["seeds"] is None:
         raise click.UsageError(f"{', '.join(misplaced)} needs --seeds A-B")
     repeats = [f"--{name}" for name in ("medians", "control") if options[name]]
@@ -57,43 +62,54 @@ def simulate_command(side: str | None, **options: Any) -> None:
         )
     if options["medians"] and options["seeds"] is None:
         raise click.UsageError("--medians needs --seeds A-B")
-    if options["seeds"] is not None and not repeats and (misplaced or _draws(families, options)):
-        from replication.cli.fuzz import fuzz
+    if (
+        options["seeds"] is not None
+        and not repeats
+        and (misplaced or _is_fuzzing_requested(families, options))
+    ):
+        from replication.cli.fuzz import run_fuzzer
 
         click.echo(
             "--seeds starts the fuzzer here, which generates random scenarios; `replication fuzz` "
             "is the command for that. For medians of the scenario itself, add --medians.",
             err=True,
         )
-        fuzz(options["seeds"], families, options)
+        run_fuzzer(options["seeds"], families, options)
 
     from replication import api
-    from replication.maelstrom.simulate import refuse, take_part
+    from replication.maelstrom.simulate import check_plan_supported, uses_external_program
 
-    chosen = choices("simulate", families, options)
+    chosen = plan_requested_runs("simulate", families, options)
     for choice in chosen:
-        refuse(choice.scenario.plan, choice.families)  # before any run begins
+        check_plan_supported(choice.scenario.plan, choice.families)  # before any run begins
     nodes = max(len(choice.scenario.plan.nodes) for choice in chosen)
     if nodes >= MANY_NODES and not options["quiet"]:
         click.echo(f"simulating {nodes:,} nodes takes a minute or more, and about 1 GB", err=True)
-    real = sum(take_part(choice.scenario.plan, choice.families) for choice in chosen)
+    real = sum(uses_external_program(choice.scenario.plan, choice.families) for choice in chosen)
     if real and not options["quiet"]:
         lasts_s = chosen[0].scenario.plan.timing.duration_ns / 1e9
-        click.echo(f"external programs run in real time: at least {real} x {lasts_s:g} s", err=True)
+        click.echo(
+            f"external programs run in real time, so this takes at least {real * lasts_s:g} s",
+            err=True,
+        )
 
-    def run(wave: Sequence[Choice]) -> Iterator[RunFindings]:
+    def run(wave: Sequence[PlannedRun]) -> Iterator[RunFindings]:
         simulations = [
-            api.Virtual(choice.scenario, choice.seed, choice.families, choice.again)
+            api.SimulationRequest(
+                choice.scenario, choice.seed, choice.families, choice.reproduce_command
+            )
             for choice in wave
         ]
         return api.simulate_each(simulations, options["runs"], options["workers"])
 
-    run_all(chosen, run, options)
+    run_and_report(chosen, run, options)
 
 
-def _draws(families: Sequence[Family], options: dict[str, Any]) -> bool:
+def _is_fuzzing_requested(families: Sequence[Family], options: dict[str, Any]) -> bool:
     """Return whether ``--seeds`` asks for fuzzing rather than for repeats of the scenario."""
     if isinstance(options["seeds"][0], str) or len(options["seeds"]) > RUNS_MAX:
         return True  # a variation, or more runs than fit on one page
-    first, *_ = choices("simulate", families, {**options, "seeds": options["seeds"][:1]})
+    first, *_ = plan_requested_runs(
+        "simulate", families, {**options, "seeds": options["seeds"][:1]}
+    )
     return "swarm" in first.scenario.plan.scenario

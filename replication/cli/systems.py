@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from replication.cli.options import listed_names
+from replication.cli.options import parse_system_names
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -12,7 +12,9 @@ if TYPE_CHECKING:
 
 @click.command("systems")
 @click.option("--get", "names", metavar="NAMES", help="Download real databases; needs no root.")
-@click.option("--newest", is_flag=True, help="With --get: the newest releases, from conda-forge.")
+@click.option(
+    "--newest", is_flag=True, help="With --get: download the newest releases, from conda-forge."
+)
 def systems_command(names: str | None, newest: bool) -> None:
     """List the systems to compare, and which are installed.
 
@@ -20,7 +22,7 @@ def systems_command(names: str | None, newest: bool) -> None:
     like:etcd` shows the source of each value.
 
     --get downloads databases into ~/.cache, with apt or Maven as set up on this machine. Nothing
-    is downloaded without it.
+    is downloaded without --get.
 
     With --newest it takes PostgreSQL and Redis from conda-forge, with micromamba, mamba or conda as
     set up on this machine.
@@ -35,16 +37,16 @@ def systems_command(names: str | None, newest: bool) -> None:
     if names is None and newest:
         raise click.UsageError("--newest needs --get, as in: --get redis --newest")
     if names is None:
-        _list(Console())
+        _print_systems(Console())
         return
-    for name in listed_names(names):
-        _get(name, newest, Console())
+    for name in parse_system_names(names):
+        _download_database(name, newest, Console())
 
 
-def _list(console: "Console") -> None:
+def _print_systems(console: "Console") -> None:
     from rich.table import Table
 
-    from replication.backends.models import models
+    from replication.backends.models import load_models
     from replication.backends.registry import LIKE, installed_backends, load_backend
     from replication.engines.install import packages
     from replication.protocol import Family
@@ -61,8 +63,8 @@ def _list(console: "Console") -> None:
                 table.add_row(backend.name, backend.title, "built in")
                 continue
             package = backend.engine.package
-            place = packages.find(backend.name, package)
-            status = f"installed, {packages.version(package, place) or 'version unknown'}"
+            place = packages.find_installation(backend.name, package)
+            status = f"installed, {packages.detect_version(package, place) or 'version unknown'}"
             if place.missing:
                 status = f"replication systems --get {backend.name}"
             real = f"{backend.title} (real database)"
@@ -72,14 +74,14 @@ def _list(console: "Console") -> None:
         leads = family is Family.LEADER
         for heading in ("model", "modelled on", *(["outage after a crash"] if leads else [])):
             table.add_column(heading)
-        for name, model in models().items():
+        for name, model in load_models().items():
             if load_backend(model.backend).family is family:
-                outage = [model.outage_words] if leads else []
+                outage = [model.outage_description] if leads else []
                 table.add_row(f"{LIKE}{name}", model.system, *outage)
         console.print(table)
 
 
-def _get(name: str, newest: bool, console: "Console") -> None:
+def _download_database(name: str, newest: bool, console: "Console") -> None:
     from rich.progress import Progress
 
     from replication.backends.registry import load_backend
@@ -90,23 +92,23 @@ def _get(name: str, newest: bool, console: "Console") -> None:
     if backend.engine is None:
         raise ConfigError([f"{name} is built in: there is nothing to download"])
     package = backend.engine.package
-    missing = {} if newest else packages.to_fetch(backend.name, package)
+    missing = {} if newest else packages.packages_to_download(backend.name, package)
     if not missing and not newest:
         console.print(f"{backend.title} is already installed.")
         return
     with Progress(console=console, transient=True, disable=not console.is_terminal) as progress:
         if newest:
             task = progress.add_task("", total=2)
-            for step in packages.fetch_newest(backend.name, package):
+            for step in packages.download_newest_release(backend.name, package):
                 progress.update(task, description=step, advance=1)
         for component, needed in missing.items():
-            debian = packages.debian_packages(component, needed)
-            task = progress.add_task("", total=packages.steps(needed, debian))
-            for step in packages.fetch(component, needed, debian):
+            debian = packages.missing_debian_packages(component, needed)
+            task = progress.add_task("", total=packages.count_download_steps(needed, debian))
+            for step in packages.download_package(component, needed, debian):
                 progress.update(task, description=step, advance=1)
-    place = packages.find(backend.name, package)
+    place = packages.find_installation(backend.name, package)
     console.print(
-        f"{backend.title} {packages.version(package, place)} is installed in {place.root}."
+        f"{backend.title} {packages.detect_version(package, place)} is installed in {place.root}."
     )
     side = backend.family.value
     console.print(f"Try it: replication run real-crash --side {side} --{side} {name}")

@@ -16,31 +16,39 @@ class _Suspicion:
     timeouts: int
 
 
-class Suspicions:
-    """The nodes that one client suspects."""
+class FailureDetector:
+    """Tracks the nodes that one client avoids for a while because they timed out."""
 
     def __init__(self) -> None:
-        self._of: dict[NodeId, _Suspicion] = {}
+        self._suspicions: dict[NodeId, _Suspicion] = {}
 
     def suspect(self, now_ns: int, node: NodeId, term: int) -> None:
-        """Note that ``node`` did not answer; the client knows ``term``."""
-        before = self._of.get(node)
+        """Suspect ``node`` after a timeout, for a period that doubles with each timeout.
+
+        ``term`` is the latest leader term that the client knows.
+        """
+        before = self._suspicions.get(node)
         timeouts = 1 if before is None else before.timeouts + 1
         lasting_ns = min(SUSPICION_NS << (timeouts - 1), SUSPICION_NS_MAX)
-        self._of[node] = _Suspicion(now_ns + lasting_ns, now_ns + SUSPICION_NS, term, timeouts)
+        self._suspicions[node] = _Suspicion(
+            now_ns + lasting_ns, now_ns + SUSPICION_NS, term, timeouts
+        )
 
     def clear(self, node: NodeId) -> None:
-        """Note that ``node`` has answered."""
-        self._of.pop(node, None)
+        """Stop suspecting ``node``, because it has answered."""
+        self._suspicions.pop(node, None)
 
-    def avoids(self, now_ns: int, node: NodeId) -> bool:
-        """Whether to try other nodes before ``node``."""
-        suspicion = self._of.get(node)
+    def is_suspected(self, now_ns: int, node: NodeId) -> bool:
+        """Return whether ``node`` timed out recently, so that others should be tried first."""
+        suspicion = self._suspicions.get(node)
         return suspicion is not None and suspicion.until_ns > now_ns
 
-    def doubts_hint(self, now_ns: int, node: NodeId, term: int) -> bool:
-        """Whether to ignore, for now, a hint that names ``node`` as leader in ``term``."""
-        suspicion = self._of.get(node)
+    def should_ignore_hint(self, now_ns: int, node: NodeId, term: int) -> bool:
+        """Return whether to ignore a redirect to ``node`` because it has just timed out.
+
+        A redirect whose ``term`` is later than the term known at the timeout is never ignored.
+        """
+        suspicion = self._suspicions.get(node)
         return (
             suspicion is not None and suspicion.term >= term and suspicion.hints_until_ns > now_ns
         )

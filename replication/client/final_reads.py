@@ -1,8 +1,11 @@
-"""The final reads of every key after healing, retried for keys without a response. Pure."""
+"""Plans the final reads, which read every key back after all faults have healed.
+
+Keys whose read failed are read again. This module does no I/O.
+"""
 
 from collections.abc import Collection, Container, Iterable, Sequence
 
-from replication.client.requests import level
+from replication.client.requests import parse_consistency
 from replication.client.session import Session
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
@@ -11,15 +14,16 @@ from replication.protocol import Family, NodeId
 from replication.v1 import storage_pb2
 
 READERS = 8
-TURNS = 3  # attempts to get an answer for a key
+ATTEMPTS_MAX = 3  # attempts to get an answer for a key
 
-Work = list[tuple[Session, list[PlannedOperation]]]
+ReadAssignments = list[tuple[Session, list[PlannedOperation]]]
 
 
-def unanswered(keys: Iterable[str], operations: Iterable[Operation]) -> list[str]:
-    """Return the ``keys`` that have not been read back yet.
+def unread_keys(keys: Iterable[str], operations: Iterable[Operation]) -> list[str]:
+    """Return the ``keys`` that have no successful final read in ``operations`` yet.
 
-    A read of all replicas is rejected whenever a failure detector wrongly suspects one.
+    Final reads can fail even in a healthy cluster: a read of all replicas is rejected whenever a
+    failure detector wrongly suspects one.
     """
     answered = {
         operation.key
@@ -29,15 +33,19 @@ def unanswered(keys: Iterable[str], operations: Iterable[Operation]) -> list[str
     return [key for key in keys if key not in answered]
 
 
-def readers(
+def assign_final_reads_to_clients(
     plan: Plan,
     family: Family,
     nodes: Sequence[NodeId],
     offered: Collection[storage_pb2.Consistency.ValueType],
     keys: Sequence[str],
-    turn: int,
-) -> Work:
-    """Return readers that share ``keys`` and start at different nodes; attempts count from 0."""
+    attempt: int,
+) -> ReadAssignments:
+    """Divide the final reads of ``keys`` among clients that start at different nodes.
+
+    Returns each client's session with its planned reads. ``attempt`` is the zero-based number of
+    this pass over the keys, and ``offered`` has the consistency levels that the backend supports.
+    """
     key_count = len(plan.keys())
     work = []
     for number in range(min(READERS, len(keys))):
@@ -48,23 +56,25 @@ def readers(
         )
         session = Session(client, family, nodes, plan.timing.operation_timeout_ns)
         own_keys = keys[number::READERS]
-        work.append((session, reads(client.name, own_keys, offered, 1 + turn * key_count)))
+        work.append((session, plan_reads(client.name, own_keys, offered, 1 + attempt * key_count)))
     return work
 
 
-def reads(
+def plan_reads(
     client: str,
     keys: Sequence[str],
     offered: Container[storage_pb2.Consistency.ValueType],
-    first: int = 1,
+    first_sequence: int = 1,
 ) -> list[PlannedOperation]:
-    """Return one read of every key, at the strictest of the levels ``offered``.
+    """Plan one read of each key, at the strictest consistency level in ``offered``.
 
-    Leaderless reads query ALL replicas, so a write that survives anywhere is not lost, and
-    differences are repaired. LINEARIZABLE there queries a majority and repairs nothing. A backend
-    that offers neither level is read at its default.
+    Leaderless clusters are read at level ALL, which finds a write that survives on any replica and
+    repairs differences. At LINEARIZABLE they would query only a majority and repair nothing. A
+    backend that offers neither level is read at its default.
     """
-    strictest = next((name for name in ("all", "linearizable") if level(name) in offered), None)
+    strictest = next(
+        (name for name in ("all", "linearizable") if parse_consistency(name) in offered), None
+    )
     return [
         PlannedOperation(
             client=client,
@@ -74,5 +84,5 @@ def reads(
             key=key,
             consistency=strictest,
         )
-        for sequence, key in enumerate(keys, first)
+        for sequence, key in enumerate(keys, first_sequence)
     ]

@@ -1,4 +1,4 @@
-"""The gRPC transport for the attempts that ``session`` decides on.
+"""The gRPC transport that sends a client session's requests to the nodes.
 
 ``Pipelines`` is for workloads: one stream to each node, shared by all clients of a process.
 Operations submitted in one iteration of the event loop, or while a message is being written, are
@@ -20,17 +20,17 @@ import grpc.aio
 from google.rpc import error_details_pb2
 from grpc_status import rpc_status
 
-from replication.client.session import Attempt, Finished, Session, Sink, Wait
+from replication.client.session import Attempt, AttemptSink, FinishedOperation, Session, Wait
 from replication.errors import (
     ERROR_DOMAIN,
     Indefinite,
     OperationError,
     Unreachable,
-    operation_error,
+    decode_operation_error,
 )
 from replication.history import Phase
-from replication.host.config import MESSAGE_BYTES_MAX, host_and_port
-from replication.node.messages import numbered, result_of
+from replication.host.config import MESSAGE_BYTES_MAX, split_address
+from replication.node.messages import unpack_result, wrap_request
 from replication.plan.model import PlannedOperation
 from replication.protocol import SECOND_NS, NodeId, StorageResponse
 from replication.v1 import storage_pb2, storage_pb2_grpc
@@ -72,14 +72,14 @@ _NANOSECONDS_PER_MS = 1_000_000
 
 
 class Pipeline:
-    """The stream to one node, which reconnects until it is closed."""
+    """A gRPC stream that carries batched requests to one node and reconnects if it breaks."""
 
     def __init__(self, node: NodeId, address: str) -> None:
-        """Needs a running loop; begins to connect at once."""
+        """Start connecting to the node in the background. Requires a running event loop."""
         self.node = node
         self._address = address
         self._opened = asyncio.Event()
-        self._number = 0
+        self._last_number = 0
         self._queue: list[storage_pb2.PipelineOperation] = []
         self._queued_ns = 0  # when the oldest queued operation was submitted
         self._value_bytes = 0  # in the queue
@@ -87,11 +87,11 @@ class Pipeline:
         self.requests: deque[tuple[int, int]] = deque(maxlen=DELAYS_MAX)
         self.replies: deque[tuple[int, int]] = deque(maxlen=DELAYS_MAX)
         # Queued or sent attempts by number, each with the deadline for the node's response.
-        self._waiting: dict[int, tuple[Sink, Attempt, int]] = {}
+        self._pending_attempts: dict[int, tuple[AttemptSink, Attempt, int]] = {}
         self._writable: asyncio.Future[None] | None = None  # the writer waits for work
-        self._task = asyncio.get_running_loop().create_task(self._run())
+        self._task = asyncio.get_running_loop().create_task(self._maintain_stream())
 
-    async def opened(self) -> None:
+    async def wait_until_open(self) -> None:
         """Wait until the stream is open."""
         opening = asyncio.ensure_future(self._opened.wait())
         await asyncio.wait((opening, self._task), return_when=asyncio.FIRST_COMPLETED)
@@ -99,21 +99,21 @@ class Pipeline:
         if self._task.done():
             self._task.result()
 
-    def submit(self, attempt: Attempt, sink: Sink) -> bool:
-        """Send ``attempt`` soon; False when there is no connection, and then nothing is sent.
+    def submit(self, attempt: Attempt, sink: AttemptSink) -> bool:
+        """Queue ``attempt`` for sending; return False, and send nothing, if not connected.
 
-        Otherwise the sink gets exactly one result, unless the node never answers.
+        For a queued attempt, ``sink`` gets exactly one result, unless the node never answers.
         """
         if not self._opened.is_set():
             return False
-        self._number = number = self._number + 1
-        operation = numbered(number, attempt.request)
+        self._last_number = number = self._last_number + 1
+        operation = wrap_request(number, attempt.request)
         now_ns = time.monotonic_ns()
         if not self._queue:
             self._queued_ns = now_ns
         self._queue.append(operation)
         self._value_bytes += _value_bytes(operation)
-        self._waiting[number] = (sink, attempt, now_ns + attempt.node_timeout_ns)
+        self._pending_attempts[number] = (sink, attempt, now_ns + attempt.node_timeout_ns)
         if self._writable is not None:
             self._writable.set_result(None)
             self._writable = None
@@ -125,25 +125,27 @@ class Pipeline:
         with contextlib.suppress(asyncio.CancelledError):
             await self._task
 
-    async def _run(self) -> None:
+    async def _maintain_stream(self) -> None:
         while True:
-            if await _listens(self._address):
+            if await _is_listening(self._address):
                 # A new channel connects at once; one that was refused would first back off.
                 async with open_channel(self._address) as channel:
-                    if await _connected(channel):
-                        await self._serve(storage_pb2_grpc.StorageServiceStub(channel).Pipeline())
+                    if await _wait_for_connection(channel):
+                        await self._run_stream(
+                            storage_pb2_grpc.StorageServiceStub(channel).Pipeline()
+                        )
             # Avoid a busy loop if the server rejects every stream.
             await asyncio.sleep(RECONNECT_S)
 
-    async def _serve(self, call: "PipelineCall") -> None:
+    async def _run_stream(self, call: "PipelineCall") -> None:
         """Use one stream until it breaks, then fail the outstanding attempts."""
         self._opened.set()
-        writer = asyncio.get_running_loop().create_task(self._write(call))
+        writer = asyncio.get_running_loop().create_task(self._write_batches(call))
         code = "UNAVAILABLE"
         try:
             while (response := await call.read()) is not grpc.aio.EOF:
                 assert isinstance(response, storage_pb2.PipelineResponse)
-                self._take(response)
+                self._on_response(response)
         except grpc.aio.AioRpcError as error:
             code = error.code().name
         finally:
@@ -151,11 +153,11 @@ class Pipeline:
             writer.cancel()
             await asyncio.wait((writer,))
             call.cancel()
-            self._broken(code)
+            self._fail_pending_attempts(code)
         if not writer.cancelled():
             writer.result()
 
-    async def _write(self, call: "PipelineCall") -> None:
+    async def _write_batches(self, call: "PipelineCall") -> None:
         try:
             while True:
                 if not self._queue:
@@ -172,42 +174,45 @@ class Pipeline:
             self._writable = None
 
     def _next_batch(self) -> list[storage_pb2.PipelineOperation]:
-        """Dequeue the operations for the next message. Those past their deadline fail unsent."""
+        """Dequeue the operations for the next message; fail those whose deadline has passed."""
         batch, self._queue = self._queue, []
         if self._value_bytes > BATCH_BYTES_MAX:
-            batch, self._queue = _split(batch)
+            batch, self._queue = _split_batch(batch)
         self._value_bytes = sum(_value_bytes(queued) for queued in self._queue)
         now_ns = time.monotonic_ns()
         in_time = []
         for operation in batch:
-            sink, attempt, until_ns = self._waiting[operation.number]
+            sink, attempt, until_ns = self._pending_attempts[operation.number]
             timeout_ms = (until_ns - now_ns) // _NANOSECONDS_PER_MS
             if timeout_ms > 0:
                 operation.timeout_ms = timeout_ms
                 in_time.append(operation)
             else:
-                del self._waiting[operation.number]
-                sink.answered(attempt, Unreachable(self.node))
+                del self._pending_attempts[operation.number]
+                sink.on_result(attempt, Unreachable(self.node))
         return in_time
 
-    def _take(self, response: storage_pb2.PipelineResponse) -> None:
+    def _on_response(self, response: storage_pb2.PipelineResponse) -> None:
         self.replies.append((response.left_ns, time.monotonic_ns()))
         for result in response.results:
-            pending = self._waiting.pop(result.number, None)
+            pending = self._pending_attempts.pop(result.number, None)
             if pending is not None:
                 sink, attempt, _ = pending
-                sink.answered(attempt, result_of(result))
+                sink.on_result(attempt, unpack_result(result))
 
-    def _broken(self, code: str) -> None:
-        """Fail all attempts: unsent ones as ``Unreachable``, the others as ``Indefinite``."""
+    def _fail_pending_attempts(self, code: str) -> None:
+        """Fail all pending attempts after the stream broke with the gRPC status ``code``.
+
+        Unsent attempts fail as ``Unreachable``. Sent ones fail as ``Indefinite`` (outcome unknown).
+        """
         unsent = {operation.number for operation in self._queue}
         self._queue, self._value_bytes = [], 0
-        waiting, self._waiting = self._waiting, {}
+        waiting, self._pending_attempts = self._pending_attempts, {}
         for number, (sink, attempt, _) in waiting.items():
             if number in unsent:
-                sink.answered(attempt, Unreachable(self.node))
+                sink.on_result(attempt, Unreachable(self.node))
             else:
-                sink.answered(attempt, Indefinite(code, f"the connection to {self.node} broke"))
+                sink.on_result(attempt, Indefinite(code, f"the connection to {self.node} broke"))
 
 
 def _value_bytes(operation: storage_pb2.PipelineOperation) -> int:
@@ -215,10 +220,13 @@ def _value_bytes(operation: storage_pb2.PipelineOperation) -> int:
     return len(operation.put.value) or len(operation.compare_and_set.value)
 
 
-def _split(
+def _split_batch(
     queue: list[storage_pb2.PipelineOperation],
 ) -> tuple[list[storage_pb2.PipelineOperation], list[storage_pb2.PipelineOperation]]:
-    """Split the queue into the next message's operations, at least one, and the rest."""
+    """Split ``queue`` into the operations that fit into one message, and the rest.
+
+    The first part has at least one operation, however large it is.
+    """
     size = 0
     for count, operation in enumerate(queue):
         size += _value_bytes(operation)
@@ -228,25 +236,33 @@ def _split(
 
 
 class Pipelines:
-    """One ``Pipeline`` to each node, for all clients of this process."""
+    """One gRPC request stream (``Pipeline``) to each node, shared by this process's clients."""
 
     def __init__(self, endpoints: Mapping[NodeId, str]) -> None:
-        """Needs a running loop; begins to connect at once. See ``Pipeline``."""
-        self._links = {node: Pipeline(node, address) for node, address in endpoints.items()}
+        """Start connecting to all nodes in the background. Requires a running event loop."""
+        self._pipelines = {node: Pipeline(node, address) for node, address in endpoints.items()}
 
-    async def opened(self, timeout_s: float, nodes: Iterable[NodeId] | None = None) -> None:
-        """Wait until ``nodes`` are connected, by default all; raise TimeoutError if too late."""
+    async def wait_until_open(
+        self, timeout_s: float, nodes: Iterable[NodeId] | None = None
+    ) -> None:
+        """Wait until the streams to ``nodes`` (default: all nodes) are connected.
+
+        Raises TimeoutError if that takes longer than ``timeout_s``.
+        """
         async with asyncio.timeout(timeout_s):
-            for node in self._links if nodes is None else nodes:
-                await self._links[node].opened()
+            for node in self._pipelines if nodes is None else nodes:
+                await self._pipelines[node].wait_until_open()
 
-    def submit(self, attempt: Attempt, sink: Sink) -> bool:
-        """Send ``attempt`` to its node soon; False when it is not connected: nothing is sent."""
-        return self._links[attempt.node].submit(attempt, sink)
+    def submit(self, attempt: Attempt, sink: AttemptSink) -> bool:
+        """Queue ``attempt`` for its node; return False, and send nothing, if not connected."""
+        return self._pipelines[attempt.node].submit(attempt, sink)
 
     def delays(self, zero_ns: int) -> dict[str, list[tuple[int, int]]]:
-        """Return the delays to and from the nodes as (begin, end), relative to ``zero_ns``."""
-        links = self._links.values()
+        """Return the sampled delays of client messages, under the keys "request" and "reply".
+
+        Each delay is a pair of begin and end time, in nanoseconds since ``zero_ns``.
+        """
+        links = self._pipelines.values()
         by_leg = {
             "request": [span for link in links for span in link.requests],
             "reply": [span for link in links for span in link.replies],
@@ -258,12 +274,12 @@ class Pipelines:
 
     async def close(self) -> None:
         """Close all streams; the outcome of outstanding attempts is unknown."""
-        for link in self._links.values():
+        for link in self._pipelines.values():
             await link.close()
 
 
 class UnaryClient:
-    """Performs whole operations of one session by unary calls."""
+    """A client that runs operations, including their retries, with one gRPC call per attempt."""
 
     def __init__(self, endpoints: Mapping[NodeId, str]) -> None:
         self._endpoints = dict(endpoints)
@@ -271,12 +287,15 @@ class UnaryClient:
 
     async def run(
         self, session: Session, planned: PlannedOperation
-    ) -> tuple[Finished, StorageResponse | None]:
-        """Perform one operation to its end; return it, and the response when there was one."""
+    ) -> tuple[FinishedOperation, StorageResponse | None]:
+        """Run one operation, with retries, until it succeeds or finally fails.
+
+        Returns the finished operation and the node's response. The response is None on failure.
+        """
         result: StorageResponse | OperationError | None = None
-        step: Attempt | Wait | Finished
+        step: Attempt | Wait | FinishedOperation
         step = session.begin(time.monotonic_ns(), planned, index=0, phase=Phase.LOAD)
-        while not isinstance(step, Finished):
+        while not isinstance(step, FinishedOperation):
             if isinstance(step, Wait):
                 await asyncio.sleep((step.until_ns - time.monotonic_ns()) / SECOND_NS)
                 step = session.resume(time.monotonic_ns())
@@ -284,7 +303,7 @@ class UnaryClient:
             result = await self.perform(step)
             now_ns = time.monotonic_ns()
             timed_out = isinstance(result, Indefinite) and result.code == "DEADLINE_EXCEEDED"
-            step = session.timed_out(now_ns) if timed_out else session.answered(now_ns, result)
+            step = session.on_timeout(now_ns) if timed_out else session.on_result(now_ns, result)
         return step, None if isinstance(result, OperationError) else result
 
     async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
@@ -296,7 +315,7 @@ class UnaryClient:
         timeout_s = (attempt.deadline_ns - time.monotonic_ns()) / SECOND_NS
         try:
             async with asyncio.timeout(timeout_s):
-                if not await _connected(channel):
+                if not await _wait_for_connection(channel):
                     await self._channels.pop(node).close()  # so the next attempt skips its backoff
                     return Unreachable(node)
         except TimeoutError:
@@ -308,7 +327,7 @@ class UnaryClient:
             response: StorageResponse = await method(attempt.request, timeout=node_timeout_s)
             return response
         except grpc.aio.AioRpcError as error:
-            return error_of_call(error)
+            return decode_rpc_error(error)
 
     async def close(self) -> None:
         for channel in self._channels.values():
@@ -316,18 +335,18 @@ class UnaryClient:
         self._channels.clear()
 
 
-async def _listens(address: str) -> bool:
+async def _is_listening(address: str) -> bool:
     """Return whether ``address`` accepts TCP connections, at a tenth of the cost of using gRPC."""
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_MS / 1000):
-            _, writer = await asyncio.open_connection(*host_and_port(address))
+            _, writer = await asyncio.open_connection(*split_address(address))
     except OSError:
         return False
     writer.close()
     return True
 
 
-async def _connected(channel: grpc.aio.Channel) -> bool:
+async def _wait_for_connection(channel: grpc.aio.Channel) -> bool:
     """Return True once the channel is connected, False as soon as the connection is refused.
 
     A call on a channel that is not connected fails with the same status as one that broke half way;
@@ -342,8 +361,11 @@ async def _connected(channel: grpc.aio.Channel) -> bool:
     return True
 
 
-def error_of_call(error: grpc.aio.AioRpcError) -> OperationError:
-    """Return the error that a call's rich details carry; without them it is indefinite."""
+def decode_rpc_error(error: grpc.aio.AioRpcError) -> OperationError:
+    """Convert a failed gRPC call to the OperationError encoded in its status details.
+
+    Without such details the result is ``Indefinite``: the operation's outcome is unknown.
+    """
     try:
         status = rpc_status.from_call(error)
     except ValueError:  # the details contradict the status: trust neither
@@ -351,5 +373,5 @@ def error_of_call(error: grpc.aio.AioRpcError) -> OperationError:
     for detail in () if status is None else status.details:
         info = error_details_pb2.ErrorInfo()
         if detail.Unpack(info) and info.domain == ERROR_DOMAIN:
-            return operation_error(info.reason, error.details() or "", info.metadata)
+            return decode_operation_error(info.reason, error.details() or "", info.metadata)
     return Indefinite(error.code().name, error.details() or "")

@@ -1,4 +1,4 @@
-"""Builds the request of a planned operation, and records the response in the history. Pure.
+"""Builds requests from planned operations, and records responses in the history. No I/O.
 
 Counters, sets and lists are client-side interpretations of plain values, unless the store applies
 updates itself (``PlannedOperation.applied``). A counter is a number; a set is its elements, sorted
@@ -14,13 +14,13 @@ from dataclasses import dataclass, replace
 from replication.errors import NothingRead
 from replication.history import Operation, OperationKind, SeenVersion
 from replication.plan.model import PlannedOperation, Update
-from replication.plan.pairs import shifted
-from replication.plan.transfers import moved
+from replication.plan.pairs import next_on_call_value
+from replication.plan.transfers import apply_balance_change
 from replication.protocol import Family, StorageRequest, StorageResponse, level_name
 from replication.v1 import storage_pb2
 
 # A carried context may cover more ids than are listed: older ones are reachable through the
-# ``based_on`` of the client's own newest write, which is always in the list.
+# ``superseded_write_ids`` of the client's own newest write, which is always in the list.
 COVERED_IDS_MAX = 64
 
 _LEVELS = {level_name(value): value for value in storage_pb2.Consistency.values()}
@@ -33,32 +33,34 @@ _UPDATES = {Update.COUNT: storage_pb2.UPDATE_INCREMENT, Update.ADD: storage_pb2.
 
 
 @dataclass(slots=True)
-class Carried:
+class CausalContext:
     """A client's causal context for one key, and the write ids it is known to cover."""
 
     context: bytes
     covers: tuple[str, ...]  # "client:sequence", oldest first
 
 
-NOTHING_CARRIED = Carried(b"", ())
+EMPTY_CONTEXT = CausalContext(b"", ())
 
 
-def level(name: str | None) -> storage_pb2.Consistency.ValueType:
-    """Return the level called ``name`` ("quorum"); None is the default of the cluster.
+def parse_consistency(name: str | None) -> storage_pb2.Consistency.ValueType:
+    """Return the consistency level called ``name``, such as "quorum".
+
+    If ``name`` is None, the level is left unspecified and the cluster uses its default.
 
     An unknown name is a bug: scenarios and command lines are validated earlier.
     """
     return storage_pb2.CONSISTENCY_UNSPECIFIED if name is None else _LEVELS[name]
 
 
-def write_id(planned: PlannedOperation) -> str:
-    """Return the id of a planned write in the history's format."""
+def format_write_id(planned: PlannedOperation) -> str:
+    """Return the id of a planned write as "client:sequence", the form used in the history."""
     return f"{planned.client}:{planned.sequence}"
 
 
 def build_request(planned: PlannedOperation, family: Family, context: bytes) -> StorageRequest:
     """Return the request for ``planned``. R and W are sent only to leaderless clusters."""
-    consistency = level(planned.consistency)
+    consistency = parse_consistency(planned.consistency)
     replicas = planned.replicas if family is Family.LEADERLESS else 0
     if planned.kind is OperationKind.GET:
         return storage_pb2.GetRequest(key=planned.key, consistency=consistency, r=replicas)
@@ -92,10 +94,10 @@ def build_request(planned: PlannedOperation, family: Family, context: bytes) -> 
 _WITH_CONTEXT = storage_pb2.PutResponse | storage_pb2.DeleteResponse
 
 
-def record_response(operation: Operation, response: StorageResponse, asked: str) -> None:
-    """Copy the response of the contacted node into ``operation``."""
+def record_response(operation: Operation, response: StorageResponse, contacted_node: str) -> None:
+    """Record in ``operation`` which nodes served it and which versions it read or wrote."""
     served = response.served
-    operation.node = served.node or asked
+    operation.node = served.node or contacted_node
     operation.term = served.term or None
     operation.log_index = served.log_index or None
     for replica in served.replicas:
@@ -103,50 +105,58 @@ def record_response(operation: Operation, response: StorageResponse, asked: str)
         if replica.fallback:
             operation.fallbacks.append(replica.node)
     if isinstance(response, storage_pb2.GetResponse):
-        operation.seen = [seen_version(version) for version in response.versions]
+        operation.seen = [to_seen_version(version) for version in response.versions]
     elif isinstance(response, _WITH_CONTEXT) and response.HasField("dot"):
-        operation.dot = dot_text(response.dot)
+        operation.dot = format_dot(response.dot)
 
 
-def carried_after(
-    operation: Operation, response: StorageResponse, carried: Carried
-) -> Carried | None:
-    """Return the new context that the client carries for the key; None leaves the old one.
+def context_after_response(
+    operation: Operation, response: StorageResponse, carried: CausalContext
+) -> CausalContext | None:
+    """Return the client's causal context for the key after a successful operation.
 
-    A read replaces it: the context covers what was seen. A write adds itself to what it carried
-    (storage.proto, PutResponse), so a blind write leaves a context that covers only itself.
+    Returns None if this type of response has no context, so the client keeps its old one. After a
+    read, the context covers the versions that were read. After a write, it covers the write and
+    ``carried``, the context sent with it (storage.proto, PutResponse). So a blind write leaves a
+    context that covers only itself.
     """
     if not isinstance(response, storage_pb2.GetResponse | _WITH_CONTEXT):
         return None
     if not response.context:
-        return NOTHING_CARRIED
+        return EMPTY_CONTEXT
     if isinstance(response, storage_pb2.GetResponse):
-        return Carried(response.context, tuple(version.write_id for version in operation.seen))
+        return CausalContext(
+            response.context, tuple(version.write_id for version in operation.seen)
+        )
     assert operation.write_id is not None, "a write has an id"
     covers = (*carried.covers, operation.write_id)
-    return Carried(response.context, covers[-COVERED_IDS_MAX:])
+    return CausalContext(response.context, covers[-COVERED_IDS_MAX:])
 
 
 @dataclass(slots=True)
-class Known:
-    """The live values and the writes of a key that a client knows of."""
+class KnownKeyState:
+    """The values of a key as a client last read or wrote them, with the ids of their writes."""
 
     values: tuple[str, ...]
     write_ids: tuple[str, ...]
 
 
-def known_after(operation: Operation) -> Known:
-    """Return the client's knowledge of a key after an ok operation."""
+def known_key_state_after_operation(operation: Operation) -> KnownKeyState:
+    """Return the values and write ids that the client knows after a successful operation."""
     if operation.kind is OperationKind.GET:
         live = (version.value or "" for version in operation.seen if not version.tombstone)
-        return Known(tuple(live), tuple(version.write_id for version in operation.seen))
+        return KnownKeyState(tuple(live), tuple(version.write_id for version in operation.seen))
     assert operation.write_id is not None, "a write has an id"
     values = () if operation.kind is OperationKind.DELETE else (operation.value or "",)
-    return Known(values, (operation.write_id,))
+    return KnownKeyState(values, (operation.write_id,))
 
 
-def based_on(planned: PlannedOperation, carried: Carried, known: Known | None) -> list[str]:
-    """Return the writes that this one knowingly replaces: those that its context covers.
+def superseded_write_ids(
+    planned: PlannedOperation, carried: CausalContext, known: KnownKeyState | None
+) -> list[str]:
+    """Return the ids of the earlier writes that the write ``planned`` knowingly replaces.
+
+    These include the writes covered by ``carried``, the causal context sent with it.
 
     A read-modify-write also replaces the writes that the client has read, whether or not the store
     returns contexts. A compare-and-set that expects the value its client knows replaces the write
@@ -162,42 +172,48 @@ def based_on(planned: PlannedOperation, carried: Carried, known: Known | None) -
     return list(dict.fromkeys(write_ids))
 
 
-def seen_version(version: storage_pb2.Version) -> SeenVersion:
+def to_seen_version(version: storage_pb2.Version) -> SeenVersion:
     """Convert one version of a response to the history's form."""
     identity = version.write_id
     return SeenVersion(
         write_id=f"{identity.client_id}:{identity.sequence}",
         tombstone=version.tombstone,
-        dot=dot_text(version.dot) if version.HasField("dot") else None,
+        dot=format_dot(version.dot) if version.HasField("dot") else None,
         value=None if version.tombstone else version.value.decode(errors="replace"),
         timestamp_ns=version.timestamp_ns or None,
     )
 
 
-def dot_text(dot: storage_pb2.Dot) -> str:
-    """Return a dot in the history's format."""
+def format_dot(dot: storage_pb2.Dot) -> str:
+    """Return a dot (a version's unique id) as "actor:counter", the form used in the history."""
     return f"{dot.actor}:{dot.counter}"
 
 
 SEPARATOR = ","
 
 
-def derived(
-    planned: PlannedOperation, values: Sequence[str] | None, beside: Sequence[str] | None = None
+def complete_operation_from_reads(
+    planned: PlannedOperation,
+    values: Sequence[str] | None,
+    other_key_values: Sequence[str] | None = None,
 ) -> tuple[PlannedOperation, NothingRead | None]:
-    """Complete ``planned`` from the ``values`` that the client has read (None: no read result).
+    """Fill in the parts of a planned operation that depend on the client's previous read.
 
-    The last argument has the values of a second key that the update depends on
-    (``PlannedOperation.beside``). An operation that cannot be derived is returned unchanged, with
-    the error.
+    These parts are the new value of a read-modify-write and the expected value of a
+    compare-and-set. ``values`` are the key's values as last read, or None without a successful
+    read. ``other_key_values`` are those of a second key that the update depends on
+    (``PlannedOperation.beside``).
+
+    Returns the completed operation and None. If a required read is missing or ambiguous, returns
+    the incomplete operation and an error.
     """
     if planned.update is not None and not planned.applied:
-        if values is None or (planned.beside is not None and beside is None):
+        if values is None or (planned.beside is not None and other_key_values is None):
             return planned, NothingRead()
-        value = updated(planned.update, values, planned.value or "", beside or ())
+        value = apply_update(planned.update, values, planned.value or "", other_key_values or ())
         planned = replace(planned, value=value, expects_last=True)
     swaps = planned.kind is OperationKind.COMPARE_AND_SET
-    if planned.expects_last and (swaps or planned.only_checks):
+    if planned.expects_last and (swaps or planned.is_precondition):
         if values is not None and len(values) > 1:
             return planned, NothingRead("the preceding read returned siblings")
         if values is not None:
@@ -205,35 +221,41 @@ def derived(
     return planned, None
 
 
-def updated(update: Update, values: Sequence[str], value: str, beside: Sequence[str] = ()) -> str:
-    """Return the value to write after reading ``values`` (none: missing key; several: siblings)."""
+def apply_update(
+    update: Update, values: Sequence[str], value: str, other_key_values: Sequence[str] = ()
+) -> str:
+    """Return the value that a read-modify-write stores, given the ``values`` that it read.
+
+    ``values`` is empty if the key is missing, and has several items if the key has siblings.
+    ``value`` is the operand of the update, such as the element to add.
+    """
     match update:
         case Update.REPLACE:
             return value
         case Update.COUNT:
-            return str(max(map(number, values), default=0) + int(value))
+            return str(max(map(parse_counter, values), default=0) + int(value))
         case Update.ADD:
-            union = {element for sibling in values for element in elements(sibling)}
+            union = {element for sibling in values for element in split_elements(sibling)}
             return SEPARATOR.join(sorted(union | {value}))
         case Update.APPEND:
-            return SEPARATOR.join([*merged(values), value])
+            return SEPARATOR.join([*merge_lists(values), value])
         case Update.MOVE:
-            return moved(values, value)
+            return apply_balance_change(values, value)
         case Update.SHIFT:
-            return shifted(values, beside, value)
+            return next_on_call_value(values, other_key_values, value)
 
 
-def elements(value: str) -> list[str]:
-    """Return the elements of a set or a list, in order."""
+def split_elements(value: str) -> list[str]:
+    """Split a comma-separated set or list value into its elements, keeping their order."""
     return value.split(SEPARATOR) if value else []
 
 
-def number(value: str) -> int:
+def parse_counter(value: str) -> int:
     """Return the value of a counter; 0 if ``value`` is not a number."""
     return int(value) if value.isdecimal() else 0
 
 
-def merged(values: Iterable[str]) -> list[str]:
-    """Return the longest list, followed by the elements that only others have."""
-    ordered = sorted(map(elements, values), key=lambda sibling: (-len(sibling), sibling))
+def merge_lists(values: Iterable[str]) -> list[str]:
+    """Merge sibling list values: take the longest, and append the elements that it lacks."""
+    ordered = sorted(map(split_elements, values), key=lambda sibling: (-len(sibling), sibling))
     return list(dict.fromkeys(element for sibling in ordered for element in sibling))

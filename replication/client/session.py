@@ -35,21 +35,21 @@ from collections.abc import Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol, TypeAlias
 
-from replication.client.failure_detector import Suspicions
+from replication.client.failure_detector import FailureDetector
 from replication.client.requests import (
-    NOTHING_CARRIED,
-    Carried,
-    Known,
-    based_on,
+    EMPTY_CONTEXT,
+    CausalContext,
+    KnownKeyState,
     build_request,
-    carried_after,
-    derived,
-    known_after,
+    complete_operation_from_reads,
+    context_after_response,
+    format_write_id,
+    known_key_state_after_operation,
     record_response,
-    write_id,
+    superseded_write_ids,
 )
-from replication.client.slow_nodes import SlowNodes
-from replication.client.transactions import record_reads, share_end, transact_request
+from replication.client.slow_nodes import SlowNodeTracker
+from replication.client.transactions import build_transact_request, copy_outcome, record_reads
 from replication.errors import (
     Conflict,
     Expired,
@@ -64,14 +64,14 @@ from replication.errors import (
 )
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
-from replication.plan.regions import ROUND_TRIPS
+from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
 from replication.protocol import MILLISECOND_NS, Family, NodeId, StorageRequest, StorageResponse
 from replication.v1 import storage_pb2
 
 
 @dataclass(slots=True)
 class Attempt:
-    """Send ``request`` to ``node``; it times out if there is no answer by ``deadline_ns``.
+    """An instruction to send ``request`` to ``node`` and wait until ``deadline_ns`` at most.
 
     The node gets ``node_timeout_ns``, which is a little less, so that its own error can still
     arrive. The caller drops answers that arrive after the timeout.
@@ -84,36 +84,37 @@ class Attempt:
     stays_open: str = ""  # the client whose transaction the node keeps open until it has written
 
 
-class Sink(Protocol):
+class AttemptSink(Protocol):
     """Receives the results of attempts, and may submit further attempts while doing so."""
 
-    def answered(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
+    def on_result(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
         """Handle the result of ``attempt``, which may have timed out long ago."""
 
 
 @dataclass(slots=True)
 class Wait:
-    """Wait until ``until_ns``, then call ``resume``."""
+    """An instruction to pause until ``until_ns`` and then call ``Session.resume``."""
 
     until_ns: int
 
 
 @dataclass(slots=True)
-class Finished:
-    """The operation has ended. A closed-loop client waits ``rest_ns`` before its next one.
+class FinishedOperation:
+    """A completed operation, and how long a closed-loop client pauses before its next one.
 
-    Otherwise a client that is rejected immediately would exhaust its plan almost at once.
+    Without the pause ``backoff_ns``, a client whose requests are rejected immediately would exhaust
+    its planned operations almost at once.
     """
 
     operation: Operation
-    rest_ns: int
+    backoff_ns: int
 
 
-Step: TypeAlias = Attempt | Wait | Finished
+Step: TypeAlias = Attempt | Wait | FinishedOperation
 
 
 @dataclass(slots=True)
-class Lead:
+class RangeLeader:
     """The leader of a range of keys, as far as one client knows."""
 
     first_key: str
@@ -121,7 +122,7 @@ class Lead:
     term: int = 0
 
 
-class Leads:
+class LeaderCache:
     """One client's cache of range leaders; most clusters have a single range with all keys.
 
     A range ends where the next one begins. Ranges are split and never merged, so a late hint is
@@ -129,33 +130,43 @@ class Leads:
     """
 
     def __init__(self) -> None:
-        self._all = [Lead("")]  # sorted by first key
+        self._ranges = [RangeLeader("")]  # sorted by first key
 
-    def of(self, key: str) -> Lead:
-        """Return the entry of the range that contains ``key``."""
-        return self._all[self._behind(key) - 1]
+    def range_containing(self, key: str) -> RangeLeader:
+        """Return the cached leader entry for the key range that contains ``key``."""
+        return self._ranges[self._index_after(key) - 1]
 
-    def beginning(self, first_key: str) -> Lead:
-        """Return the entry of the range that begins with ``first_key``, adding it if it is new."""
-        index = self._behind(first_key)
-        if self._all[index - 1].first_key != first_key:
-            self._all.insert(index, Lead(first_key))
-            return self._all[index]
-        return self._all[index - 1]
+    def range_starting_at(self, first_key: str) -> RangeLeader:
+        """Return the leader entry of the key range starting at ``first_key``; add it if new."""
+        index = self._index_after(first_key)
+        if self._ranges[index - 1].first_key != first_key:
+            self._ranges.insert(index, RangeLeader(first_key))
+            return self._ranges[index]
+        return self._ranges[index - 1]
 
-    def _behind(self, key: str) -> int:
-        return bisect_right(self._all, key, key=lambda lead: lead.first_key)
+    def _index_after(self, key: str) -> int:
+        return bisect_right(self._ranges, key, key=lambda lead: lead.first_key)
 
 
-PAUSES_NS = (5 * MILLISECOND_NS, 10 * MILLISECOND_NS, 20 * MILLISECOND_NS, 40 * MILLISECOND_NS)
-OVERLOADED_NS = 50 * MILLISECOND_NS  # first backoff after Overloaded; it doubles each time
-REST_NS = 20 * MILLISECOND_NS
-SILENCE_NS_MIN = 250 * MILLISECOND_NS  # minimum wait for a nearby node before trying another
+RETRY_PAUSES_NS = (
+    5 * MILLISECOND_NS,
+    10 * MILLISECOND_NS,
+    20 * MILLISECOND_NS,
+    40 * MILLISECOND_NS,
+)
+OVERLOAD_BACKOFF_NS = 50 * MILLISECOND_NS  # first backoff after Overloaded; it doubles each time
+FAILURE_BACKOFF_NS = 20 * MILLISECOND_NS
+ATTEMPT_TIMEOUT_NS_MIN = (
+    250 * MILLISECOND_NS
+)  # minimum wait for a nearby node before trying another
 ANSWER_MARGIN_NS_MAX = 50 * MILLISECOND_NS
 
 
 class Session:
-    """One client. Times are nanoseconds on any single clock."""
+    """Decides for one client which node gets each request, and when to retry or give up.
+
+    It does no I/O. All times are nanoseconds on one clock, which the caller chooses.
+    """
 
     def __init__(
         self,
@@ -167,10 +178,11 @@ class Session:
         *,
         has_leader: bool = True,
     ) -> None:
-        """Nodes in ``spares`` are contacted only once a hint names one of them as leader.
+        """Create the session of ``client`` for a cluster of ``nodes``.
 
-        ``has_leader``: the node that accepts a write also gets the next ones. In a multi-leader
-        cluster each client stays with its own leader.
+        Nodes in ``spares`` are contacted only once a redirect names one of them as leader. With
+        ``has_leader``, the node that accepts a write also gets the following ones. It is False for
+        a multi-leader cluster, where each client stays with its own leader.
         """
         assert client.home in nodes, f"{client.home} is not a node"
         if family is Family.LEADERLESS:
@@ -178,56 +190,65 @@ class Session:
         start = nodes.index(client.home)
         self.client = client
         self._family = family
-        self._follows = family is Family.LEADER and has_leader
+        self._follows_leader = family is Family.LEADER and has_leader
         self._pinned = client.route is Route.PINNED
         self._order = [*nodes[start:], *nodes[:start]]  # round-robin order, home node first
         self._spares = spares
         self._timeout_ns = operation_timeout_ns
-        self._silence_ns_min = SILENCE_NS_MIN + ROUND_TRIPS * client.round_trip_ns
-        self._took_ns = 0  # duration of the last successful operation, from its last attempt
-        self._carried: MutableMapping[str, Carried] = {}
-        self._known: dict[str, Known] = {}  # by key: as last read or written
-        self._suspicions = Suspicions()
-        self._slow_nodes = SlowNodes(ROUND_TRIPS * client.round_trip_ns)
-        self._leads = Leads()
+        self._attempt_timeout_ns_min = (
+            ATTEMPT_TIMEOUT_NS_MIN + ROUND_TRIPS_PER_OPERATION_MAX * client.round_trip_ns
+        )
+        self._last_latency_ns = (
+            0  # duration of the last successful operation, from its last attempt
+        )
+        self._contexts: MutableMapping[str, CausalContext] = {}
+        self._key_states: dict[str, KnownKeyState] = {}  # by key: as last read or written
+        self._failure_detector = FailureDetector()
+        self._slow_nodes = SlowNodeTracker(ROUND_TRIPS_PER_OPERATION_MAX * client.round_trip_ns)
+        self._leader_cache = LeaderCache()
         # Of the operation in progress:
         self._first_key = ""  # of its transaction
-        self._lead = self._leads.of("")  # of that key
+        self._range_leader = self._leader_cache.range_containing("")  # of that key
         self._operation: Operation | None = None
         self._request: StorageRequest | None = None
-        self._at_home = False  # whether it goes to the home node instead of the leader
+        self._targets_home_node = False  # whether it goes to the home node instead of the leader
         self._stays_open = False  # whether its transaction stays open from its reads to its writes
-        self._holder: NodeId | None = None  # the node on which that transaction is open, if any
-        self._sent = NOTHING_CARRIED  # the context of the request
+        self._transaction_node: NodeId | None = (
+            None  # the node on which that transaction is open, if any
+        )
+        self._sent_context = EMPTY_CONTEXT  # the context of the request
         self._deadline_ns = 0
         self._node: NodeId | None = None  # target of the outstanding attempt
-        self._asked_ns = 0  # start of that attempt
-        self._first_node = self._last = client.home  # first and last node tried
-        self._next: NodeId | None = None  # node to try after the pause
-        self._round: list[NodeId] = []  # nodes tried since the last pause
+        self._attempt_start_ns = 0  # start of that attempt
+        self._first_node = self._last_node = client.home  # first and last node tried
+        self._next_node: NodeId | None = None  # node to try after the pause
+        self._tried_in_round: list[NodeId] = []  # nodes tried since the last pause
         self._pauses = 0
-        self._silences = 0
-        self._unsure_attempts = 0  # of this write, with an unknown outcome
+        self._timeouts = 0
+        self._indeterminate_attempts = 0  # of this write, with an unknown outcome
         self._error: OperationError | None = None
-        self._others: list[Operation] = []  # of the same transaction
+        self._other_operations: list[Operation] = []  # of the same transaction
 
     @property
-    def busy(self) -> bool:
+    def is_busy(self) -> bool:
         """Whether an operation is in progress."""
         return self._operation is not None
 
     @property
-    def contexts(self) -> Mapping[str, Carried]:
+    def contexts(self) -> Mapping[str, CausalContext]:
         """The causal context that the next write of each key would have."""
-        return self._carried
+        return self._contexts
 
-    def inherit(self, contexts: dict[str, Carried]) -> None:
-        """Use ``contexts`` for keys that this client has not read or written; never change it."""
-        self._carried = ChainMap(self._carried, contexts)
+    def inherit_contexts(self, contexts: dict[str, CausalContext]) -> None:
+        """Fall back on ``contexts`` for keys that this client has not read or written itself.
 
-    def carry(self, key: str, context: bytes) -> None:
-        """Base the next write of ``key`` on a context from another read."""
-        self._carried[key] = Carried(context, ())
+        The session never modifies ``contexts``.
+        """
+        self._contexts = ChainMap(self._contexts, contexts)
+
+    def set_context(self, key: str, context: bytes) -> None:
+        """Set the causal context that this client sends with its next write of ``key``."""
+        self._contexts[key] = CausalContext(context, ())
 
     def begin(
         self,
@@ -237,50 +258,51 @@ class Session:
         index: int,
         phase: Phase,
         intended_ns: int | None = None,
-    ) -> Attempt | Finished:
-        """Start an operation after the previous one has ended. ``intended_ns`` defaults to now.
+    ) -> Attempt | FinishedOperation:
+        """Start an operation, and return its first attempt or its immediate failure.
 
-        The timeout counts from the intended start, like the latency. With too little time left, the
-        operation fails without being sent.
+        The previous operation must have ended. ``intended_ns`` is the time at which the operation
+        was scheduled to start, by default ``now_ns``. The timeout and the latency count from then.
+        With too little time left, the operation fails without being sent.
         """
         assert self._operation is None, f"{self.client.name} has an operation in progress"
         self._first_key = planned.key
         if planned.also:
             self._first_key = min(planned.key, *(part.key for part in planned.also))
-        self._lead = self._leads.of(self._first_key)
+        self._range_leader = self._leader_cache.range_containing(self._first_key)
         times = now_ns, now_ns if intended_ns is None else intended_ns
-        operation, planned, problem = self._made(planned, index, phase, *times)
+        operation, planned, problem = self._build_operation(planned, index, phase, *times)
         self._operation = operation
         is_write = planned.kind.is_write
         if planned.also or planned.stays_open:
-            parts, self._others = [planned], []
+            parts, self._other_operations = [planned], []
             for part in planned.also:
                 index += 1
-                other, part, refusal = self._made(part, index, phase, *times)
+                other, part, refusal = self._build_operation(part, index, phase, *times)
                 parts.append(part)
-                if not part.only_checks:
-                    self._others.append(other)
+                if not part.is_precondition:
+                    self._other_operations.append(other)
                 problem = problem or refusal
-            self._request = transact_request(parts)
+            self._request = build_transact_request(parts)
         else:
-            self._request = build_request(planned, self._family, self._sent.context)
+            self._request = build_request(planned, self._family, self._sent_context.context)
         reads_at_home = self.client.route is Route.READS_AT_HOME and not is_write
         self._stays_open = planned.stays_open
-        self._holder = self._last if planned.stays_open and is_write else None
-        self._at_home = not planned.stays_open and (
+        self._transaction_node = self._last_node if planned.stays_open and is_write else None
+        self._targets_home_node = not planned.stays_open and (
             operation.consistency == "local" or reads_at_home
         )
         self._deadline_ns = operation.intended_ns + self._timeout_ns
-        self._round = []
-        self._pauses = self._silences = self._unsure_attempts = 0
+        self._tried_in_round = []
+        self._pauses = self._timeouts = self._indeterminate_attempts = 0
         self._error = problem
-        if self._deadline_ns - now_ns < self._least_ns():
+        if self._deadline_ns - now_ns < self._min_time_left_ns():
             self._error = Expired()
         if self._error is not None:
             return self._give_up(now_ns)
-        return self._ask(now_ns, self._first(now_ns))
+        return self._start_attempt(now_ns, self._choose_first_node(now_ns))
 
-    def _made(
+    def _build_operation(
         self,
         planned: PlannedOperation,
         index: int,
@@ -288,17 +310,23 @@ class Session:
         now_ns: int,
         intended_ns: int,
     ) -> tuple[Operation, PlannedOperation, OperationError | None]:
-        """Return a new operation, its plan completed from the known values, and any error."""
-        known = self._known.get(planned.key)
-        other_key = self._known.get(planned.beside) if planned.beside is not None else None
-        planned, problem = derived(
+        """Create the history record for a planned operation.
+
+        Returns the record, the planned operation with the values that depend on earlier reads
+        filled in, and an error if such a read is missing or ambiguous (otherwise None).
+        """
+        known = self._key_states.get(planned.key)
+        other_key = self._key_states.get(planned.beside) if planned.beside is not None else None
+        planned, problem = complete_operation_from_reads(
             planned,
             None if known is None else known.values,
             None if other_key is None else other_key.values,
         )
         is_write = planned.kind.is_write
         carries = is_write and planned.with_context
-        self._sent = self._carried.get(planned.key, NOTHING_CARRIED) if carries else NOTHING_CARRIED
+        self._sent_context = (
+            self._contexts.get(planned.key, EMPTY_CONTEXT) if carries else EMPTY_CONTEXT
+        )
         operation = Operation(
             index=index,
             client=planned.client,
@@ -311,118 +339,123 @@ class Session:
             outcome=Outcome.UNKNOWN,
             value=planned.value,
             expected=planned.expected,
-            write_id=write_id(planned) if is_write else None,
+            write_id=format_write_id(planned) if is_write else None,
             update=planned.update.value if planned.applied and planned.update else None,
             transaction=planned.transaction,
-            based_on=based_on(planned, self._sent, known),
+            based_on=superseded_write_ids(planned, self._sent_context, known),
             consistency=planned.consistency,
             replicas_asked=planned.replicas if self._family is Family.LEADERLESS else 0,
             attempts=0,
         )
         return operation, planned, problem
 
-    def answered(self, now_ns: int, result: StorageResponse | OperationError) -> Step:
-        """Handle the response to the current attempt, or its error."""
+    def on_result(self, now_ns: int, result: StorageResponse | OperationError) -> Step:
+        """Handle the current attempt's response or error, and return the next step."""
         node, self._node = self._node, None
         assert node is not None, "an attempt is outstanding"
         if not isinstance(result, Unreachable):
-            self._suspicions.clear(node)
+            self._failure_detector.clear(node)
         if not isinstance(result, OperationError):
             return self._succeed(now_ns, node, result)
         self._error = result
         if result.definite:
-            return self._refused(now_ns, node, result)
-        return self._unsure(now_ns, node)
+            return self._on_definite_error(now_ns, node, result)
+        return self._on_indeterminate_error(now_ns, node)
 
-    def timed_out(self, now_ns: int) -> Step:
-        """Handle the timeout of the current attempt."""
+    def on_timeout(self, now_ns: int) -> Step:
+        """Handle the current attempt's timeout: suspect its node, and return the next step."""
         node, self._node = self._node, None
         assert node is not None, "an attempt is outstanding"
-        self._silences += 1
-        self._suspicions.suspect(now_ns, node, self._lead.term)
+        self._timeouts += 1
+        self._failure_detector.suspect(now_ns, node, self._range_leader.term)
         self._error = Indefinite("TIMEOUT", f"no answer from {node} in time")
-        return self._unsure(now_ns, node)
+        return self._on_indeterminate_error(now_ns, node)
 
     def resume(self, now_ns: int) -> Step:
-        """Continue after a pause."""
+        """Return the operation's next step after the pause of a ``Wait`` step has ended."""
         assert self._operation is not None, "an operation is in progress"
         assert self._node is None, "no attempt is outstanding"
-        self._round = []
-        node = self._next or self._in_turn(now_ns)
+        self._tried_in_round = []
+        node = self._next_node or self._next_untried_node(now_ns)
         assert node is not None, "a new round always has a node to try"
-        return self._ask_in_time(now_ns, node)
+        return self._attempt_if_time_left(now_ns, node)
 
     def abandon(self) -> Operation | None:
-        """End the operation in progress because the run ends; None if there is none.
+        """Abandon the running operation at the end of a run; return it, or None if idle.
 
-        A write that may have arrived is ``unknown``. One with only definite refusals, and every
-        read, is ``fail``. ``complete_ns`` stays None.
+        A write that may have reached a node keeps the outcome ``unknown``. A write that was only
+        ever definitely refused, and every read, gets ``fail``. ``complete_ns`` stays None.
         """
         operation, self._operation = self._operation, None
-        open_write = self._node is not None or self._unsure_attempts
+        open_write = self._node is not None or self._indeterminate_attempts
         if operation is not None and not (open_write and operation.kind.is_write):
             operation.outcome = Outcome.FAIL
         if operation is not None and self._error is not None:
             operation.error, operation.message = self._error.reason, self._error.message
-        if operation is not None and self._others:
-            share_end(operation, self._others)
+        if operation is not None and self._other_operations:
+            copy_outcome(operation, self._other_operations)
         self._node = None
         return operation
 
-    def others(self) -> list[Operation]:
-        """Return the further operations of the transaction that has just ended, once."""
-        others, self._others = self._others, []
+    def pop_other_transaction_operations(self) -> list[Operation]:
+        """Remove and return all operations of the finished transaction except its first."""
+        others, self._other_operations = self._other_operations, []
         return others
 
     # Routing.
 
     @property
-    def _only(self) -> NodeId | None:
-        """The only node that may be contacted, if the session is restricted to one."""
-        return self._holder or (self.client.home if self._pinned else None)
+    def _required_node(self) -> NodeId | None:
+        """The only node that may be contacted, or None if any node may be.
 
-    def _first(self, now_ns: int) -> NodeId:
-        if self._only is not None:
-            return self._only
-        leader = None if self._at_home else self._lead.node
-        if leader is not None and self._hint_is_good(now_ns, leader):
+        This is the node with the client's open transaction, or the home node of a pinned client.
+        """
+        return self._transaction_node or (self.client.home if self._pinned else None)
+
+    def _choose_first_node(self, now_ns: int) -> NodeId:
+        if self._required_node is not None:
+            return self._required_node
+        leader = None if self._targets_home_node else self._range_leader.node
+        if leader is not None and self._is_hint_usable(now_ns, leader):
             return leader
-        if not self._follows and not self._at_home:
+        if not self._follows_leader and not self._targets_home_node:
             for candidate in self._order:
                 slow = self._slow_nodes.is_slow(now_ns, candidate)
-                if not slow and not self._suspicions.avoids(now_ns, candidate):
+                if not slow and not self._failure_detector.is_suspected(now_ns, candidate):
                     return candidate
-        self._last = self._order[-1]  # the home node is next in turn
-        node = self._in_turn(now_ns)
+        self._last_node = self._order[-1]  # the home node is next in turn
+        node = self._next_untried_node(now_ns)
         assert node is not None, "a new round always has a node to try"
         return node
 
-    def _in_turn(self, now_ns: int) -> NodeId | None:
-        """Return the next node that was not asked in this round; None if there is none left.
+    def _next_untried_node(self, now_ns: int) -> NodeId | None:
+        """Return the next node not yet tried since the last pause, or None if none is left.
 
-        Suspected nodes are asked only if all others are suspected too.
+        Suspected nodes are skipped. Only if all nodes are suspected is one of them tried.
         """
-        start = self._order.index(self._last) + 1
+        start = self._order.index(self._last_node) + 1
         turn = [*self._order[start:], *self._order[:start]]
-        if self._only is not None:
-            turn = [self._only]
+        if self._required_node is not None:
+            turn = [self._required_node]
         for node in turn:
-            if node not in self._round and not self._suspicions.avoids(now_ns, node):
+            if node not in self._tried_in_round and not self._failure_detector.is_suspected(
+                now_ns, node
+            ):
                 return node
-        return None if self._round else turn[0]
+        return None if self._tried_in_round else turn[0]
 
-    def _hint_is_good(self, now_ns: int, node: NodeId) -> bool:
-        if node in self._round or node not in self._order:
+    def _is_hint_usable(self, now_ns: int, node: NodeId) -> bool:
+        if node in self._tried_in_round or node not in self._order:
             return False
-        return not self._suspicions.doubts_hint(now_ns, node, self._lead.term)
+        return not self._failure_detector.should_ignore_hint(now_ns, node, self._range_leader.term)
 
-    def _learn(self, refused_by: NodeId, error: NotLeader) -> None:
-        """Accept a leader hint unless it is from an older term (Raft §5.1)."""
+    def _apply_leader_hint(self, refused_by: NodeId, error: NotLeader) -> None:
+        """Update the leader cache from a redirect, unless its term is outdated (Raft §5.1)."""
         assert self._operation is not None, "an operation is in progress"
-        hinted = self._leads.beginning(error.first_key)
-        self._lead = self._leads.of(self._first_key)
-        if self._lead.node == refused_by:
-            self._lead.node = None
+        hinted = self._leader_cache.range_starting_at(error.first_key)
+        self._range_leader = self._leader_cache.range_containing(self._first_key)
+        if self._range_leader.node == refused_by:
+            self._range_leader.node = None
         if error.term < hinted.term:
             return
         if error.leader and error.leader != refused_by:
@@ -435,149 +468,159 @@ class Session:
 
     # How an attempt or an operation begins and ends.
 
-    def _least_ns(self) -> int:
-        """Return the minimum time that must be left to start an operation.
+    def _min_time_left_ns(self) -> int:
+        """Return how much of its timeout an operation must have left in order to be started.
 
         Half of the timeout is always enough, so that a client notices when a slow cluster recovers.
         """
-        return max(MILLISECOND_NS, min(2 * self._took_ns, self._timeout_ns // 2))
+        return max(MILLISECOND_NS, min(2 * self._last_latency_ns, self._timeout_ns // 2))
 
-    def _ask(self, now_ns: int, node: NodeId) -> Attempt:
+    def _start_attempt(self, now_ns: int, node: NodeId) -> Attempt:
         assert self._operation is not None, "an operation is in progress"
         assert self._request is not None, "the operation has a request"
         left_ns = self._deadline_ns - now_ns
         if self._retries > 0 or not self._operation.kind.is_write:
-            wait_ns = max(self._silence_ns_min, 2 * self._took_ns)
-            left_ns = min(left_ns, wait_ns << self._silences)
+            wait_ns = max(self._attempt_timeout_ns_min, 2 * self._last_latency_ns)
+            left_ns = min(left_ns, wait_ns << self._timeouts)
         self._operation.attempts += 1
         if self._operation.attempts > 1:
             self._operation.turned_ns = now_ns
         else:
             self._first_node = node
-        self._node = self._last = node
-        self._asked_ns = now_ns
-        self._next = None
-        self._round.append(node)
+        self._node = self._last_node = node
+        self._attempt_start_ns = now_ns
+        self._next_node = None
+        self._tried_in_round.append(node)
         margin_ns = min(left_ns // 10, ANSWER_MARGIN_NS_MAX)
         stays_open = self.client.name if self._stays_open else ""
         return Attempt(node, self._request, left_ns - margin_ns, now_ns + left_ns, stays_open)
 
-    def _ask_in_time(self, now_ns: int, node: NodeId) -> Step:
+    def _attempt_if_time_left(self, now_ns: int, node: NodeId) -> Step:
         if self._deadline_ns - now_ns < MILLISECOND_NS:
             return self._give_up(now_ns)
-        return self._ask(now_ns, node)
+        return self._start_attempt(now_ns, node)
 
-    def _ask_next(self, now_ns: int) -> Step:
-        node = self._in_turn(now_ns)
-        return self._pause(now_ns) if node is None else self._ask_in_time(now_ns, node)
+    def _try_next_node(self, now_ns: int) -> Step:
+        node = self._next_untried_node(now_ns)
+        return self._back_off(now_ns) if node is None else self._attempt_if_time_left(now_ns, node)
 
-    def _pause(self, now_ns: int, then: NodeId | None = None) -> Step:
-        pause_ns = PAUSES_NS[min(self._pauses, len(PAUSES_NS) - 1)]
+    def _back_off(self, now_ns: int, next_node: NodeId | None = None) -> Step:
+        pause_ns = RETRY_PAUSES_NS[min(self._pauses, len(RETRY_PAUSES_NS) - 1)]
         if isinstance(self._error, Overloaded):  # rejecting requests also costs the node time
-            pause_ns = OVERLOADED_NS << self._pauses
+            pause_ns = OVERLOAD_BACKOFF_NS << self._pauses
         until_ns = now_ns + pause_ns
         if until_ns + MILLISECOND_NS > self._deadline_ns:
             return self._give_up(now_ns)
         self._pauses += 1
-        self._next = then
+        self._next_node = next_node
         return Wait(until_ns)
 
-    def _refused(self, now_ns: int, node: NodeId, error: OperationError) -> Step:
+    def _on_definite_error(self, now_ns: int, node: NodeId, error: OperationError) -> Step:
         match error:
             case NotLeader():
-                return self._redirected(now_ns, node, error)
+                return self._on_redirect(now_ns, node, error)
             case Unreachable():
-                if self._lead.node == node:
-                    self._lead.node = None
-                if self._holder is None:
-                    return self._ask_next(now_ns)
+                if self._range_leader.node == node:
+                    self._range_leader.node = None
+                if self._transaction_node is None:
+                    return self._try_next_node(now_ns)
             case Overloaded():
                 if self._family is Family.LEADER:
-                    return self._pause(now_ns, then=node)  # the others would only redirect us here
-                return self._ask_next(now_ns)
+                    return self._back_off(
+                        now_ns, next_node=node
+                    )  # the others would only redirect us here
+                return self._try_next_node(now_ns)
         # Includes QuorumUnreachable. Another node might reach a quorum. But across a partition the
         # write would time out with an unknown outcome, whereas now it has definitely failed.
         return self._give_up(now_ns)
 
-    def _redirected(self, now_ns: int, node: NodeId, error: NotLeader) -> Step:
+    def _on_redirect(self, now_ns: int, node: NodeId, error: NotLeader) -> Step:
         assert self._operation is not None, "an operation is in progress"
         self._operation.redirects += 1
-        self._learn(node, error)
-        if self._only is not None:
+        self._apply_leader_hint(node, error)
+        if self._required_node is not None:
             return self._give_up(now_ns)
-        if self._lead.node is not None and self._hint_is_good(now_ns, self._lead.node):
-            return self._ask_in_time(now_ns, self._lead.node)
-        return self._pause(now_ns)
+        if self._range_leader.node is not None and self._is_hint_usable(
+            now_ns, self._range_leader.node
+        ):
+            return self._attempt_if_time_left(now_ns, self._range_leader.node)
+        return self._back_off(now_ns)
 
-    def _unsure(self, now_ns: int, node: NodeId) -> Step:
+    def _on_indeterminate_error(self, now_ns: int, node: NodeId) -> Step:
         assert self._operation is not None, "an operation is in progress"
-        if self._lead.node == node:
-            self._lead.node = None
+        if self._range_leader.node == node:
+            self._range_leader.node = None
         if self._operation.kind.is_write:
             if not self._retries:
                 return self._give_up(now_ns)
-            self._unsure_attempts += 1
+            self._indeterminate_attempts += 1
             self._operation.repeats += 1
-        return self._ask_next(now_ns)
+        return self._try_next_node(now_ns)
 
     @property
     def _retries(self) -> int:
-        """The remaining retries for a write with an unknown outcome."""
+        """How many more times the current write may be resent after an unknown outcome."""
         allowed = self.client.retries if self._family is Family.LEADER else 0
-        return allowed - self._unsure_attempts
+        return allowed - self._indeterminate_attempts
 
     def _record_first_node(self, operation: Operation) -> None:
         if operation.attempts and self._first_node != operation.node:
             operation.first_node = self._first_node
 
-    def _give_up(self, now_ns: int) -> Finished:
+    def _give_up(self, now_ns: int) -> FinishedOperation:
         operation, error = self._operation, self._error
         assert operation is not None, "an operation is in progress"
         assert error is not None, "giving up requires an error"
         self._operation = None
-        definite = not operation.kind.is_write or (error.definite and not self._unsure_attempts)
+        definite = not operation.kind.is_write or (
+            error.definite and not self._indeterminate_attempts
+        )
         operation.outcome = Outcome.FAIL if definite else Outcome.UNKNOWN
         operation.complete_ns = now_ns
-        operation.node = self._last if operation.attempts else None
+        operation.node = self._last_node if operation.attempts else None
         self._record_first_node(operation)
         operation.error, operation.message = error.reason, error.message
         if isinstance(error, NotLeader | LeadershipLost):
             operation.term = error.term
-        if self._others:
-            share_end(operation, self._others)
+        if self._other_operations:
+            copy_outcome(operation, self._other_operations)
         if operation.kind is OperationKind.GET:
-            for part in (operation, *self._others):
-                self._known.pop(part.key, None)
+            for part in (operation, *self._other_operations):
+                self._key_states.pop(part.key, None)
         pointless = isinstance(error, Conflict | Expired | InvalidRequest | NothingRead)
-        return Finished(operation, 0 if pointless else REST_NS)
+        return FinishedOperation(operation, 0 if pointless else FAILURE_BACKOFF_NS)
 
-    def _succeed(self, now_ns: int, node: NodeId, response: StorageResponse) -> Finished:
+    def _succeed(self, now_ns: int, node: NodeId, response: StorageResponse) -> FinishedOperation:
         operation = self._operation
         assert operation is not None, "an operation is in progress"
         self._operation = None
-        self._took_ns = now_ns - self._asked_ns
-        if not self._follows:
-            self._slow_nodes.record(now_ns, node, self._took_ns, is_write=operation.kind.is_write)
+        self._last_latency_ns = now_ns - self._attempt_start_ns
+        if not self._follows_leader:
+            self._slow_nodes.record(
+                now_ns, node, self._last_latency_ns, is_write=operation.kind.is_write
+            )
         operation.outcome = Outcome.OK
         operation.complete_ns = now_ns
         record_response(operation, response, node)
         self._record_first_node(operation)
-        if (carried := carried_after(operation, response, self._sent)) is not None:
-            self._carried[operation.key] = carried
+        if (carried := context_after_response(operation, response, self._sent_context)) is not None:
+            self._contexts[operation.key] = carried
         if isinstance(response, storage_pb2.TransactResponse):
-            parts = (operation, *self._others)
+            parts = (operation, *self._other_operations)
             record_reads(parts, response)
-            share_end(operation, self._others)
+            copy_outcome(operation, self._other_operations)
             # Transactional writes return no context, but still invalidate older contexts.
             reads = response.reads or [storage_pb2.GetResponse()] * len(parts)
             for part, read in zip(parts, reads, strict=True):
-                self._carried[part.key] = carried_after(part, read, self._sent) or NOTHING_CARRIED
-                self._known[part.key] = known_after(part)
-        self._known[operation.key] = known_after(operation)
-        if self._follows and not self._at_home:
+                self._contexts[part.key] = (
+                    context_after_response(part, read, self._sent_context) or EMPTY_CONTEXT
+                )
+                self._key_states[part.key] = known_key_state_after_operation(part)
+        self._key_states[operation.key] = known_key_state_after_operation(operation)
+        if self._follows_leader and not self._targets_home_node:
             term = operation.term or 0
-            lead = self._leads.beginning(response.served.first_key)
+            lead = self._leader_cache.range_starting_at(response.served.first_key)
             # Followers may serve reads too, so a read does not show which node leads.
             if term >= lead.term and (operation.kind.is_write or lead.node is None):
                 lead.node, lead.term = node, term
-        return Finished(operation, 0)
+        return FinishedOperation(operation, 0)

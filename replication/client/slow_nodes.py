@@ -17,7 +17,7 @@ SLOW_RESPONSES = 2  # in a row: a single one may be a lost message or a short pa
 AVOID_NS = 10_000 * MILLISECOND_NS
 
 
-class SlowNodes:
+class SlowNodeTracker:
     """The nodes that one client avoids because their responses have become slow."""
 
     def __init__(self, detour_ns: int) -> None:

@@ -1,4 +1,4 @@
-"""Several planned operations as one atomic request.
+"""Combines several planned operations into one atomic transaction request.
 
 The history still has one operation per key, each with the name of the transaction. Per-key checks
 treat them as usual, and transaction checks group them by that name.
@@ -6,28 +6,29 @@ treat them as usual, and transaction checks group them by that name.
 
 from collections.abc import Iterable, Sequence
 
-from replication.client.requests import level, seen_version
+from replication.client.requests import parse_consistency, to_seen_version
 from replication.history import Operation, OperationKind
 from replication.plan.model import PlannedOperation
 from replication.v1 import storage_pb2
 
 
-def transact_request(parts: Sequence[PlannedOperation]) -> storage_pb2.TransactRequest:
-    """Return the request for ``parts``: only reads, or only writes.
+def build_transact_request(parts: Sequence[PlannedOperation]) -> storage_pb2.TransactRequest:
+    """Return one transaction request for ``parts``, which are all reads or all writes.
 
-    A compare-and-set is a write with a check. The writes have consecutive sequence numbers.
+    A compare-and-set becomes a write plus a check of the expected value. The writes must have
+    consecutive sequence numbers.
     """
     first = parts[0]
-    request = storage_pb2.TransactRequest(consistency=level(first.consistency))
+    request = storage_pb2.TransactRequest(consistency=parse_consistency(first.consistency))
     if not first.kind.is_write:
         request.reads.extend(part.key for part in parts)
         return request
     request.write_id.client_id, request.write_id.sequence = first.client, first.sequence
     for part in parts:
-        if part.kind is OperationKind.COMPARE_AND_SET or part.only_checks:
+        if part.kind is OperationKind.COMPARE_AND_SET or part.is_precondition:
             expected = None if part.expected is None else part.expected.encode()
             request.checks.add(key=part.key, expected=expected)
-        if part.only_checks:
+        if part.is_precondition:
             continue
         value = None if part.kind is OperationKind.DELETE else (part.value or "").encode()
         request.writes.add(key=part.key, value=value)
@@ -35,12 +36,12 @@ def transact_request(parts: Sequence[PlannedOperation]) -> storage_pb2.TransactR
 
 
 def record_reads(operations: Iterable[Operation], response: storage_pb2.TransactResponse) -> None:
-    """Copy the read results into the operations, which are in the order of the request."""
+    """Copy a transaction's read results into ``operations``, given in request order."""
     for operation, answer in zip(operations, response.reads, strict=False):
-        operation.seen = [seen_version(version) for version in answer.versions]
+        operation.seen = [to_seen_version(version) for version in answer.versions]
 
 
-def share_end(ended: Operation, others: Iterable[Operation]) -> None:
+def copy_outcome(ended: Operation, others: Iterable[Operation]) -> None:
     """Copy the outcome of a transaction's first operation to its other operations."""
     for other in others:
         other.outcome, other.complete_ns, other.node = ended.outcome, ended.complete_ns, ended.node

@@ -8,7 +8,7 @@ import grpc
 import grpc.aio
 from google.protobuf.message import Message
 
-from replication.client.grpc_client import error_of_call, open_channel
+from replication.client.grpc_client import decode_rpc_error, open_channel
 from replication.errors import Indefinite
 from replication.host.config import SECRET_METADATA
 from replication.system import NoAnswer
@@ -23,11 +23,11 @@ CONTENTS_TIMEOUT_S = 5.0
 _T = TypeVar("_T")
 
 
-class _Forgotten(grpc.RpcError):
+class _ChannelClosed(grpc.RpcError):
     """The connection was closed during the call because the node is being stopped."""
 
 
-class ControlFailed(NoAnswer):
+class ControlCallFailed(NoAnswer):
     """A node did not answer a control call."""
 
     def __init__(self, node: str, call: str, error: grpc.RpcError) -> None:
@@ -37,55 +37,70 @@ class ControlFailed(NoAnswer):
         super().__init__(f"{call} call to {node} failed: {why}")
 
 
-class Control:
-    """Control client for a set of nodes. Raises ControlFailed if a node doesn't answer in time."""
+class ControlClient:
+    """A gRPC client for the control service of each node in a cluster.
+
+    Calls raise ControlCallFailed if a node does not answer in time.
+    """
 
     def __init__(self, endpoints: Mapping[str, str], secret: str) -> None:
-        """``endpoints`` maps each node to its address (host:port)."""
+        """Create a client that authenticates its calls with the cluster's ``secret``.
+
+        ``endpoints`` maps each node to its address (host:port).
+        """
         self._endpoints = dict(endpoints)
         self._metadata = ((SECRET_METADATA, secret),)
         self._channels: dict[str, grpc.aio.Channel] = {}
 
-    async def __aenter__(self) -> "Control":
+    async def __aenter__(self) -> "ControlClient":
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    async def ask(self, node: str, request: Message, timeout_s: float = CALL_TIMEOUT_S) -> Any:
-        """Call the RPC named after the request's type, and return its response."""
+    async def call(self, node: str, request: Message, timeout_s: float = CALL_TIMEOUT_S) -> Any:
+        """Send ``request`` to a node's control service and return the response.
+
+        The type of the request selects the RPC: a ``StatusRequest`` calls ``Status``.
+        """
         name = type(request).__name__.removesuffix("Request")
         method = getattr(self._stub(node), name)
         call = method(request, timeout=timeout_s, metadata=self._metadata)
-        return await _answer(node, name, call)
+        return await _await_response(node, name, call)
 
     async def statuses(
         self, nodes: Iterable[str], timeout_s: float = CALL_TIMEOUT_S
     ) -> dict[str, control_pb2.StatusResponse]:
-        """Query the nodes concurrently; nodes that do not answer are left out."""
+        """Return the status of each node, omitting nodes that do not answer in time.
+
+        The nodes are queried concurrently.
+        """
         targets = list(nodes)
         answers = await asyncio.gather(
-            *(self.ask(node, control_pb2.StatusRequest(), timeout_s) for node in targets),
+            *(self.call(node, control_pb2.StatusRequest(), timeout_s) for node in targets),
             return_exceptions=True,
         )
         statuses = {}
         for node, answer in zip(targets, answers, strict=True):
             if isinstance(answer, control_pb2.StatusResponse):
                 statuses[node] = answer
-            elif not isinstance(answer, ControlFailed):
+            elif not isinstance(answer, ControlCallFailed):
                 raise answer
         return statuses
 
     async def command(
         self, node: str, request: control_pb2.CommandRequest, timeout_s: float
     ) -> control_pb2.CommandResponse:
-        """Send an operator's command; raise OperationError when it fails."""
+        """Send an administrative command to a node and return the response.
+
+        Raises OperationError if the command fails.
+        """
         call = self._stub(node).Command(request, timeout=timeout_s, metadata=self._metadata)
         try:
-            return await _kept(call)
+            return await _await_unless_channel_closed(call)
         except grpc.aio.AioRpcError as error:
-            raise error_of_call(error) from None
-        except _Forgotten as error:
+            raise decode_rpc_error(error) from None
+        except _ChannelClosed as error:
             raise Indefinite("CANCELLED", str(error)) from None
 
     async def contents(
@@ -95,15 +110,15 @@ class Control:
         request = control_pb2.ListContentsRequest()
         call = self._stub(node).ListContents(request, timeout=timeout_s, metadata=self._metadata)
 
-        async def listed() -> list[control_pb2.KeyContents]:
+        async def collect_keys() -> list[control_pb2.KeyContents]:
             return [key async for response in call for key in response.keys]
 
         try:
-            return await _answer(node, "ListContents", listed())
+            return await _await_response(node, "ListContents", collect_keys())
         finally:
             call.cancel()
 
-    async def forget(self, node: str) -> None:
+    async def disconnect(self, node: str) -> None:
         """Close the connection to a node that is being stopped; the next call reconnects."""
         channel = self._channels.pop(node, None)
         if channel is not None:
@@ -111,7 +126,7 @@ class Control:
 
     async def close(self) -> None:
         for node in list(self._channels):
-            await self.forget(node)
+            await self.disconnect(node)
 
     def _stub(self, node: str) -> "ControlServiceAsyncStub":
         channel = self._channels.get(node)
@@ -121,19 +136,23 @@ class Control:
         return control_pb2_grpc.ControlServiceStub(channel)
 
 
-async def _answer(node: str, name: str, call: Awaitable[_T]) -> _T:
+async def _await_response(node: str, name: str, call: Awaitable[_T]) -> _T:
     try:
-        return await _kept(call)
+        return await _await_unless_channel_closed(call)
     except grpc.RpcError as error:
-        raise ControlFailed(node, name, error) from None
+        raise ControlCallFailed(node, name, error) from None
 
 
-async def _kept(call: Awaitable[_T]) -> _T:
-    """Await a call; raise _Forgotten if a closed channel cancels the call but not this task."""
+async def _await_unless_channel_closed(call: Awaitable[_T]) -> _T:
+    """Await a gRPC call; raise _ChannelClosed if its channel is closed in the meantime.
+
+    gRPC reports a closed channel as a cancellation. A real cancellation of the current task
+    propagates unchanged.
+    """
     try:
         return await call
     except asyncio.CancelledError:
         task = asyncio.current_task()
         if task is not None and task.cancelling():
             raise
-        raise _Forgotten("the connection was closed") from None
+        raise _ChannelClosed("the connection was closed") from None

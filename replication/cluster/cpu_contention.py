@@ -1,4 +1,4 @@
-"""CPU contention in a run: run-queue wait of its processes, and CPU use by other processes."""
+"""Measures how long a run's processes wait for a CPU, and how busy other programs are."""
 
 import asyncio
 import os
@@ -11,12 +11,12 @@ from pathlib import Path
 from replication.cluster.process import process_stat, process_state
 from replication.history import MachineReport
 
-LOOK_S = 0.1  # poll interval; a killed node's wait time since the last poll is lost
+POLL_INTERVAL_S = 0.1  # poll interval; a killed node's wait time since the last poll is lost
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 # Fields of the first line of /proc/stat that don't count as CPU use: idle time, and time used by
 # other virtual machines.
-NO_WORK = ("idle", "iowait", "steal", "guest", "guest_nice")
-STAT = (
+NON_BUSY_FIELDS = ("idle", "iowait", "steal", "guest", "guest_nice")
+PROC_STAT_FIELDS = (
     "user",
     "nice",
     "system",
@@ -31,34 +31,42 @@ STAT = (
 
 
 @dataclass(slots=True)
-class Waits:
-    """Run-queue wait time of a set of processes, excluding paused and dead ones."""
+class CpuWaitTracker:
+    """Accumulates the time that a set of processes spend waiting for a CPU core.
 
-    read: Callable[[int], int | None]  # pid -> total wait in nanoseconds; None if unknown
+    Paused and dead processes are not counted.
+    """
+
+    read_wait_ns: Callable[[int], int | None]  # pid -> total wait in nanoseconds; None if unknown
     waited_ns: int = 0
-    watched_ns: int = 0
-    _last: dict[int, tuple[int, int]] = field(default_factory=dict)  # pid -> (when, waited so far)
+    observed_ns: int = 0
+    _last_samples: dict[int, tuple[int, int]] = field(
+        default_factory=dict
+    )  # pid -> (when, waited so far)
 
-    def look(self, now_ns: int, pids: Iterable[int]) -> None:
-        """Add each process's wait time since the previous poll."""
-        last, self._last = self._last, {}
+    def add_sample(self, now_ns: int, pids: Iterable[int]) -> None:
+        """Add the time that each process has waited for a CPU since the previous sample."""
+        last, self._last_samples = self._last_samples, {}
         for pid in pids:
-            waited_ns = self.read(pid)
+            waited_ns = self.read_wait_ns(pid)
             if waited_ns is None:
                 continue
-            self._last[pid] = now_ns, waited_ns
+            self._last_samples[pid] = now_ns, waited_ns
             if pid in last:
                 then_ns, before_ns = last[pid]
-                self.watched_ns += now_ns - then_ns
+                self.observed_ns += now_ns - then_ns
                 self.waited_ns += waited_ns - before_ns
 
     @property
-    def share(self) -> float | None:
-        """The fraction of time spent waiting; None if the kernel does not report it."""
-        return round(self.waited_ns / self.watched_ns, 4) if self.watched_ns else None
+    def wait_fraction(self) -> float | None:
+        """The fraction of time spent waiting for a CPU; None if nothing was measured.
+
+        Nothing is measured if the kernel has no scheduler statistics.
+        """
+        return round(self.waited_ns / self.observed_ns, 4) if self.observed_ns else None
 
 
-def waited_so_far(pid: int) -> int | None:
+def run_queue_wait_ns(pid: int) -> int | None:
     """Return the nanoseconds that the main thread has waited for a core since it started.
 
     Returns None if the process is paused or gone, or if the kernel has no scheduler statistics.
@@ -70,60 +78,70 @@ def waited_so_far(pid: int) -> int | None:
     return None if process_state(pid) in "TtX" or ran_ns == "0" else int(waited_ns)
 
 
-class Waiting:
+class CpuContentionMonitor:
     """Measures CPU contention for the load driver (this process) and the nodes of a cluster."""
 
     def __init__(
         self, nodes: Callable[[], Iterable[int]], helpers: Callable[[], Iterable[int]] = tuple
     ) -> None:
-        """Both callables return PIDs of running processes that do their work on one thread.
+        """Create a monitor for the processes whose PIDs ``nodes`` and ``helpers`` return.
 
-        ``helpers`` are processes that the load driver's requests depend on.
+        ``nodes`` lists the cluster's nodes. ``helpers`` lists other processes that client requests
+        pass through, such as a proxy. Each process must be running and do its work on one thread.
         """
-        self._pids = nodes
-        self._helpers = helpers
-        self._nodes = Waits(waited_so_far)
-        self._driver = Waits(waited_so_far)
-        self._others_share: float | None = None
+        self._node_pids = nodes
+        self._helper_pids = helpers
+        self._node_wait = CpuWaitTracker(run_queue_wait_ns)
+        self._driver_wait = CpuWaitTracker(run_queue_wait_ns)
+        self._other_cpu_fraction: float | None = None
 
-    async def watch(self, until_ns: int) -> None:
-        """Poll until the monotonic clock reaches ``until_ns``."""
+    async def poll_until(self, until_ns: int) -> None:
+        """Sample CPU wait times periodically until the monotonic clock reaches ``until_ns``."""
         while True:
             now_ns = time.monotonic_ns()
-            self._nodes.look(now_ns, self._pids())
-            self._driver.look(now_ns, (os.getpid(), *self._helpers()))
+            self._node_wait.add_sample(now_ns, self._node_pids())
+            self._driver_wait.add_sample(now_ns, (os.getpid(), *self._helper_pids()))
             if now_ns >= until_ns:
                 return
-            await asyncio.sleep(min(LOOK_S, (until_ns - now_ns) / 1e9))
+            await asyncio.sleep(min(POLL_INTERVAL_S, (until_ns - now_ns) / 1e9))
 
-    async def watch_load(self, until_ns: int) -> None:
-        """Like ``watch``, but also measure other processes' CPU use, even if cancelled early.
+    async def measure_until(self, until_ns: int) -> None:
+        """Sample CPU wait times until ``until_ns``, and measure other programs' CPU use.
+
+        The CPU use is recorded even if the call is cancelled early.
 
         The nodes must be descendants of this process.
         """
-        start_ns, before_s = time.monotonic_ns(), others_s()
+        start_ns, before_s = time.monotonic_ns(), other_processes_cpu_s()
         try:
-            await self.watch(until_ns)
+            await self.poll_until(until_ns)
         finally:
             capacity_s = (time.monotonic_ns() - start_ns) / 1e9 * (os.cpu_count() or 1)
-            fraction = (others_s() - before_s) / capacity_s
-            self._others_share = round(min(max(fraction, 0.0), 1.0), 4)
+            fraction = (other_processes_cpu_s() - before_s) / capacity_s
+            self._other_cpu_fraction = round(min(max(fraction, 0.0), 1.0), 4)
 
     def report(self) -> MachineReport:
-        """Return the wait fractions of nodes and driver, and the CPU use of other processes."""
-        return MachineReport(self._nodes.share, self._driver.share, self._others_share)
+        """Return how much the nodes and the load driver waited for a CPU, as fractions.
+
+        The report also has the fraction of CPU capacity that other programs used.
+        """
+        return MachineReport(
+            self._node_wait.wait_fraction, self._driver_wait.wait_fraction, self._other_cpu_fraction
+        )
 
 
-def others_s() -> float:
+def other_processes_cpu_s() -> float:
     """Return the CPU seconds used by all processes except this one and its descendants."""
     ticks = Path("/proc/stat").read_text().partition("\n")[0].split()[1:]
     busy_ticks = sum(
-        int(count) for name, count in zip(STAT, ticks, strict=False) if name not in NO_WORK
+        int(count)
+        for name, count in zip(PROC_STAT_FIELDS, ticks, strict=False)
+        if name not in NON_BUSY_FIELDS
     )
-    return busy_ticks / TICKS_PER_S - sum(map(cpu_s, descendants(os.getpid())))
+    return busy_ticks / TICKS_PER_S - sum(map(process_cpu_s, process_tree(os.getpid())))
 
 
-def descendants(pid: int) -> Iterator[int]:
+def process_tree(pid: int) -> Iterator[int]:
     """Yield a process and all its descendants, parents first."""
     children: dict[int, list[int]] = {}
     for path in Path("/proc").glob("[0-9]*/stat"):
@@ -136,6 +154,6 @@ def descendants(pid: int) -> Iterator[int]:
         queue.extend(sorted(children.get(current, ())))
 
 
-def cpu_s(pid: int) -> float:
+def process_cpu_s(pid: int) -> float:
     """Return the CPU seconds of a process and of its exited children."""
     return sum(map(int, process_stat(pid)[11:15])) / TICKS_PER_S

@@ -16,29 +16,29 @@ from pathlib import Path
 from typing import Self
 
 from replication.backends.registry import load_backend
-from replication.cluster.control import Control
-from replication.cluster.process import NodeProcess, Zygote
+from replication.cluster.control import ControlClient
+from replication.cluster.process import ForkServerProcess, NodeProcess
 from replication.errors import ConfigError
 from replication.host.config import (
     CONFIG_FILE,
     EXIT_DATA_LOSS,
     EXIT_OK,
     EXIT_SYSTEM,
-    MADE_FILE,
     STORE_FILE,
+    STORE_MARKER_FILE,
     SYNC_ALWAYS,
     NodeConfig,
 )
 from replication.plan.model import BackendChoice
 from replication.protocol import Family, NodeId
-from replication.system import Evidence, NodeFailed, not_serving
-from replication.tasks import even_if_one_fails, until_one_fails
+from replication.system import Evidence, NodeFailed, not_serving_reason
+from replication.tasks import gather_or_cancel, gather_to_completion
 from replication.v1 import control_pb2
 
 LOOPBACK = "127.0.0.1"
 
 
-class Ports:
+class ReservedPorts:
     """Free ports, reserved by sockets that are bound with SO_REUSEPORT and never listen.
 
     A node binds to the same port as the reserving socket. While the node is down, connections are
@@ -82,17 +82,17 @@ class ClusterSpec:
     progress: bool = False  # nodes record their replication progress
 
     @property
-    def everybody(self) -> tuple[NodeId, ...]:
+    def all_nodes(self) -> tuple[NodeId, ...]:
         return (*self.nodes, *self.spares)
 
     @property
     def serving_timeout_s(self) -> float:
-        """Return how long to wait until the cluster serves."""
+        """The number of seconds to wait for a starting cluster to serve requests."""
         promises = load_backend(self.backend.path).promises(self.backend.settings, len(self.nodes))
         return promises.serving_limit_ns(SERVING_TIMEOUT_NS) / 1e9
 
 
-def refuse_other_systems() -> None:
+def require_linux() -> None:
     """Raise ConfigError unless the operating system is Linux, which node processes need."""
     if (system := platform.system()) != "Linux":
         raise ConfigError(
@@ -110,35 +110,37 @@ class Cluster:
     def __init__(self, spec: ClusterSpec, *, long_running: bool = False) -> None:
         """Create the cluster without starting it.
 
-        A ``long_running`` cluster starts without the members whose data is corrupt, and gives
-        ``terminate`` more time.
+        A ``long_running`` cluster belongs to the cluster daemon instead of a scenario run. It
+        starts even if some members have corrupt data, leaving those down, and it gives nodes more
+        time to exit in ``terminate``.
         """
         self.spec = spec
-        self.lost: dict[NodeId, NodeFailed] = {}
+        self.corrupt_nodes: dict[NodeId, NodeFailed] = {}
         self._long_running = long_running
         self.secret = secrets.token_hex(16)
         self.endpoints: Mapping[NodeId, str] = {}
-        self.control = Control({}, self.secret)
-        self.surprises: list[NodeFailed] = []  # nodes that exited unexpectedly
-        self.surprised = asyncio.Event()
-        self._zygote: Zygote | None = None
-        self._held = ExitStack()  # the zygote and the ports
+        self.control = ControlClient({}, self.secret)
+        self.failures: list[NodeFailed] = []  # nodes that exited unexpectedly
+        self.failed = asyncio.Event()
+        self._zygote: ForkServerProcess | None = None
+        self._resources = ExitStack()  # the zygote and the ports
         self._paused: set[NodeId] = set()
         self._starting: set[NodeId] = set()  # restarted, and not yet ready for calls
         self._processes = {
-            node: NodeProcess(node, spec.folder / node, self._on_end) for node in spec.everybody
+            node: NodeProcess(node, spec.folder / node, self._on_unexpected_exit)
+            for node in spec.all_nodes
         }
 
     async def __aenter__(self) -> Self:
         try:
             await self.start()
         except BaseException:
-            await self._leave()
+            await self._stop_or_kill_all()
             raise
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self._leave()
+        await self._stop_or_kill_all()
 
     async def start(self) -> None:
         """Start all members at once and wait until each serves its API.
@@ -146,35 +148,35 @@ class Cluster:
         Raises NodeFailed with the reason if one does not. The nodes know each other but may not
         have elected a leader yet: see ``wait_until_serving``.
         """
-        nodes = self.spec.everybody
-        ports = Ports(2 * len(nodes))
-        self._held.callback(ports.release)
+        nodes = self.spec.all_nodes
+        ports = ReservedPorts(2 * len(nodes))
+        self._resources.callback(ports.release)
         # Start the zygote early: its imports take as long as the rest of the startup.
-        self._zygote = Zygote(self.spec.backend.path, self.spec.folder)
-        self._held.callback(self._zygote.close)
+        self._zygote = ForkServerProcess(self.spec.backend.path, self.spec.folder)
+        self._resources.callback(self._zygote.close)
         addresses = [f"{LOOPBACK}:{port}" for port in ports.numbers]
         self.endpoints = dict(zip(nodes, addresses[::2], strict=True))
-        self.control = Control(self.endpoints, self.secret)
+        self.control = ControlClient(self.endpoints, self.secret)
         peers = dict(zip(nodes, addresses[1::2], strict=True))
         for node in nodes:
             self._write_config(node, peers)
         members = [self._processes[node] for node in self.spec.nodes]
-        await until_one_fails(map(self._start_member, members))
-        if len(self.lost) == len(members):
-            raise next(iter(self.lost.values()))
+        await gather_or_cancel(map(self._start_member, members))
+        if len(self.corrupt_nodes) == len(members):
+            raise next(iter(self.corrupt_nodes.values()))
 
     async def _start_member(self, process: NodeProcess) -> None:
         try:
-            await self._start(process)
+            await self._spawn_and_wait(process)
         except NodeFailed as error:
-            if not (self._long_running and process.ended_by(EXIT_DATA_LOSS).shown):
+            if not (self._long_running and process.exit_evidence(EXIT_DATA_LOSS).confirmed):
                 raise
-            self.lost[process.node] = error
+            self.corrupt_nodes[process.node] = error
 
-    async def _start(self, process: NodeProcess) -> None:
+    async def _spawn_and_wait(self, process: NodeProcess) -> None:
         assert self._zygote is not None, "the cluster was started"
         await process.spawn(self._zygote)
-        await process.ready(READY_TIMEOUT_S)
+        await process.wait_until_ready(READY_TIMEOUT_S)
 
     def _write_config(self, node: NodeId, peers: Mapping[NodeId, str]) -> None:
         spec = self.spec
@@ -205,20 +207,20 @@ class Cluster:
         Raises NodeFailed with the reason if that takes too long.
         """
         timeout_s = self.spec.serving_timeout_s
-        nodes = [node for node in self.spec.nodes if node not in self.lost]
+        nodes = [node for node in self.spec.nodes if node not in self.corrupt_nodes]
         missing = "no node responded"
         try:
             async with asyncio.timeout(timeout_s):
                 while missing:
                     statuses = await self.control.statuses(nodes)
-                    missing = what_is_missing(nodes, statuses)
-                    if self.surprises:
-                        raise self.surprises[0]
+                    missing = not_ready_reason(nodes, statuses)
+                    if self.failures:
+                        raise self.failures[0]
                     if missing:
                         await asyncio.sleep(SERVING_POLL_S)
         except TimeoutError:
             message = f"the cluster was not ready after {timeout_s:g} s: {missing}"
-            message = "\n".join([message, *map(str, self.lost.values())])
+            message = "\n".join([message, *map(str, self.corrupt_nodes.values())])
             raise NodeFailed("", message) from None
 
     # Single nodes.
@@ -228,7 +230,7 @@ class Cluster:
         return self.is_running(node) and node not in self._paused | self._starting
 
     def is_running(self, node: NodeId) -> bool:
-        """Whether there is a process, paused or not."""
+        """Return whether the node's process exists, even if it is paused."""
         return self._processes[node].pid is not None
 
     def pids(self) -> dict[NodeId, int]:
@@ -239,7 +241,7 @@ class Cluster:
         """Kill a node with SIGKILL. Unlike in a power loss, the page cache survives."""
         self._paused.discard(node)
         evidence = await self._processes[node].kill()
-        await self.control.forget(node)
+        await self.control.disconnect(node)
         return evidence
 
     async def terminate(self, node: NodeId) -> Evidence:
@@ -248,43 +250,46 @@ class Cluster:
         pid = process.pid
         await self.resume(node)
         timeout_s = LONG_RUNNING_STOP_TIMEOUT_S if self._long_running else STOP_TIMEOUT_S
-        code = await self._end(process, timeout_s)
-        await self.control.forget(node)
+        code = await self._stop_process(process, timeout_s)
+        await self.control.disconnect(node)
         return Evidence(f"{node} (pid {pid}) exited with code {code}", code == EXIT_OK)
 
     async def start_node(self, node: NodeId) -> Evidence:
-        """Start a node that is down; return when it serves."""
+        """Start a node that is down, and wait until it accepts requests.
+
+        The returned evidence says whether the node was started.
+        """
         process = self._processes[node]
         if process.pid is not None:
             return Evidence(f"{node} is already running (pid {process.pid})", False)
-        started = "restarted" if process.lives else "started"
+        started = "restarted" if process.start_count else "started"
         self._starting.add(node)
         try:
-            await self.control.forget(node)
-            await self._start(process)
+            await self.control.disconnect(node)
+            await self._spawn_and_wait(process)
         finally:
             self._starting.discard(node)
         return Evidence(f"{node} {started} as pid {process.pid}", True)
 
     def expect_failure(self, node: NodeId, expected: bool = True) -> None:
         """Set whether the node is expected to exit on its own, as it does when its disk is full."""
-        self._processes[node].expect_end(expected)
+        self._processes[node].expect_exit(expected)
 
     async def wait_for_failure(self, node: NodeId) -> None:
         """Wait until a node has exited on its own, for at most FAILURE_TIMEOUT_S."""
-        await self._processes[node].wait_for_end(FAILURE_TIMEOUT_S)
+        await self._processes[node].wait_for_exit(FAILURE_TIMEOUT_S)
 
-    def has_failed(self, node: NodeId) -> Evidence:
+    def disk_failure_evidence(self, node: NodeId) -> Evidence:
         """Return evidence of whether the node exited because a disk write failed."""
-        return self._processes[node].ended_by(EXIT_SYSTEM)
+        return self._processes[node].exit_evidence(EXIT_SYSTEM)
 
     def wipe(self, node: NodeId) -> Evidence:
-        """Delete the store of a node that is down, keeping its event log."""
+        """Delete the stored data of a node that is down, but keep its event log."""
         assert self._processes[node].pid is None, "a running node's store is never deleted"
         path = self.spec.folder / node / STORE_FILE
         size = path.stat().st_size if path.exists() else 0
         path.unlink(missing_ok=True)
-        path.with_name(MADE_FILE).unlink(missing_ok=True)
+        path.with_name(STORE_MARKER_FILE).unlink(missing_ok=True)
         return Evidence(f"the store of {node} ({size} bytes) was deleted", size > 0)
 
     async def pause(self, node: NodeId) -> Evidence:
@@ -307,48 +312,52 @@ class Cluster:
         Paused nodes are resumed first. A node that has not exited after STOP_TIMEOUT_S is killed.
         """
         for process in self._processes.values():
-            process.expect_end()
-            process.send(signal.SIGCONT)
+            process.expect_exit()
+            process.send_signal(signal.SIGCONT)
         self._paused.clear()
-        await even_if_one_fails(self._end(process) for process in self._processes.values())
+        await gather_to_completion(
+            self._stop_process(process) for process in self._processes.values()
+        )
         await self.control.close()
-        self._held.close()
+        self._resources.close()
 
-    async def _end(self, process: NodeProcess, timeout_s: float = STOP_TIMEOUT_S) -> int | None:
+    async def _stop_process(
+        self, process: NodeProcess, timeout_s: float = STOP_TIMEOUT_S
+    ) -> int | None:
         try:
             async with asyncio.timeout(timeout_s):
-                return await process.end(signal.SIGTERM)
+                return await process.signal_and_wait(signal.SIGTERM)
         except TimeoutError:
-            return await process.end(signal.SIGKILL)
+            return await process.signal_and_wait(signal.SIGKILL)
 
-    async def _leave(self) -> None:
+    async def _stop_or_kill_all(self) -> None:
         stopping = asyncio.ensure_future(self.stop_all())
         try:
             await asyncio.shield(stopping)
         except BaseException:
             stopping.cancel()
             for process in self._processes.values():
-                process.expect_end()
-            self._held.close()  # kills them
+                process.expect_exit()
+            self._resources.close()  # kills them
             raise
 
-    def _on_end(self, process: NodeProcess, code: int) -> None:
-        self.surprises.append(NodeFailed(process.node, process.words_of_end(code)))
-        self.surprised.set()
+    def _on_unexpected_exit(self, process: NodeProcess, code: int) -> None:
+        self.failures.append(NodeFailed(process.node, process.describe_exit(code)))
+        self.failed.set()
 
 
-def what_is_missing(
-    nodes: Iterable[NodeId], found: Mapping[NodeId, control_pb2.StatusResponse]
+def not_ready_reason(
+    nodes: Iterable[NodeId], responses: Mapping[NodeId, control_pb2.StatusResponse]
 ) -> str:
     """Return why the cluster is not fully serving, or "" if it is."""
     members = tuple(nodes)
-    statuses = {node: answer.status for node, answer in found.items()}
-    if missing := not_serving(members, statuses):
+    statuses = {node: answer.status for node, answer in responses.items()}
+    if missing := not_serving_reason(members, statuses):
         return missing
     # The first messages to a node that is not connected yet would be lost. A leaderless node
     # reports that it serves regardless, because it assumes that all other nodes are alive.
     for node in members:
-        for link in found[node].host.links:
+        for link in responses[node].host.links:
             if link.peer in members and not link.connected:
                 return f"{node} is not connected to {link.peer}"
     return ""

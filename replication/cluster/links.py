@@ -11,43 +11,55 @@ from dataclasses import asdict
 from random import Random
 from typing import Protocol
 
-from replication.client.session import Attempt, Sink
-from replication.cluster.control import ControlFailed
+from replication.client.session import Attempt, AttemptSink
+from replication.cluster.control import ControlCallFailed
 from replication.cluster.launcher import Cluster
-from replication.cluster.timers import Timers
+from replication.cluster.timers import TimerfdClock
 from replication.errors import OperationError, Unreachable
-from replication.node.link_faults import Gate, by_link, joined
+from replication.node.link_faults import LinkFaultInjector, combine_faults, group_faults_by_link
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId, StorageResponse
-from replication.tasks import even_if_one_fails
+from replication.tasks import gather_to_completion
 from replication.v1 import control_pb2, event_pb2
 
 
-class Nodes(Protocol):
-    """Transport for attempts: ``client.grpc_client.Pipelines``, or a database's drivers."""
+class AttemptTransport(Protocol):
+    """Sends client requests to nodes, through gRPC or through a database's driver.
 
-    def submit(self, attempt: Attempt, sink: Sink) -> bool:
-        """Begin the attempt; False when its node is not connected and nothing was sent."""
+    An attempt is one try of a client operation on one node. ``client.grpc_client.Pipelines`` is the
+    gRPC implementation.
+    """
+
+    def submit(self, attempt: Attempt, sink: AttemptSink) -> bool:
+        """Send a client's request to its node; the result is delivered to ``sink`` later.
+
+        Returns False, without sending anything, if the node is not connected.
+        """
 
 
 class ClientLinks:
-    """Loss and delay between every client and every node, per direction."""
+    """Injects message loss and delay on the links between clients and nodes.
 
-    def __init__(self, nodes: Nodes, timers: Timers, rng: Random) -> None:
+    Each direction of each link has its own fault.
+    """
+
+    def __init__(self, nodes: AttemptTransport, timers: TimerfdClock, rng: Random) -> None:
         self.nodes = nodes
         self.clock = timers
-        self.gates: dict[tuple[str, str], Gate] = {}  # only for links that have had a fault
+        self.gates: dict[
+            tuple[str, str], LinkFaultInjector
+        ] = {}  # only for links that have had a fault
         self._rng = rng
 
     def set_rules(self, rules: Iterable[LinkRule]) -> None:
-        """Replace the active rules with ``rules``."""
-        faults = by_link(rules, "source", "destination")
+        """Replace the active loss and delay rules for client links with ``rules``."""
+        faults = group_faults_by_link(rules, "source", "destination")
         for link in faults:
-            self.gates.setdefault(link, Gate(self._rng))
+            self.gates.setdefault(link, LinkFaultInjector(self._rng))
         for link, gate in self.gates.items():
             gate.fault = faults.get(link)
 
-    def connect(self, client: str, sink: Sink) -> "ClientLink":
+    def connect(self, client: str, sink: AttemptSink) -> "ClientLink":
         """Return the link from ``client`` to the nodes; results go to ``sink``."""
         return ClientLink(self, client, sink)
 
@@ -55,13 +67,17 @@ class ClientLinks:
 class ClientLink:
     """One client's link to all nodes, with faults applied in both directions."""
 
-    def __init__(self, links: ClientLinks, client: str, sink: Sink) -> None:
+    def __init__(self, links: ClientLinks, client: str, sink: AttemptSink) -> None:
         self._links = links
         self._client = client
         self._sink = sink
 
     def submit(self, attempt: Attempt) -> bool:
-        """Begin the attempt; False when its node is not connected and nothing was sent."""
+        """Send a client's request to its node, unless a link fault drops or delays it.
+
+        Returns False if nothing was sent because the node is not connected. A dropped or delayed
+        request returns True.
+        """
         links = self._links
         gate = links.gates.get((self._client, attempt.node))
         delay_ns = 0 if gate is None else gate.delay_ns()
@@ -69,27 +85,27 @@ class ClientLink:
             return links.nodes.submit(attempt, self)
         if delay_ns is not None:
             attempt.node_timeout_ns -= delay_ns  # the deadline does not move
-            links.clock.at(links.clock.now_ns() + delay_ns, lambda: self._submit_late(attempt))
+            links.clock.at(links.clock.now_ns() + delay_ns, lambda: self._submit_delayed(attempt))
         return True
 
-    def _submit_late(self, attempt: Attempt) -> None:
+    def _submit_delayed(self, attempt: Attempt) -> None:
         if not self._links.nodes.submit(attempt, self):
-            self._sink.answered(attempt, Unreachable(attempt.node))
+            self._sink.on_result(attempt, Unreachable(attempt.node))
 
-    def answered(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
+    def on_result(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
         """Pass a node's answer to its client, unless a fault drops it."""
         links = self._links
         gate = links.gates.get((attempt.node, self._client))
         delay_ns = 0 if gate is None else gate.delay_ns()
         if delay_ns == 0:
-            self._sink.answered(attempt, result)
+            self._sink.on_result(attempt, result)
         elif delay_ns is not None:
             when_ns = links.clock.now_ns() + delay_ns
-            links.clock.at(when_ns, lambda: self._sink.answered(attempt, result))
+            links.clock.at(when_ns, lambda: self._sink.on_result(attempt, result))
 
 
 class LinkFaults:
-    """The faults on links between nodes of one cluster.
+    """Sends the active link faults to the nodes of a cluster, which enforce them.
 
     A rule with total loss is enforced at both ends, so that it also covers a node that has just
     started and messages in flight. Other rules are enforced only at the source: applying 50 % loss
@@ -99,39 +115,45 @@ class LinkFaults:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._faults: dict[NodeId, list[event_pb2.LinkFault]] = {}  # desired state
-        self._told: dict[NodeId, list[event_pb2.LinkFault] | None] = {}  # applied; None: unknown
+        self._applied_faults: dict[
+            NodeId, list[event_pb2.LinkFault] | None
+        ] = {}  # applied; None: unknown
         self._lock = asyncio.Lock()
 
     async def set_rules(self, rules: Sequence[LinkRule]) -> None:
-        """Replace the active rules; return once every node that is up enforces them."""
+        """Replace the active link faults, and wait until every node that is up applies them."""
         async with self._lock:
-            self._faults = faults_by_node(rules, self._cluster.spec.everybody)
-            up = [node for node in self._cluster.spec.everybody if self._cluster.is_up(node)]
-            await even_if_one_fails(self._tell(node) for node in up)
+            self._faults = faults_by_node(rules, self._cluster.spec.all_nodes)
+            up = [node for node in self._cluster.spec.all_nodes if self._cluster.is_up(node)]
+            await gather_to_completion(self._send_faults(node) for node in up)
 
-    async def renew(self, node: NodeId, *, started: bool) -> None:
-        """Send the current faults to a node that was resumed, or restarted if ``started``."""
+    async def resend_to_node(self, node: NodeId, *, started: bool) -> None:
+        """Send the current link faults to a node that has just been resumed or restarted.
+
+        ``started`` is True after a restart, when the node has forgotten its earlier faults.
+        """
         async with self._lock:
             if started:
-                self._told.pop(node, None)
+                self._applied_faults.pop(node, None)
             if self._cluster.is_up(node):
-                await self._tell(node)
+                await self._send_faults(node)
 
-    async def _tell(self, node: NodeId) -> None:
+    async def _send_faults(self, node: NodeId) -> None:
         faults = self._faults.get(node, [])
-        if faults == self._told.get(node, []):
+        if faults == self._applied_faults.get(node, []):
             return
         # A call that times out may still take effect when a paused node resumes.
-        self._told[node] = None
+        self._applied_faults[node] = None
         try:
             request = control_pb2.SetLinkFaultsRequest(faults=faults)
-            await self._cluster.control.ask(node, request)
-        except ControlFailed:
+            await self._cluster.control.call(node, request)
+        except ControlCallFailed:
             if self._cluster.is_up(node):
                 raise
-            # The node was killed or paused during the call; ``renew`` sends its faults later.
+            # The node was killed or paused during the call; ``resend_to_node`` sends its faults
+            # later.
         else:
-            self._told[node] = faults
+            self._applied_faults[node] = faults
 
 
 def faults_by_node(
@@ -141,11 +163,11 @@ def faults_by_node(
     faults: dict[NodeId, list[event_pb2.LinkFault]] = {node: [] for node in nodes}
     for rule in rules:
         if rule.source in faults and rule.destination in faults:
-            faults[rule.source].append(_fault(rule, rule.destination, inbound=False))
+            faults[rule.source].append(_link_fault(rule, rule.destination, inbound=False))
             if rule.loss >= 1:
-                faults[rule.destination].append(_fault(rule, rule.source, inbound=True))
+                faults[rule.destination].append(_link_fault(rule, rule.source, inbound=True))
     return faults
 
 
-def _fault(rule: LinkRule, peer: str, *, inbound: bool) -> event_pb2.LinkFault:
-    return event_pb2.LinkFault(peer=peer, inbound=inbound, **asdict(joined([rule])))
+def _link_fault(rule: LinkRule, peer: str, *, inbound: bool) -> event_pb2.LinkFault:
+    return event_pb2.LinkFault(peer=peer, inbound=inbound, **asdict(combine_faults([rule])))

@@ -22,22 +22,22 @@ from replication.host.config import (
     EXIT_CONFIG,
     EXIT_DATA_LOSS,
     EXIT_SYSTEM,
-    ZYGOTE_MESSAGE_MAX,
+    FORK_MESSAGE_BYTES_MAX,
     parse_ready_line,
 )
 from replication.host.pidfd import send_signal
 from replication.system import Evidence, NodeFailed
 
-END_TIMEOUT_S = 1.0  # a zygote and its nodes normally exit immediately
+EXIT_TIMEOUT_S = 1.0  # a zygote and its nodes normally exit immediately
 
 
-class ForkRefused(ReplicationError):
+class ForkFailed(ReplicationError):
     """The zygote could not fork a node; the message gives the reason."""
 
 
 @dataclass(eq=False, slots=True)
-class Child:
-    """A process forked by the zygote."""
+class ForkedProcess:
+    """A node process that the zygote (the fork server) has forked."""
 
     pid: int
     pidfd: int
@@ -46,9 +46,9 @@ class Child:
     exited: asyncio.Future[int]  # the exit code, as ``subprocess`` gives it
     ready: asyncio.Future[str]  # the address at which the node serves
     output: bytes = b""
-    asked: bool = False  # whether its exit is expected
+    is_exit_expected: bool = False  # whether its exit is expected
 
-    def send(self, number: signal.Signals) -> None:
+    def send_signal(self, number: signal.Signals) -> None:
         """Send a signal unless the process has exited. The pidfd makes this safe from PID reuse."""
         with contextlib.suppress(ProcessLookupError):
             send_signal(self.pidfd, number)
@@ -60,24 +60,30 @@ class Child:
 
 
 @dataclass(slots=True)
-class _Asked:
-    """A pending fork request."""
+class _ForkRequest:
+    """A request to fork a node that the fork server has not answered yet."""
 
-    answer: asyncio.Future[Child]
+    result: asyncio.Future[ForkedProcess]
     stdin: int
     stdout: int
 
 
-class Zygote:
-    """Forks nodes for fast startup. Call all methods but ``close`` on the event loop's thread."""
+class ForkServerProcess:
+    """Handle on the fork server, a preloaded process that forks nodes for fast startup.
+
+    All methods except ``close`` must be called on the event loop's thread.
+    """
 
     def __init__(self, backend: str, folder: Path) -> None:
-        """``backend`` is module:attribute; the nodes have their folders below ``folder``."""
+        """Start the fork server for the nodes whose folders are in ``folder``.
+
+        ``backend`` is the import path of the nodes' backend, as ``module:attribute``.
+        """
         self._backend = backend
         self._folder = folder
         self._loop = asyncio.get_running_loop()
-        self._asked: deque[_Asked] = deque()
-        self._children: dict[int, Child] = {}
+        self._pending_forks: deque[_ForkRequest] = deque()
+        self._children: dict[int, ForkedProcess] = {}
         self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         module = "replication.host.fork_server"
         with theirs:
@@ -92,16 +98,16 @@ class Zygote:
                 start_new_session=True,
             )
         self._socket.setblocking(False)
-        self._loop.add_reader(self._socket.fileno(), self._listen)
+        self._loop.add_reader(self._socket.fileno(), self._read_message)
 
     @property
     def pid(self) -> int:
         return self._process.pid
 
-    async def fork(self, node: str, log: Path) -> Child:
+    async def fork(self, node: str, log: Path) -> ForkedProcess:
         """Start a node from its folder; its standard error is appended to ``log``.
 
-        Raises ForkRefused.
+        Raises ForkFailed.
         """
         with contextlib.ExitStack() as theirs, contextlib.ExitStack() as ours:
             streams = []
@@ -116,29 +122,32 @@ class Zygote:
             try:
                 socket.send_fds(self._socket, [node.encode()], [stdin, stdout, stderr])
             except OSError as error:
-                raise ForkRefused(f"the fork server has exited: {error}") from None
-            request = _Asked(self._loop.create_future(), own_stdin, own_stdout)
-            self._asked.append(request)
+                raise ForkFailed(f"the fork server has exited: {error}") from None
+            request = _ForkRequest(self._loop.create_future(), own_stdin, own_stdout)
+            self._pending_forks.append(request)
             ours.pop_all()
-        return await request.answer
+        return await request.result
 
     def close(self) -> None:
-        """Kill the zygote and its nodes now, and wait for its exit. Needs no running loop."""
+        """Kill the fork server and all its nodes, and wait for the fork server to exit.
+
+        This method also works when no event loop is running.
+        """
         loop_open = not self._loop.is_closed()
         if loop_open:
             self._loop.remove_reader(self._socket.fileno())
         self._socket.close()
         try:
-            self._process.wait(END_TIMEOUT_S)
+            self._process.wait(EXIT_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             self._process.kill()
             self._process.wait()
         if loop_open:
-            self._hung_up()
+            self._on_fork_server_exit()
 
-    def _listen(self) -> None:
+    def _read_message(self) -> None:
         try:
-            message, descriptors, _, _ = socket.recv_fds(self._socket, ZYGOTE_MESSAGE_MAX, 1)
+            message, descriptors, _, _ = socket.recv_fds(self._socket, FORK_MESSAGE_BYTES_MAX, 1)
         except BlockingIOError:
             return
         except OSError:
@@ -146,45 +155,45 @@ class Zygote:
         kind, _, rest = message.decode().partition(" ")
         match kind:
             case "forked":
-                self._forked(int(rest), descriptors[0])
+                self._on_forked(int(rest), descriptors[0])
             case "refused":
-                self._refused(rest)
+                self._on_fork_failed(rest)
             case "ended":
                 pid, code = map(int, rest.split())
-                self._ended(self._children.pop(pid), code)
+                self._on_child_exit(self._children.pop(pid), code)
             case _:
                 self._loop.remove_reader(self._socket.fileno())
-                self._hung_up()
+                self._on_fork_server_exit()
 
-    def _forked(self, pid: int, pidfd: int) -> None:
-        request = self._asked.popleft()
+    def _on_forked(self, pid: int, pidfd: int) -> None:
+        request = self._pending_forks.popleft()
         exited, ready = self._loop.create_future(), self._loop.create_future()
-        child = Child(pid, pidfd, request.stdin, request.stdout, exited, ready)
+        child = ForkedProcess(pid, pidfd, request.stdin, request.stdout, exited, ready)
         self._children[pid] = child
-        if request.answer.cancelled():
-            child.send(signal.SIGKILL)
+        if request.result.cancelled():
+            child.send_signal(signal.SIGKILL)
             child.exited.add_done_callback(lambda _: child.close())
         else:
-            request.answer.set_result(child)
+            request.result.set_result(child)
 
-    def _refused(self, words: str) -> None:
-        request = self._asked.popleft()
+    def _on_fork_failed(self, reason: str) -> None:
+        request = self._pending_forks.popleft()
         os.close(request.stdin)
         os.close(request.stdout)
-        if not request.answer.cancelled():
-            request.answer.set_exception(ForkRefused(words))
+        if not request.result.cancelled():
+            request.result.set_exception(ForkFailed(reason))
 
-    def _ended(self, child: Child, code: int) -> None:
+    def _on_child_exit(self, child: ForkedProcess, code: int) -> None:
         if not child.exited.done():
             child.exited.set_result(code)
 
-    def _hung_up(self) -> None:
+    def _on_fork_server_exit(self) -> None:
         """Handle the zygote's exit: mark its nodes as killed and fail pending fork requests."""
         children, self._children = self._children, {}
         for child in children.values():
-            self._ended(child, -signal.SIGKILL)
-        while self._asked:
-            self._refused("the fork server has exited")
+            self._on_child_exit(child, -signal.SIGKILL)
+        while self._pending_forks:
+            self._on_fork_failed("the fork server has exited")
 
 
 def child_environment() -> Mapping[str, str]:
@@ -200,10 +209,10 @@ def child_environment() -> Mapping[str, str]:
 
 LOG_FILE = "node.log"
 LOG_TAIL_LINES = 5
-STATE_CHANGE_S = 0.5  # for the kernel to stop or continue all threads of a process
-STATE_POLL_S = 0.001
+STATE_CHANGE_TIMEOUT_S = 0.5  # for the kernel to stop or continue all threads of a process
+STATE_POLL_INTERVAL_S = 0.001
 
-_EXIT_WORDS = {
+_EXIT_CODE_REASONS = {
     EXIT_CONFIG: "invalid configuration",
     EXIT_BUG: "internal error",
     EXIT_SYSTEM: "a disk write failed",
@@ -212,49 +221,57 @@ _EXIT_WORDS = {
 
 
 class NodeProcess:
-    """One node's process, at most one at a time. Call all methods on the event loop's thread."""
+    """Starts, signals and watches the process of one node, across restarts.
+
+    All methods must be called on the event loop's thread.
+    """
 
     def __init__(
-        self, node: str, folder: Path, ended: Callable[["NodeProcess", int], None]
+        self, node: str, folder: Path, on_unexpected_exit: Callable[["NodeProcess", int], None]
     ) -> None:
         """Create the handle without starting a process; ``folder`` is the node's folder.
 
-        ``ended`` is called with the exit code when the process exits unexpectedly.
+        ``on_unexpected_exit`` is called with the exit code when the process exits unexpectedly.
         """
         self.node = node
         self.folder = folder
-        self.lives = 0  # number of starts
-        self.last_code: int | None = None  # exit code of the most recent process
-        self._ended = ended
-        self._child: Child | None = None
+        self.start_count = 0  # number of starts
+        self.last_exit_code: int | None = None  # exit code of the most recent process
+        self._on_unexpected_exit = on_unexpected_exit
+        self._child: ForkedProcess | None = None
 
     @property
     def pid(self) -> int | None:
-        """Return the process id while there is a process, paused or not."""
+        """The id of the node's process, even if it is paused; None if the node is down."""
         return None if self._child is None else self._child.pid
 
     @property
     def log(self) -> Path:
         return self.folder / LOG_FILE
 
-    async def spawn(self, zygote: Zygote) -> None:
-        """Start the process from the node's folder; ``ready`` waits for it.
+    async def spawn(self, fork_server: ForkServerProcess) -> None:
+        """Fork the node's process, without waiting for it to be ready for requests.
+
+        Call ``wait_until_ready`` next.
 
         Raises NodeFailed if the fork fails.
         """
         assert self._child is None, f"{self.node} is already running"
         try:
-            child = await zygote.fork(self.node, self.log)
-        except ForkRefused as error:
+            child = await fork_server.fork(self.node, self.log)
+        except ForkFailed as error:
             raise NodeFailed(self.node, f"{self.node} could not be started: {error}") from None
         self._child = child
-        self.lives += 1
-        asyncio.get_running_loop().add_reader(child.stdout, self._read, child)
+        self.start_count += 1
+        asyncio.get_running_loop().add_reader(child.stdout, self._read_ready_line, child)
         child.exited.add_done_callback(lambda _: self._on_exit(child))
 
-    async def ready(self, timeout_s: float) -> str:
-        """Return the address at which the node serves; raise NodeFailed when it does not."""
-        assert self._child is not None, "spawn comes first"
+    async def wait_until_ready(self, timeout_s: float) -> str:
+        """Wait until the node accepts requests, and return the address that it listens on.
+
+        Raises NodeFailed if the node exits or is not ready within ``timeout_s``.
+        """
+        assert self._child is not None, "spawn() must be called before wait_until_ready()"
         try:
             async with asyncio.timeout(timeout_s):
                 return await asyncio.shield(self._child.ready)
@@ -265,22 +282,22 @@ class NodeProcess:
     async def kill(self) -> Evidence:
         """Kill the process with SIGKILL and reap it."""
         pid = self.pid
-        code = await self.end(signal.SIGKILL)
+        code = await self.signal_and_wait(signal.SIGKILL)
         if code is None:
             return Evidence(f"{self.node} was not running", False)
-        message = f"{self.node} (pid {pid}) exited with {_exit_words(code)}"
+        message = f"{self.node} (pid {pid}) exited with {_describe_exit_code(code)}"
         return Evidence(message, code == -signal.SIGKILL)
 
-    async def end(self, number: signal.Signals) -> int | None:
+    async def signal_and_wait(self, number: signal.Signals) -> int | None:
         """Send a terminating signal and return the exit code; None if no process is running."""
         child = self._child
         if child is None:
             return None
-        child.asked = True
-        child.send(number)
+        child.is_exit_expected = True
+        child.send_signal(number)
         return await asyncio.shield(child.exited)
 
-    async def wait_for_end(self, timeout_s: float) -> None:
+    async def wait_for_exit(self, timeout_s: float) -> None:
         """Wait until the process has exited or the timeout expires."""
         if self._child is not None:
             await asyncio.wait((self._child.exited,), timeout=timeout_s)
@@ -294,31 +311,31 @@ class NodeProcess:
         return await self._signal_and_confirm(signal.SIGCONT)
 
     async def _signal_and_confirm(self, number: signal.Signals) -> Evidence:
-        return await signal_and_confirm(
+        return await pause_or_resume_processes(
             self.node,
             number,
             lambda: [] if self.pid is None else [self.pid],
-            lambda _: self.send(number),
-            STATE_CHANGE_S,
+            lambda _: self.send_signal(number),
+            STATE_CHANGE_TIMEOUT_S,
         )
 
-    def send(self, number: signal.Signals) -> None:
+    def send_signal(self, number: signal.Signals) -> None:
         if self._child is not None:
-            self._child.send(number)
+            self._child.send_signal(number)
 
-    def expect_end(self, expected: bool = True) -> None:
+    def expect_exit(self, expected: bool = True) -> None:
         """Set whether an exit of the process is expected, and so not reported as a failure."""
         if self._child is not None:
-            self._child.asked = expected
+            self._child.is_exit_expected = expected
 
-    def ended_by(self, wanted: int) -> Evidence:
-        """Return evidence of the last exit; it is ``shown`` if the exit code was ``wanted``."""
-        if self.pid is not None or self.last_code is None:
+    def exit_evidence(self, expected_code: int) -> Evidence:
+        """Return evidence of whether the node's process exited with ``expected_code``."""
+        if self.pid is not None or self.last_exit_code is None:
             return Evidence(f"{self.node} (pid {self.pid}) is still running", False)
-        message = f"{self.node} exited with {_exit_words(self.last_code)}"
-        return Evidence(message, self.last_code == wanted)
+        message = f"{self.node} exited with {_describe_exit_code(self.last_exit_code)}"
+        return Evidence(message, self.last_exit_code == expected_code)
 
-    def _read(self, child: Child) -> None:
+    def _read_ready_line(self, child: ForkedProcess) -> None:
         try:
             data = os.read(child.stdout, 4096)
         except BlockingIOError:
@@ -331,37 +348,40 @@ class NodeProcess:
             return
         parsed = parse_ready_line(line.decode(errors="replace"))
         if parsed is None:
-            self._fail(child, f"{self.node} printed {line!r}, expected READY")
+            self._fail_startup(child, f"{self.node} printed {line!r} at startup, expected READY")
         elif not child.ready.done():
             child.ready.set_result(parsed[1])
 
-    def _on_exit(self, child: Child) -> None:
+    def _on_exit(self, child: ForkedProcess) -> None:
         self._child = None
-        code = self.last_code = child.exited.result()
+        code = self.last_exit_code = child.exited.result()
         asyncio.get_running_loop().remove_reader(child.stdout)
         child.close()
         if not child.ready.done():
-            self._fail(child, self.words_of_end(code))
-        elif not child.asked:
-            self._ended(self, code)
+            self._fail_startup(child, self.describe_exit(code))
+        elif not child.is_exit_expected:
+            self._on_unexpected_exit(self, code)
 
-    def _fail(self, child: Child, words: str) -> None:
+    def _fail_startup(self, child: ForkedProcess, message: str) -> None:
         if not child.ready.done():
-            child.ready.set_exception(NodeFailed(self.node, words))
+            child.ready.set_exception(NodeFailed(self.node, message))
             child.ready.exception()  # mark it as seen, or asyncio warns
 
-    def words_of_end(self, code: int) -> str:
+    def describe_exit(self, code: int) -> str:
         """Return a message that describes the exit, with the last lines of the node's log."""
         try:
             tail = self.log.read_text(errors="replace").splitlines()[-LOG_TAIL_LINES:]
         except OSError:
             tail = []
         excerpt = "".join(f"\n    {line}" for line in tail)
-        return f"node {self.node} exited with {_exit_words(code)}; see {self.log}{excerpt}"
+        return f"node {self.node} exited with {_describe_exit_code(code)}; see {self.log}{excerpt}"
 
 
 def process_stat(pid: int) -> list[str]:
-    """Return the fields of /proc/PID/stat from the state on; empty if the process is gone."""
+    """Return the fields of /proc/PID/stat, beginning with the third (the process state).
+
+    Returns an empty list if the process no longer exists.
+    """
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
     except OSError:
@@ -371,7 +391,10 @@ def process_stat(pid: int) -> list[str]:
 
 
 def process_state(pid: int) -> str:
-    """Return the state letter of a process: R, S, D, T stopped, Z zombie; X when gone."""
+    """Return the state letter of a process from /proc, or "X" if it no longer exists.
+
+    R is running, S sleeping, D waiting for I/O, T stopped and Z a zombie.
+    """
     return (process_stat(pid) or ["X"])[0]
 
 
@@ -385,7 +408,7 @@ def is_stopped(pid: int) -> bool:
     return process_state(pid) == "T"
 
 
-async def signal_and_confirm(
+async def pause_or_resume_processes(
     node: str,
     number: signal.Signals,
     list_pids: Callable[[], Sequence[int]],
@@ -405,10 +428,12 @@ async def signal_and_confirm(
                 send(pending)
                 pending = [pid for pid in list_pids() if process_state(pid) not in wanted + "XZ"]
                 if pending:
-                    await asyncio.sleep(STATE_POLL_S)
+                    await asyncio.sleep(STATE_POLL_INTERVAL_S)
     except TimeoutError:
         state = process_state(pending[0])
-        return Evidence(f"{node} (pid {pending[0]}) is in state {state}, not {name}", False)
+        return Evidence(
+            f"{node} (pid {pending[0]}) is not {name}: its process state is {state}", False
+        )
     pids = [pid for pid in list_pids() if not has_exited(pid)]
     if not pids:
         return Evidence(f"{node} was not running", False)
@@ -416,8 +441,8 @@ async def signal_and_confirm(
     return Evidence(f"{node} (pid {pids[0]}{count}) is {name}", True)
 
 
-def _exit_words(code: int) -> str:
+def _describe_exit_code(code: int) -> str:
     if code < 0:
         return f"signal {-code} ({signal.Signals(-code).name})"
-    reason = _EXIT_WORDS.get(code)
+    reason = _EXIT_CODE_REASONS.get(code)
     return f"code {code}" + (f" ({reason})" if reason else "")

@@ -1,4 +1,4 @@
-"""A cluster of node processes as a ``replication.system.System``.
+"""Runs a built-in protocol's nodes as local processes, behind the ``System`` interface.
 
 It also collects the nodes' counters, events and delays for the history, and measures the machine:
 disk sync latency, and how long processes waited for a core.
@@ -17,23 +17,31 @@ from pathlib import Path
 
 from replication.backends.registry import load_backend
 from replication.client.grpc_client import Pipelines
-from replication.client.session import Sink
-from replication.cluster.control import Control, ControlFailed
-from replication.cluster.cpu_contention import Waiting
-from replication.cluster.launcher import Cluster, ClusterSpec, refuse_other_systems
+from replication.client.session import AttemptSink
+from replication.cluster.control import ControlCallFailed, ControlClient
+from replication.cluster.cpu_contention import CpuContentionMonitor
+from replication.cluster.launcher import Cluster, ClusterSpec, require_linux
 from replication.cluster.links import ClientLink, ClientLinks, LinkFaults
-from replication.cluster.timers import Timers
+from replication.cluster.timers import TimerfdClock
 from replication.errors import ConfigError
 from replication.history import LinkTotals, NodeEvent
-from replication.history.delays import Spans, legs
+from replication.history.delays import Spans, probe_spans_by_leg
 from replication.host.config import EVENTS_FILE, PROGRESS_FILE
-from replication.node.progress import Report, decode_reports
+from replication.node.progress import ProgressReport, decode_reports
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
-from replication.plan.workload import stream
+from replication.plan.workload import named_rng
 from replication.protocol import Family, NodeId
-from replication.system import Account, DiskCounts, DiskState, Evidence, Link, NoAnswer, not_serving
-from replication.tasks import even_if_one_fails
+from replication.system import (
+    DiskCounts,
+    DiskState,
+    Evidence,
+    Link,
+    NoAnswer,
+    SystemObservations,
+    not_serving_reason,
+)
+from replication.tasks import gather_to_completion
 from replication.v1 import control_pb2, peer_pb2
 
 SYNC_COUNT = 100
@@ -41,32 +49,34 @@ SYNC_BYTES = 200
 SYNC_SECONDS_MAX = 0.5
 
 
-class Ledger:
-    """The last status of every process of every node, since counters reset on each restart.
+class NodeCounters:
+    """Sums the counters that nodes report in their status, across restarts.
+
+    Counters reset on each restart, so the last status of every process is kept.
 
     Counts since the last status poll are lost when a node is killed.
     """
 
     def __init__(self) -> None:
-        self._lives: dict[tuple[NodeId, int], control_pb2.StatusResponse] = {}
+        self._last_statuses: dict[tuple[NodeId, int], control_pb2.StatusResponse] = {}
 
-    def note(self, found: Mapping[NodeId, control_pb2.StatusResponse]) -> None:
-        for node, answer in found.items():
-            self._lives[node, answer.host.pid] = answer
+    def record(self, responses: Mapping[NodeId, control_pb2.StatusResponse]) -> None:
+        for node, answer in responses.items():
+            self._last_statuses[node, answer.host.pid] = answer
 
     def _links(self) -> Iterator[tuple[NodeId, control_pb2.LinkStatus]]:
-        for (node, _), answer in self._lives.items():
+        for (node, _), answer in self._last_statuses.items():
             yield from ((node, link) for link in answer.host.links)
 
-    def struck(self, verb: str) -> dict[Link, int]:
-        """Return the counter ``verb``, such as "dropped", for each link between nodes."""
+    def link_counts(self, counter: str) -> dict[Link, int]:
+        """Return the total of ``counter``, such as "dropped", for each link between nodes."""
         counts: Counter[Link] = Counter()
         for node, link in self._links():
-            if verb == "dropped":
+            if counter == "dropped":
                 counts[node, link.peer] += link.outbound_dropped
                 counts[link.peer, node] += link.inbound_dropped
             else:
-                counts[node, link.peer] += getattr(link, verb)
+                counts[node, link.peer] += getattr(link, counter)
         return dict(counts)
 
     def link_totals(self) -> LinkTotals:
@@ -81,14 +91,14 @@ class Ledger:
     def cpu_seconds(self) -> dict[NodeId, float]:
         """Return the CPU time of each node, summed over its restarts."""
         seconds: dict[NodeId, float] = {}
-        for (node, _), answer in self._lives.items():
+        for (node, _), answer in self._last_statuses.items():
             seconds[node] = round(seconds.get(node, 0.0) + answer.host.cpu_seconds, 3)
         return dict(sorted(seconds.items()))
 
     def counters(self) -> dict[NodeId, dict[str, int]]:
         """Return each node's protocol and host counters, summed over its restarts."""
         totals: dict[NodeId, Counter[str]] = {}
-        for (node, _), answer in sorted(self._lives.items()):
+        for (node, _), answer in sorted(self._last_statuses.items()):
             counts = totals.setdefault(node, Counter())
             counts.update(answer.status.counters)
             for name in ("inbox_refused", "persists", "syncs"):
@@ -96,20 +106,24 @@ class Ledger:
         return {node: dict(sorted(counts.items())) for node, counts in totals.items()}
 
 
-async def read_probes(control: Control, nodes: Iterable[NodeId]) -> list[peer_pb2.Probe]:
+async def read_latency_probes(
+    control: ControlClient, nodes: Iterable[NodeId]
+) -> list[peer_pb2.Probe]:
     """Return the latency probes that these nodes received.
 
     Probes that a node received before it was killed are lost; enough others remain.
     """
     probes: list[peer_pb2.Probe] = []
     for node in nodes:
-        with suppress(ControlFailed):
-            probes += (await control.ask(node, control_pb2.ListProbesRequest())).probes
+        with suppress(ControlCallFailed):
+            probes += (await control.call(node, control_pb2.ListProbesRequest())).probes
     return probes
 
 
 def measure_fdatasync(folder: Path) -> tuple[int, int]:
-    """Return p50 and p99, in nanoseconds, of a 200-byte append plus fdatasync in ``folder``.
+    """Measure disk sync latency in ``folder``; return (p50, p99) in nanoseconds.
+
+    Each sample is a 200-byte append followed by fdatasync.
 
     A report must state the disk's speed: some disks flush in 0.1 ms, others in 10 ms.
     """
@@ -138,11 +152,11 @@ def read_events(folder: Path, nodes: Iterable[NodeId], zero_ns: int) -> list[Nod
     line that was truncated by a kill is skipped.
     """
     paths = [folder / node / EVENTS_FILE for node in nodes]
-    events_by_node = (events_in(path.read_bytes(), zero_ns) for path in paths if path.exists())
+    events_by_node = (parse_events(path.read_bytes(), zero_ns) for path in paths if path.exists())
     return sorted(chain.from_iterable(events_by_node), key=lambda event: event.time_ns)
 
 
-def events_in(lines: bytes, zero_ns: int) -> Iterator[NodeEvent]:
+def parse_events(lines: bytes, zero_ns: int) -> Iterator[NodeEvent]:
     """Yield the events in a chunk of one node's event log."""
     for line in lines.splitlines():
         try:
@@ -153,9 +167,12 @@ def events_in(lines: bytes, zero_ns: int) -> Iterator[NodeEvent]:
         yield NodeEvent(time_ns, fields.pop("node"), fields.pop("event"), fields)
 
 
-def read_progress(folder: Path, nodes: Iterable[NodeId], zero_ns: int) -> list[Report]:
-    """Return the replication progress that the nodes have recorded, timed from ``zero_ns``."""
-    reports: list[Report] = []
+def read_progress(folder: Path, nodes: Iterable[NodeId], zero_ns: int) -> list[ProgressReport]:
+    """Return the replication progress reports that the nodes recorded, sorted by time.
+
+    Times are relative to ``zero_ns`` on the monotonic clock.
+    """
+    reports: list[ProgressReport] = []
     for node in nodes:
         with suppress(FileNotFoundError):
             reports += decode_reports((folder / node / PROGRESS_FILE).read_bytes(), node, zero_ns)
@@ -165,85 +182,100 @@ def read_progress(folder: Path, nodes: Iterable[NodeId], zero_ns: int) -> list[R
 CONNECT_TIMEOUT_S = 10.0
 
 
-def refuse(plan: Plan) -> None:
+def check_can_run_processes(plan: Plan) -> None:
     """Raise ConfigError if the plan's nodes can't run as processes on this machine."""
     # Imported here, because pydantic would slow the start of the cluster daemon.
     from replication.plan.schema import NODES_MAX, PROCESSES_MAX
 
-    refuse_other_systems()
+    require_linux()
     if len(plan.nodes) > PROCESSES_MAX:
-        problem = f"{len(plan.nodes):,} nodes are too many processes, expected at most"
+        problem = f"{len(plan.nodes):,} nodes need one process each, but the limit is"
         limits = f"{PROCESSES_MAX}; replication simulate supports up to {NODES_MAX:,}"
         raise ConfigError([f"{plan.name}: {problem} {limits}"])
 
 
 class ProcessSystem:
-    """One local process per node. Must be created inside a running event loop."""
+    """A cluster with one local process per node, implementing the ``System`` interface.
+
+    It must be created inside a running event loop.
+    """
 
     simulated = False
 
     def __init__(self, spec: ClusterSpec, *, long_running: bool = False) -> None:
-        """A ``long_running`` cluster has no workload of ours: see ``launcher.Cluster``."""
-        self.clock = Timers()
+        """Create the cluster that ``spec`` describes, without starting it.
+
+        A ``long_running`` cluster serves external applications instead of a scenario's workload, so
+        no workload clients are connected to it (see also ``launcher.Cluster``).
+        """
+        self.clock = TimerfdClock()
         self._spec = spec
         self._long_running = long_running
         cluster = self.cluster = Cluster(spec, long_running=long_running)
         # These are delegated to the cluster unchanged.
-        self.failures, self.failed = cluster.surprises, cluster.surprised
+        self.failures, self.failed = cluster.failures, cluster.failed
         self.is_running, self.is_up = cluster.is_running, cluster.is_up
         self.kill, self.terminate, self.pause = cluster.kill, cluster.terminate, cluster.pause
-        self.refused_write = cluster.has_failed
+        self.full_disk_evidence = cluster.disk_failure_evidence
         self._links = LinkFaults(self.cluster)
-        self._chance = stream(spec.seed, "wires", spec.family.value)
+        self._rng = named_rng(spec.seed, "wires", spec.family.value)
         self._client_rules: Sequence[LinkRule] = ()
         self._pipelines: Pipelines | None = None  # once the nodes serve
         self._clients: ClientLinks | None = None  # likewise
         self._clocks: dict[NodeId, ClockFault] = {}
         self._disks: dict[NodeId, DiskState] = {}
-        self._ledger = Ledger()
+        self._counters = NodeCounters()
         self._delays: Spans = {}
         self._sync_ns: tuple[int, int] | None = None
-        self._waiting = Waiting(lambda: cluster.pids().values())
-        self._open = AsyncExitStack()
+        self._contention = CpuContentionMonitor(lambda: cluster.pids().values())
+        self._resources = AsyncExitStack()
 
     @property
-    def _control(self) -> Control:
+    def _control(self) -> ControlClient:
         return self.cluster.control
 
     # Lifecycle.
 
     async def start(self) -> None:
-        """Start all members and connect to them; raise NodeFailed when they do not serve."""
+        """Start all member nodes and connect to them.
+
+        Raises NodeFailed if the cluster does not become ready for requests.
+        """
         self._spec.folder.mkdir(parents=True, exist_ok=True)
         if not self._long_running:
             self._sync_ns = await asyncio.to_thread(measure_fdatasync, self._spec.folder)
-        await self._open.enter_async_context(self.cluster)
-        await even_if_one_fails(self._links.renew(node, started=True) for node in self._spec.nodes)
+        await self._resources.enter_async_context(self.cluster)
+        await gather_to_completion(
+            self._links.resend_to_node(node, started=True) for node in self._spec.nodes
+        )
         await self.cluster.wait_until_serving()
         if self._long_running:
             return
         pipelines = self._pipelines = Pipelines(self.cluster.endpoints)
-        self._open.push_async_callback(pipelines.close)
-        await pipelines.opened(CONNECT_TIMEOUT_S, self._spec.nodes)
-        self._clients = ClientLinks(pipelines, self.clock, self._chance)
+        self._resources.push_async_callback(pipelines.close)
+        await pipelines.wait_until_open(CONNECT_TIMEOUT_S, self._spec.nodes)
+        self._clients = ClientLinks(pipelines, self.clock, self._rng)
         self._clients.set_rules(self._client_rules)
 
-    async def missing(self, members: Sequence[NodeId]) -> str:
-        return not_serving(members, await self.statuses(members))
+    async def unavailability_reason(self, members: Sequence[NodeId]) -> str:
+        return not_serving_reason(members, await self.statuses(members))
 
     async def stop(self) -> None:
-        """Collect the nodes' counters, then stop them."""
+        """Collect the final counters and latency probes from the nodes, then stop the nodes."""
         try:
             if self._pipelines is not None:
-                up = [node for node in self._spec.everybody if self.is_up(node)]
+                up = [node for node in self._spec.all_nodes if self.is_up(node)]
                 await self.statuses(up)
                 if self._spec.probes:
                     zero_ns = self.clock.zero_ns
-                    probes = await read_probes(self._control, up)
-                    self._delays = {**legs(probes, zero_ns), **self._pipelines.delays(zero_ns)}
+                    probes = await read_latency_probes(self._control, up)
+                    self._delays = {
+                        **probe_spans_by_leg(probes, zero_ns),
+                        **self._pipelines.delays(zero_ns),
+                    }
         finally:
             try:
-                await self._open.aclose()
+                await self._resources.aclose()
             finally:
                 self.clock.close()
 
@@ -252,13 +284,16 @@ class ProcessSystem:
     async def start_node(self, node: NodeId) -> Evidence:
         """Start a node that is down, and reapply its link, clock and disk faults."""
         evidence = await self.cluster.start_node(node)
-        await self._renew(node, started=True)
+        await self._reapply_faults(node, started=True)
         return evidence
 
     async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
-        """Drop a node's unsynced writes and kill it."""
+        """Simulate a power loss: discard a node's unsynced writes and kill it.
+
+        With ``torn``, part of the unsynced data survives, as after a torn write.
+        """
         try:
-            lost = await self._control.ask(node, control_pb2.LosePowerRequest(torn=torn))
+            lost = await self._control.call(node, control_pb2.LosePowerRequest(torn=torn))
         except NoAnswer as error:
             return [Evidence(str(error), False), await self.kill(node)]
         torn_note = f"; a torn write kept {lost.kept_bytes} bytes" if torn else ""
@@ -269,14 +304,14 @@ class ProcessSystem:
         return self.cluster.wipe(node)
 
     async def resume(self, node: NodeId) -> Evidence:
-        """Resume a node with SIGCONT, and bring its faults up to date."""
+        """Resume a paused node with SIGCONT, and send it the currently active faults."""
         evidence = await self.cluster.resume(node)
         if self.is_up(node):
-            await self._renew(node, started=False)
+            await self._reapply_faults(node, started=False)
         return evidence
 
-    async def _renew(self, node: NodeId, *, started: bool) -> None:
-        await self._links.renew(node, started=started)
+    async def _reapply_faults(self, node: NodeId, *, started: bool) -> None:
+        await self._links.resend_to_node(node, started=started)
         if node in self._clocks:
             await self.set_clock(node, self._clocks[node])
         if node in self._disks:
@@ -285,7 +320,7 @@ class ProcessSystem:
     # Links, clocks and disks.
 
     async def set_links(self, rules: Sequence[LinkRule]) -> Sequence[Evidence]:
-        nodes = frozenset(self._spec.everybody)
+        nodes = frozenset(self._spec.all_nodes)
         self._client_rules = [
             rule for rule in rules if not nodes.issuperset((rule.source, rule.destination))
         ]
@@ -294,10 +329,13 @@ class ProcessSystem:
         await self._links.set_rules(rules)
         return ()
 
-    async def struck(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
-        """Return the counter ``verb`` for each link, combining the counts of both ends."""
-        await self.statuses([node for node in self._spec.everybody if self.is_up(node)])
-        counted = self._ledger.struck(verb)
+    async def affected_message_counts(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
+        """Return how many messages were dropped or delayed on each of ``links``.
+
+        ``verb`` names the counter, such as "dropped". Both ends of a link contribute to it.
+        """
+        await self.statuses([node for node in self._spec.all_nodes if self.is_up(node)])
+        counted = self._counters.link_counts(verb)
         if self._clients is not None:
             counted |= {link: getattr(gate, verb) for link, gate in self._clients.gates.items()}
         return {link: counted.get(link, 0) for link in links}
@@ -305,14 +343,14 @@ class ProcessSystem:
     async def set_clock(self, node: NodeId, fault: ClockFault) -> tuple[int, int]:
         self._clocks[node] = fault
         request = control_pb2.SetClockFaultRequest(**asdict(fault))
-        response = await self._control.ask(node, request)
+        response = await self._control.call(node, request)
         return response.wall_error_before_ns, response.wall_error_ns
 
     async def set_disk(self, node: NodeId, state: DiskState) -> DiskCounts:
-        """Replace the disk fault of a node; while its disk is full, the node is expected to exit.
+        """Set a node's disk fault; return how many syncs were slowed or stalled so far.
 
-        If a write has already failed, wait for the exit, so that the node can be restarted on
-        return.
+        A node is expected to exit while its disk is full. If one of its writes has already failed,
+        this call waits for the exit, so that the caller can restart the node.
         """
         was_full = node in self._disks and self._disks[node].full
         self._disks[node] = state
@@ -322,7 +360,7 @@ class ProcessSystem:
             self.cluster.expect_failure(node)
         request = control_pb2.SetDiskFaultRequest(**asdict(state))
         try:
-            response = await self._control.ask(node, request)
+            response = await self._control.call(node, request)
         except NoAnswer:
             if was_full and self.is_up(node):
                 await self.cluster.wait_for_failure(node)
@@ -340,33 +378,33 @@ class ProcessSystem:
     ) -> dict[NodeId, control_pb2.NodeStatus]:
         """Return the statuses of nodes, and record their counters."""
         responses = await self._control.statuses(nodes, timeout_s)
-        self._ledger.note(responses)
+        self._counters.record(responses)
         return {node: answer.status for node, answer in responses.items()}
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
         return await self._control.contents(node)
 
-    async def watch_machine(self, until_ns: int) -> None:
-        await self._waiting.watch_load(until_ns + self.clock.zero_ns)
+    async def measure_cpu_contention(self, until_ns: int) -> None:
+        await self._contention.measure_until(until_ns + self.clock.zero_ns)
 
-    def account(self) -> Account:
+    def observations(self) -> SystemObservations:
         p50_ns, p99_ns = self._sync_ns or (None, None)
-        return Account(
-            events=read_events(self._spec.folder, self._spec.everybody, self.clock.zero_ns),
-            links=self._ledger.link_totals(),
-            link_bytes=self._ledger.struck("bytes_sent"),
-            cpu_seconds=self._ledger.cpu_seconds(),
-            counters=self._ledger.counters(),
+        return SystemObservations(
+            events=read_events(self._spec.folder, self._spec.all_nodes, self.clock.zero_ns),
+            links=self._counters.link_totals(),
+            link_bytes=self._counters.link_counts("bytes_sent"),
+            cpu_seconds=self._counters.cpu_seconds(),
+            counters=self._counters.counters(),
             delays=self._delays,
-            progress=read_progress(self._spec.folder, self._spec.everybody, self.clock.zero_ns),
-            machine=self._waiting.report(),
+            progress=read_progress(self._spec.folder, self._spec.all_nodes, self.clock.zero_ns),
+            machine=self._contention.report(),
             sync_ns_p50=p50_ns,
             sync_ns_p99=p99_ns,
         )
 
     # Workload.
 
-    def connect(self, client: str, sink: Sink) -> ClientLink:
+    def connect(self, client: str, sink: AttemptSink) -> ClientLink:
         assert self._clients is not None, "the cluster was started"
         return self._clients.connect(client, sink)
 
@@ -376,8 +414,11 @@ class ProcessSystem:
         return await self._control.command(node, request, timeout_s)
 
 
-class Processes(ProcessSystem):
-    """The node processes for one side of a plan, in ``folder``."""
+class PlannedProcessSystem(ProcessSystem):
+    """The local node processes of one of the clusters that a run's plan compares.
+
+    ``family`` selects the cluster (leader or leaderless). The nodes keep their files in ``folder``.
+    """
 
     def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
         choice = plan.backends[family]

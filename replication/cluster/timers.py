@@ -31,8 +31,10 @@ class _Itimerspec(ctypes.Structure):
     _fields_ = (("interval", _Timespec), ("value", _Timespec))
 
 
-class Timers:
-    """A ``replication.system.Clock`` whose time 0 is its creation. Bound to one running loop.
+class TimerfdClock:
+    """A precise clock with timers, built on a Linux timerfd; time 0 is its creation.
+
+    It implements ``replication.system.Clock`` and belongs to one running event loop.
 
     Timers cannot be cancelled: a callback must check whether it still has anything to do.
     """
@@ -41,7 +43,7 @@ class Timers:
         self.zero_ns = time.monotonic_ns()  # all processes of a machine share that clock
         self._zero_unix_ns = time.time_ns()
         self._heap: list[tuple[int, int, Callable[[], None]]] = []
-        self._count = (
+        self._sequence = (
             0  # tie-breaker: timers with the same deadline fire in the order they were set
         )
         self._armed_ns = 0  # deadline of the kernel timer; 0 if disarmed
@@ -50,13 +52,16 @@ class Timers:
         if self._descriptor < 0:
             raise OSError(ctypes.get_errno(), "timerfd_create")
         self._loop = asyncio.get_running_loop()
-        self._loop.add_reader(self._descriptor, self._fire)
+        self._loop.add_reader(self._descriptor, self._run_due_timers)
 
     def now_ns(self) -> int:
         return time.monotonic_ns() - self.zero_ns
 
-    def soon_ns(self) -> int:
-        """Return a start time for the workload that leaves time for the last preparations."""
+    def earliest_start_ns(self) -> int:
+        """Return the earliest time at which the workload can start: shortly after now.
+
+        The margin, LEAD_IN_NS, leaves time to finish the setup.
+        """
         return self.now_ns() + LEAD_IN_NS
 
     def unix_ns(self) -> int:
@@ -66,11 +71,11 @@ class Timers:
         return time.process_time()
 
     def at(self, when_ns: int, call: Callable[[], None]) -> None:
-        self._count += 1
+        self._sequence += 1
         when_ns += self.zero_ns
-        heappush(self._heap, (when_ns, self._count, call))
+        heappush(self._heap, (when_ns, self._sequence, call))
         if not self._armed_ns or when_ns < self._armed_ns:
-            self._arm(when_ns)
+            self._arm_kernel_timer(when_ns)
 
     async def sleep_until(self, when_ns: int) -> None:
         due: asyncio.Future[None] = self._loop.create_future()
@@ -82,7 +87,7 @@ class Timers:
         self._loop.remove_reader(self._descriptor)
         os.close(self._descriptor)
 
-    def _fire(self) -> None:
+    def _run_due_timers(self) -> None:
         try:
             os.read(self._descriptor, 8)
         except BlockingIOError:
@@ -94,9 +99,9 @@ class Timers:
                 heappop(heap)[2]()
         finally:
             if heap and not 0 < self._armed_ns <= heap[0][0]:
-                self._arm(heap[0][0])
+                self._arm_kernel_timer(heap[0][0])
 
-    def _arm(self, when_ns: int) -> None:
+    def _arm_kernel_timer(self, when_ns: int) -> None:
         self._armed_ns = when_ns
         # A time of zero would disarm it.
         value = self._spec.value

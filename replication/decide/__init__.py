@@ -16,7 +16,7 @@ links to. To add a candidate, add a row in ``candidates``; to add a product, add
 ``products.toml``.
 """
 
-from replication.decide.candidates import Candidate, candidates
+from replication.decide.candidates import Candidate
 from replication.decide.needs import Needs, make_needs, needs_toml, read_needs
 from replication.decide.recommend import Advice, advise
 from replication.decide.trials import Trial

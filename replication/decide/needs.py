@@ -8,16 +8,25 @@ from typing import Any
 
 from replication.plan.files import read_toml
 from replication.plan.problems import Problems
-from replication.plan.reference import Key, Table, setting_keys
-from replication.plan.regions import CALLED, region_called, regions, round_trips, unknown_pairs
-from replication.plan.settings import read_fields
-from replication.plan.units import duration_ns
+from replication.plan.reference import ReferenceKey, ReferenceTable, setting_keys
+from replication.plan.regions import (
+    REGION_ALIASES,
+    builtin_regions,
+    find_region,
+    merge_round_trips,
+    region_pairs_without_round_trip,
+)
+from replication.plan.settings import parse_settings
+from replication.plan.units import parse_duration_ns
 from replication.protocol import setting
 
 
 @dataclass(frozen=True, slots=True)
 class Needs:
-    """Answers to the questions of ``replication decide``. Each has a typical default."""
+    """The user's workload and requirements, as entered in ``replication decide``.
+
+    Every field has a default that suits a typical application.
+    """
 
     regions: tuple[str, ...] = setting(
         (),
@@ -63,25 +72,28 @@ class Needs:
 
     @property
     def rate(self) -> int:
-        """Operations per second."""
+        """The total number of reads and writes per second."""
         return self.reads_per_s + self.writes_per_s
 
     @property
     def distances_ns(self) -> Mapping[tuple[str, str], int]:
-        """Round trips between the regions; the user's values override the built-in ones."""
+        """Round-trip times by pair of regions. The user's values override the built-in ones."""
         own = self.round_trips or {}
-        return round_trips(
-            {one: {other: duration_ns(text) for other, text in own[one].items()} for one in own}
+        return merge_round_trips(
+            {
+                one: {other: parse_duration_ns(text) for other, text in own[one].items()}
+                for one in own
+            }
         )
 
 
 def read_needs(path: Path) -> Needs:
-    """Return the requirements in a TOML file; raise ConfigError with every error."""
+    """Read the requirements from a TOML file; raise one ConfigError that lists all problems."""
     return make_needs(read_toml(path), str(path))
 
 
 def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
-    """Return the requirements that ``tables`` state; raise ConfigError with every error."""
+    """Parse the requirements from TOML ``tables``; raise a ConfigError listing all problems."""
     problems = Problems(source)
     own = tables.get("round_trips")
     named = own if isinstance(own, Mapping) else {}
@@ -94,19 +106,19 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
         value = tables.get(key.name)
         try:
             if isinstance(value, str):
-                parsed[key.name] = understood(key, value, known)
+                parsed[key.name] = parse_typed_answer(key, value, known)
             elif key.name == "regions" and isinstance(value, list):
-                parsed[key.name] = [_region(str(region), known) for region in value]
+                parsed[key.name] = [_canonical_region(str(region), known) for region in value]
         except ValueError as error:
             problems.add(key.name, str(error))
             del parsed[key.name]
     if (parsed.get("n"), parsed.get("w"), parsed.get("r")) == (3, 2, 2):
         # These values come from the example file, so treat W and R as unspecified.
         del parsed["w"], parsed["r"]
-    needs = read_fields(Needs, parsed, (), 0, problems)
+    needs = parse_settings(Needs, parsed, (), 0, problems)
     problems.raise_if_any()
     assert isinstance(needs, Needs), "errors were raised above"
-    for one, other in unknown_pairs(needs.regions, needs.distances_ns):
+    for one, other in region_pairs_without_round_trip(needs.regions, needs.distances_ns):
         problems.add(
             "round_trips", f'no round-trip time between {one} and {other}; add one such as "80ms"'
         )
@@ -115,15 +127,15 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
 
 
 def needs_toml() -> str:
-    """Return a file to start from, every question with its default."""
-    lines = Table("", "", setting_keys(Needs)).lines()
+    """Return the text of an example requirements file, with every key at its default value."""
+    lines = ReferenceTable("", "", setting_keys(Needs)).lines()
     return "\n".join(
         ["# Enter your requirements, then run: replication decide needs.toml", "", *lines, ""]
     )
 
 
 # The questions asked interactively; the other keys can only be set in a file.
-QUESTIONS: tuple[Key, ...] = tuple(
+QUESTIONS: tuple[ReferenceKey, ...] = tuple(
     key for key in setting_keys(Needs) if key.name not in ("round_trips", "n", "w", "r")
 )
 
@@ -140,22 +152,22 @@ _TIME_UNITS = {
 _YES, _NO = ("y", "yes", "true"), ("n", "no", "false")
 
 
-def understood(key: Key, text: str, own: Collection[str] = ()) -> Any:
-    """Parse a typed answer to the value that a requirements file would have.
+def parse_typed_answer(key: ReferenceKey, text: str, custom_regions: Collection[str] = ()) -> Any:
+    """Convert what the user typed for the question ``key`` into a value for a requirements file.
 
-    ``own`` are the regions with user-defined round trips. Raises ValueError with a hint on what to
-    type.
+    ``custom_regions`` are the regions with user-defined round trips. Raises ValueError with a hint
+    on what to type.
     """
     readers: dict[str, Callable[[str], Any]] = {
-        "regions": lambda typed: _regions(typed, own),
-        "longest_outage": _time,
-        "value_bytes": _bytes,
+        "regions": lambda typed: _parse_regions(typed, custom_regions),
+        "longest_outage": _parse_duration,
+        "value_bytes": _parse_size,
     }
-    read = readers.get(key.name, _yes_or_no if isinstance(key.value, bool) else _number)
+    read = readers.get(key.name, _parse_yes_no if isinstance(key.value, bool) else _parse_number)
     return read(text.strip())
 
 
-def _number(text: str) -> int:
+def _parse_number(text: str) -> int:
     match = _NUMBER.fullmatch(text.casefold().removesuffix("/s").strip())
     if match is None:
         more = " (omit the dot, which is ambiguous)" if re.fullmatch(r"[\d.]+", text) else ""
@@ -163,13 +175,15 @@ def _number(text: str) -> int:
     return int(re.sub(r"\D", "", match[1])) * _THOUSANDS.get((match[2] or "").casefold(), 1)
 
 
-def _bytes(text: str) -> int:
+def _parse_size(text: str) -> int:
     match = _BYTES.fullmatch(text)
     assert match is not None, "the pattern matches any text"
-    return _number(match[1]) * {"k": 1024, "m": 1024 * 1024}.get((match[2] or "").casefold(), 1)
+    return _parse_number(match[1]) * {"k": 1024, "m": 1024 * 1024}.get(
+        (match[2] or "").casefold(), 1
+    )
 
 
-def _time(text: str) -> str:
+def _parse_duration(text: str) -> str:
     match = _TIME.fullmatch(text)
     if match is None:
         if re.fullmatch(r"[\d.]+", text):
@@ -181,31 +195,31 @@ def _time(text: str) -> str:
     if unit is None:
         raise ValueError(f'"{match[2]}" is not a time unit, expected ms, s, minutes or hours')
     written = f"{1 if match[1][0].isalpha() else match[1]}{unit}"
-    duration_ns(written)  # raises ValueError if it is invalid
+    parse_duration_ns(written)  # raises ValueError if it is invalid
     return written
 
 
-def _yes_or_no(text: str) -> bool:
+def _parse_yes_no(text: str) -> bool:
     if text.casefold() not in (*_YES, *_NO):
         raise ValueError(f'"{text}" is neither yes nor no')
     return text.casefold() in _YES
 
 
-def _regions(text: str, own: Collection[str]) -> list[str]:
+def _parse_regions(text: str, custom_regions: Collection[str]) -> list[str]:
     names = [name.strip() for name in re.split(r"[,;/+]|\band\b", text) if name.strip()]
-    if len(names) == 1 and names[0] not in own and region_called(names[0]) is None:
+    if len(names) == 1 and names[0] not in custom_regions and find_region(names[0]) is None:
         names = names[0].split()
-    return list(dict.fromkeys(_region(name, own) for name in names))
+    return list(dict.fromkeys(_canonical_region(name, custom_regions) for name in names))
 
 
-def _region(name: str, own: Collection[str]) -> str:
+def _canonical_region(name: str, custom_regions: Collection[str]) -> str:
     """Return the canonical name of a region; user-defined regions keep their names."""
-    for own_name in own:
+    for own_name in custom_regions:
         if own_name.casefold() == name.casefold():
             return own_name
-    region = region_called(name)
+    region = find_region(name)
     if region is None:
-        cities = ", ".join(CALLED[built_in][0] for built_in in regions())
+        cities = ", ".join(REGION_ALIASES[built_in][0] for built_in in builtin_regions())
         raise ValueError(
             f"unknown region {name}. Built-in regions: {cities}; for others, set round_trips in a "
             "file (replication decide --example)"

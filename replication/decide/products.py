@@ -1,4 +1,4 @@
-"""Products that work like a candidate; they are listed in ``products.toml``."""
+"""The real database products that implement each candidate design, from ``products.toml``."""
 
 import shlex
 from collections.abc import Mapping, Sequence
@@ -7,20 +7,20 @@ from functools import cache
 from pathlib import Path
 from tomllib import loads
 
-from replication.backends.models import models
+from replication.backends.models import load_models
 from replication.backends.registry import load_backend
 from replication.decide.candidates import Candidate, read_quorum, write_quorum
 from replication.decide.needs import Needs
-from replication.engines.engine import Engine, Synced
+from replication.engines.engine import Engine, SyncPolicy
 
 FILE = Path(__file__).with_suffix(".toml")
-NAMED_MAX = 3
+PRODUCTS_MAX = 3
 SECOND_NS = 1_000_000_000
 
 
 @dataclass(frozen=True, slots=True)
-class System:
-    """One currently available product."""
+class Product:
+    """A real database product that can be recommended, with its relevant settings."""
 
     name: str
     like: Sequence[str]  # the keys of candidates
@@ -38,8 +38,8 @@ class System:
         return None if engine is None else engine.package.memory_mb
 
     @property
-    def synced(self) -> Synced | None:
-        """When a write reaches the disk with default settings; None if this tool can't run it."""
+    def synced(self) -> SyncPolicy | None:
+        """The product's default disk sync policy, or None if this tool cannot run it."""
         backend = load_backend(self.real) if self.real else None
         if backend is None or backend.engine is None:
             return None
@@ -49,39 +49,42 @@ class System:
     @property
     def outage_s(self) -> float:
         """The longest write outage after the leader's machine is lost; 0 if unknown."""
-        outage = models()[self.model].outage if self.model else None
+        outage = load_models()[self.model].outage if self.model else None
         return outage[1] if outage else 0
 
 
 @cache
-def _all() -> tuple[System, ...]:
-    return tuple(System(**table) for table in loads(FILE.read_text(encoding="utf-8"))["system"])
+def _load_products() -> tuple[Product, ...]:
+    return tuple(Product(**table) for table in loads(FILE.read_text(encoding="utf-8"))["system"])
 
 
-def systems(needs: Needs, each: Candidate) -> list[System]:
-    """Return up to three products that work like a candidate.
+def matching_products(needs: Needs, candidate: Candidate) -> list[Product]:
+    """Return up to three real products that implement the design ``candidate``.
 
-    For several regions, these are the products suited to that. Otherwise they are those that fail
-    over within the allowed outage or, if none does, the first one listed.
+    If the user has several regions, only products suited to multi-region use are returned.
+    Otherwise the result has the products that fail over within the acceptable outage. If none is
+    that fast, it has the first product listed.
     """
-    products = [system for system in _all() if each.key in system.like]
+    products = [system for system in _load_products() if candidate.key in system.like]
     if len(needs.regions) > 1:
-        return [system for system in products if system.far][:NAMED_MAX]
-    return [system for system in products if _in_time(needs, system)][:NAMED_MAX] or products[:1]
+        return [system for system in products if system.far][:PRODUCTS_MAX]
+    return [system for system in products if _fails_over_in_time(needs, system)][
+        :PRODUCTS_MAX
+    ] or products[:1]
 
 
-def _in_time(needs: Needs, system: System) -> bool:
+def _fails_over_in_time(needs: Needs, system: Product) -> bool:
     return system.outage_s * SECOND_NS <= needs.longest_outage_ns
 
 
-def settings(needs: Needs, system: System) -> str:
-    """Return the settings to use, with the consistency levels that the requirements imply."""
+def recommended_settings(needs: Needs, system: Product) -> str:
+    """Return the product settings to recommend, with consistency levels that fit ``needs``."""
     far = system.far if len(needs.regions) > 1 else ""
-    return "; ".join(filter(None, (_filled(needs, system.set), far)))
+    return "; ".join(filter(None, (_fill_placeholders(needs, system.set), far)))
 
 
-def command(needs: Needs, each: Candidate, system: System) -> str:
-    """Return the command that tries the product itself, empty if this tool can't run it."""
+def product_test_command(needs: Needs, candidate: Candidate, system: Product) -> str:
+    """Return a command that crash-tests the real product, or "" if this tool cannot run it."""
     if not system.real:
         return ""
     arguments = [
@@ -89,32 +92,32 @@ def command(needs: Needs, each: Candidate, system: System) -> str:
         "run",
         "real-crash",
         "--side",
-        each.side,
-        f"--{each.side}",
+        candidate.side,
+        f"--{candidate.side}",
         system.real,
     ]
-    if load_backend(system.real).family.value != each.side:
+    if load_backend(system.real).family.value != candidate.side:
         arguments[4:6] = [load_backend(system.real).family.value] * 2
         arguments[5] = f"--{arguments[5]}"
     for option in system.options:
-        arguments += ["--set", _filled(needs, option)]
+        arguments += ["--set", _fill_placeholders(needs, option)]
     return shlex.join(arguments)
 
 
-def _filled(needs: Needs, text: str) -> str:
+def _fill_placeholders(needs: Needs, text: str) -> str:
     w, r = write_quorum(needs), read_quorum(needs)
     values: Mapping[str, str] = {
         "{w}": str(w),
         "{r}": str(r),
-        "{write}": _level(w, needs.n),
-        "{read}": _level(r, needs.n),
+        "{write}": _consistency_level(w, needs.n),
+        "{read}": _consistency_level(r, needs.n),
     }
     for placeholder, value in values.items():
         text = text.replace(placeholder, value)
     return text
 
 
-def _level(count: int, n: int) -> str:
+def _consistency_level(count: int, n: int) -> str:
     """Return Cassandra's consistency level for ``count`` of ``n`` replicas."""
     levels = {1: "ONE", 2: "TWO", 3: "THREE", n: "ALL", n // 2 + 1: "QUORUM"}
     return levels.get(count, str(count)) if n > 1 else "ONE"

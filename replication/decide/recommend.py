@@ -1,4 +1,7 @@
-"""Selects the candidate that best meets the requirements, and alternatives if they changed."""
+"""Selects the design that best meets the user's requirements, and finds alternatives to it.
+
+An alternative is a design that would be the best choice under slightly different requirements.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -6,153 +9,186 @@ from math import ceil, inf
 
 from replication.decide.candidates import Candidate
 from replication.decide.needs import Needs
-from replication.decide.products import systems
-from replication.decide.trials import CRASH, WELL, Figure, Trials, figure, promises
+from replication.decide.products import matching_products
+from replication.decide.trials import (
+    CRASH,
+    FAULT_FREE,
+    MetricSummary,
+    Trials,
+    candidate_guarantees,
+    summarize_metric,
+)
 
 SECOND_NS = 1_000_000_000
-OTHERS_MAX = 2  # alternatives listed for fewer requirements, and as many for more
+ALTERNATIVES_MAX = 2  # alternatives listed for fewer requirements, and as many for more
 DROPPED_MAX = 2  # most requirements that one alternative may give up
-ALIKE = 1.1  # latencies within 10 % count as equal
+LATENCY_TOLERANCE = 1.1  # latencies within 10 % count as equal
 
 
 @dataclass(frozen=True, slots=True)
-class Need:
-    """One requirement, and the candidates that meet it.
+class Requirement:
+    """One possible requirement, and which candidate designs meet it.
 
-    Runs without data loss prove no guarantee, so the design's stated guarantees decide. Only the
-    outage is measured.
+    A design meets a requirement if its stated guarantees say so, because a few runs without data
+    loss would prove nothing. Only the requirement on outage length is decided by measurement.
     """
 
-    words: str  # "no acknowledged write is lost"
-    asked: bool  # whether the user requires it
+    description: str  # "no acknowledged write is lost"
+    is_required: bool  # whether the user requires it
     met_by: Mapping[Candidate, bool]
-    without: Mapping[Candidate, str]  # the relaxed requirement as text, per candidate
-    strictly: str  # the strict requirement as text
+    relaxed_text: Mapping[Candidate, str]  # the relaxed requirement as text, per candidate
+    strict_text: str  # the strict requirement as text
 
 
 @dataclass(frozen=True, slots=True)
-class Other:
-    """An alternative candidate, and the requirements that would have to change for it."""
+class Alternative:
+    """A design that would be recommended if the user dropped or added some requirements."""
 
     candidate: Candidate
-    dropped: Sequence[Need]
-    added: Sequence[Need]
+    dropped: Sequence[Requirement]
+    added: Sequence[Requirement]
 
 
 @dataclass(frozen=True, slots=True)
 class Advice:
-    """The best candidate, the requirements that it misses, and the alternatives."""
+    """The recommended design, with its measurements, unmet requirements and alternatives."""
 
     work: Needs
     trials: Trials
     advised: Candidate
-    needs: Sequence[Need]
-    missed: Sequence[Need]  # requirements that no candidate meets along with the others
-    others: Sequence[Other]
-    traffic: Figure | None = None  # cross-region traffic of the best candidate
+    needs: Sequence[Requirement]
+    missed: Sequence[Requirement]  # requirements that no candidate meets along with the others
+    others: Sequence[Alternative]
+    traffic: MetricSummary | None = None  # cross-region traffic of the best candidate
 
     @property
-    def write(self) -> Figure:
-        """The median write latency of the best candidate without faults."""
-        return figure(self.trials[self.advised], WELL, "write-p50")
+    def write(self) -> MetricSummary:
+        """The median write latency of the recommended design in the runs without faults."""
+        return summarize_metric(self.trials[self.advised], FAULT_FREE, "write-p50")
 
 
-def latency_ms(needs: Needs, trials: Trials, each: Candidate) -> float:
+def weighted_latency_ms(needs: Needs, trials: Trials, candidate: Candidate) -> float:
     """Return the mean of the median read and write latencies, weighted by their rates."""
     total = 0.0
     for rate, name in ((needs.reads_per_s, "read-p50"), (needs.writes_per_s, "write-p50")):
         if rate:
-            value = figure(trials[each], WELL, name).value
+            value = summarize_metric(trials[candidate], FAULT_FREE, name).value
             total += rate * (inf if value is None else value)
     return total / needs.rate
 
 
 def advise(needs: Needs, trials: Trials) -> Advice:
-    """Choose the fastest of the candidates that best meet the requirements, in priority order."""
-    stated = list(_needs(needs, trials))
-    latencies_ms = {candidate: latency_ms(needs, trials, candidate) for candidate in trials}
-    required = [need for need in stated if need.asked]
-    best = _best(required, latencies_ms)
+    """Recommend the fastest design among those that best meet the user's requirements.
+
+    If no design meets all requirements, the more important requirements take precedence.
+    """
+    stated = list(_evaluate_requirements(needs, trials))
+    latencies_ms = {
+        candidate: weighted_latency_ms(needs, trials, candidate) for candidate in trials
+    }
+    required = [need for need in stated if need.is_required]
+    best = _best_candidate(required, latencies_ms)
     missed = [need for need in required if not need.met_by[best]]
     others = [
-        *[*_without(required, latencies_ms, best)][:OTHERS_MAX],
-        *[*_with_more(stated, latencies_ms, best)][:OTHERS_MAX],
+        *[*_alternatives_if_relaxed(required, latencies_ms, best)][:ALTERNATIVES_MAX],
+        *[*_alternatives_if_stricter(stated, latencies_ms, best)][:ALTERNATIVES_MAX],
     ]
     return Advice(needs, trials, best, stated, missed, others)
 
 
-def _best(asked: Sequence[Need], took_ms: Mapping[Candidate, float]) -> Candidate:
-    """Return the first of the fastest candidates among those that miss the least.
+def _best_candidate(
+    required: Sequence[Requirement], latencies_ms: Mapping[Candidate, float]
+) -> Candidate:
+    """Return the fastest design among those that best meet the ``required`` requirements.
 
-    Missed requirements are compared in priority order, not counted.
+    ``required`` is in priority order: meeting an earlier requirement outweighs meeting any number
+    of later ones. If several designs are about equally fast, the first is returned.
     """
-    missed = {candidate: [not need.met_by[candidate] for need in asked] for candidate in took_ms}
+    missed = {
+        candidate: [not need.met_by[candidate] for need in required] for candidate in latencies_ms
+    }
     least = min(missed.values())
-    eligible = [candidate for candidate in took_ms if missed[candidate] == least]
-    fastest_ms = min(took_ms[candidate] for candidate in eligible)
-    return next(candidate for candidate in eligible if took_ms[candidate] <= ALIKE * fastest_ms)
+    eligible = [candidate for candidate in latencies_ms if missed[candidate] == least]
+    fastest_ms = min(latencies_ms[candidate] for candidate in eligible)
+    return next(
+        candidate
+        for candidate in eligible
+        if latencies_ms[candidate] <= LATENCY_TOLERANCE * fastest_ms
+    )
 
 
-def _without(
-    asked: Sequence[Need], took_ms: Mapping[Candidate, float], best: Candidate
-) -> Iterator[Other]:
-    """Yield the candidates that are as fast or faster if some requirements are dropped."""
+def _alternatives_if_relaxed(
+    required: Sequence[Requirement], latencies_ms: Mapping[Candidate, float], best: Candidate
+) -> Iterator[Alternative]:
+    """Yield the designs that are at least as fast as ``best`` but meet fewer requirements."""
     dropped = {
-        candidate: [need for need in asked if need.met_by[best] and not need.met_by[candidate]]
-        for candidate in took_ms
-        if candidate != best and took_ms[candidate] <= ALIKE * took_ms[best]
+        candidate: [need for need in required if need.met_by[best] and not need.met_by[candidate]]
+        for candidate in latencies_ms
+        if candidate != best and latencies_ms[candidate] <= LATENCY_TOLERANCE * latencies_ms[best]
     }
     suggested: list[Candidate] = []
     for candidate in sorted(
-        dropped, key=lambda candidate: (len(dropped[candidate]), took_ms[candidate])
+        dropped, key=lambda candidate: (len(dropped[candidate]), latencies_ms[candidate])
     ):
         dominated = any(
-            took_ms[earlier] <= ALIKE * took_ms[candidate]
+            latencies_ms[earlier] <= LATENCY_TOLERANCE * latencies_ms[candidate]
             and all(need in dropped[candidate] for need in dropped[earlier])
             for earlier in suggested
         )
         if 0 < len(dropped[candidate]) <= DROPPED_MAX and not dominated:
             suggested.append(candidate)
-            yield Other(candidate, dropped[candidate], ())
+            yield Alternative(candidate, dropped[candidate], ())
 
 
-def _with_more(
-    stated: Sequence[Need], took_ms: Mapping[Candidate, float], best: Candidate
-) -> Iterator[Other]:
-    """Yield the candidates to choose if a requirement were added, provided one meets them all."""
-    added: dict[Candidate, list[Need]] = {}
+def _alternatives_if_stricter(
+    stated: Sequence[Requirement], latencies_ms: Mapping[Candidate, float], best: Candidate
+) -> Iterator[Alternative]:
+    """Yield the designs that would replace ``best`` if the user added one more requirement.
+
+    A design is yielded only if it meets the added requirement and all existing ones.
+    """
+    added: dict[Candidate, list[Requirement]] = {}
     for need in stated:
-        if not need.asked and not need.met_by[best]:
+        if not need.is_required and not need.met_by[best]:
             required = [
-                requirement for requirement in stated if requirement.asked or requirement is need
+                requirement
+                for requirement in stated
+                if requirement.is_required or requirement is need
             ]
-            other = _best(required, took_ms)
+            other = _best_candidate(required, latencies_ms)
             if all(requirement.met_by[other] for requirement in required):
                 added.setdefault(other, []).append(need)
-    yield from (Other(candidate, (), needs) for candidate, needs in added.items())
+    yield from (Alternative(candidate, (), needs) for candidate, needs in added.items())
 
 
-def _stopped_s(needs: Needs, each: Candidate, outage_ns: float | None) -> int:
-    """Return the write outage in seconds: the measured one or, if longer, the first product's."""
-    products = systems(needs, each)
+def _write_outage_s(needs: Needs, candidate: Candidate, outage_ns: float | None) -> int:
+    """Return the write outage to expect from a design after a crash, rounded up to seconds.
+
+    This is the longer of the measured ``outage_ns`` and the outage of the first matching product.
+    """
+    products = matching_products(needs, candidate)
     return ceil(max((outage_ns or 0) / SECOND_NS, products[0].outage_s if products else 0))
 
 
-def _needs(needs: Needs, trials: Trials) -> Iterator[Need]:
-    """Yield the requirements in priority order: short outages do not make up for data loss."""
-    guarantees = {candidate: promises(needs, candidate) for candidate in trials}
+def _evaluate_requirements(needs: Needs, trials: Trials) -> Iterator[Requirement]:
+    """Yield each possible requirement with the designs that meet it, most important first.
+
+    Durability comes first and outage length last, since a short outage does not make up for data
+    loss.
+    """
+    guarantees = {candidate: candidate_guarantees(needs, candidate) for candidate in trials}
     safe = {
         candidate: guarantee.durable and candidate.copies > 1
         for candidate, guarantee in guarantees.items()
     }
-    yield Need(
+    yield Requirement(
         "no acknowledged write is lost, even if a machine is destroyed",
         not needs.may_lose_writes,
         safe,
         dict.fromkeys(trials, "a few acknowledged writes may be lost"),
         "no acknowledged write may be lost",
     )
-    yield Need(
+    yield Requirement(
         "every read returns the latest value",
         not needs.may_read_stale,
         # After a lost write, reads return the previous value.
@@ -163,14 +199,14 @@ def _needs(needs: Needs, trials: Trials) -> Iterator[Need]:
         dict.fromkeys(trials, "reads may be stale"),
         "every read must return the latest value",
     )
-    yield Need(
+    yield Requirement(
         "the application never merges values",
         not needs.can_merge,
         {candidate: not guarantee.keeps_siblings for candidate, guarantee in guarantees.items()},
         dict.fromkeys(trials, "the application merges values"),
         "the application can't merge values",
     )
-    yield Need(
+    yield Requirement(
         "writes are totally ordered",
         needs.one_order,
         {
@@ -180,7 +216,7 @@ def _needs(needs: Needs, trials: Trials) -> Iterator[Need]:
         dict.fromkeys(trials, "you need no locks or unique names"),
         "writes must be totally ordered",
     )
-    yield Need(
+    yield Requirement(
         "multi-key transactions are atomic",
         needs.together,
         {candidate: guarantee.transactions for candidate, guarantee in guarantees.items()},
@@ -188,10 +224,11 @@ def _needs(needs: Needs, trials: Trials) -> Iterator[Need]:
         "you need multi-key transactions",
     )
     outages = {
-        candidate: figure(trials[candidate], CRASH, "write-outage").worst for candidate in trials
+        candidate: summarize_metric(trials[candidate], CRASH, "write-outage").worst
+        for candidate in trials
     }
     limit = f"{needs.longest_outage_ns / SECOND_NS:g} s"
-    yield Need(
+    yield Requirement(
         f"writes resume within {limit} after a crash",
         True,
         {
@@ -199,7 +236,9 @@ def _needs(needs: Needs, trials: Trials) -> Iterator[Need]:
             for candidate, outage in outages.items()
         },
         {
-            candidate: f"writes may be unavailable for {_stopped_s(needs, candidate, outage)} s"
+            candidate: (
+                f"writes may be unavailable for {_write_outage_s(needs, candidate, outage)} s"
+            )
             for candidate, outage in outages.items()
         },
         "",

@@ -10,36 +10,36 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from types import MappingProxyType
 
-from replication.cluster.cpu_contention import descendants
+from replication.cluster.cpu_contention import process_tree
 from replication.cluster.process import process_state
 
 POLL_S = 0.001
 
 
 @dataclass(frozen=True, slots=True)
-class Ended:
+class CommandResult:
     """The exit code, standard output and standard error of a finished process."""
 
-    code: int
-    printed: str
-    complaint: str
+    exit_code: int
+    stdout: str
+    stderr: str
 
 
-async def run_to_end(
+async def run_subprocess(
     *command: str,
-    given: str = "",
+    stdin_text: str = "",
     folder: Path | None = None,
     environment: Mapping[str, str] = MappingProxyType({}),
-) -> Ended:
+) -> CommandResult:
     """Run a command to completion. ``environment`` is added to that of this process."""
     # Input comes from a file: with a pipe, uvloop raises RuntimeError if the program exits before
     # all input is written, even if the input is empty.
     with TemporaryFile() as file:
-        file.write(given.encode())
+        file.write(stdin_text.encode())
         file.seek(0)
         process = await asyncio.create_subprocess_exec(
             *command,
-            stdin=file if given else asyncio.subprocess.DEVNULL,
+            stdin=file if stdin_text else asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
             cwd=folder,
@@ -50,18 +50,18 @@ async def run_to_end(
         stdout, stderr = await process.communicate()
     finally:
         if process.returncode is None:  # the caller was cancelled
-            await _kill(process)
+            await _kill_process_tree(process)
     assert process.returncode is not None, "the process has exited"
-    return Ended(
+    return CommandResult(
         process.returncode, stdout.decode(errors="replace"), stderr.decode(errors="replace")
     )
 
 
-async def _kill(process: asyncio.subprocess.Process) -> None:
-    """Kill a process and its descendants; return when none of them can write any more."""
+async def _kill_process_tree(process: asyncio.subprocess.Process) -> None:
+    """Kill a process and all its descendants, and wait until they have all exited."""
     with contextlib.suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGSTOP)  # so that none forks while they are being listed
-    pids = list(descendants(process.pid))
+    pids = list(process_tree(process.pid))
     for pid in (*pids, -process.pid):  # including orphans in its process group
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)

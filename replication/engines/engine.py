@@ -14,8 +14,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias, TypeVar
 
-from replication.engines.commands import run_to_end
-from replication.engines.sandbox.namespaces import namespaces
+from replication.compat import old_names, with_old_keywords, with_old_members
+from replication.engines.commands import run_subprocess
+from replication.engines.sandbox.namespaces import supports_namespaces
 from replication.engines.transaction import Transaction
 from replication.errors import Conflict, ReplicationError, Unreachable
 from replication.system import NodeFailed
@@ -27,16 +28,16 @@ if TYPE_CHECKING:
 _T = TypeVar("_T")
 
 # In a user namespace, programs run as root. Command prefix for those that refuse to.
-NOT_ROOT = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
+NON_ROOT_PREFIX = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
 LOG_FILE = "node.log"
-OPENED_AT_ONCE = 4  # concurrent connection attempts per node
-WORDS_MAX = 300  # characters of a failed command's output that an error includes
-OWN_DISKS = (
+CONCURRENT_CONNECTS_MAX = 4  # concurrent connection attempts per node
+ERROR_OUTPUT_CHARS_MAX = 300  # characters of a failed command's output that an error includes
+SIMULATED_DISKS_NOTE = (
     "Its disks are simulated and sync instantly, so compare its latencies only with other runs "
     "on simulated disks."
 )
 # Logback configuration that sends a Java server's output to its node's log.
-LOGBACK = """<configuration>
+LOGBACK_CONFIG = """<configuration>
   <appender name="out" class="ch.qos.logback.core.ConsoleAppender">
     <encoder><pattern>%date{ISO8601} %-5level %logger{0}: %msg%n</pattern></encoder>
   </appender>
@@ -46,9 +47,9 @@ LOGBACK = """<configuration>
 """
 
 
-def not_root() -> tuple[str, ...]:
+def non_root_prefix() -> tuple[str, ...]:
     """Return the command prefix for a program that refuses to run as root."""
-    return NOT_ROOT if namespaces() else ()
+    return NON_ROOT_PREFIX if supports_namespaces() else ()
 
 
 class CommandFailed(ReplicationError):
@@ -59,7 +60,10 @@ class NodeExited(NodeFailed):
     """A process of a node exited unexpectedly; its log has the details."""
 
     def __init__(self, node: str, reason: str, log_path: Path, log_tail: str = "") -> None:
-        """``reason`` is a complete sentence; ``log_tail`` is appended to the message as it is."""
+        """Build the error message from ``reason``, the path of the log and ``log_tail``.
+
+        ``reason`` is a complete sentence. ``log_tail`` is appended unchanged.
+        """
         super().__init__(node, f"{reason}; see {log_path}{log_tail}")
         self.reason = reason
         self.log_path = log_path
@@ -86,7 +90,7 @@ class Package:
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """The machine of one node, as the database sees it."""
+    """The environment in which one database node runs: its addresses, ports and folder."""
 
     node: str  # "n1"
     address: str  # used by the other nodes; the database may choose any port
@@ -113,22 +117,23 @@ class Host:
 
         Raises CommandFailed with the end of its error output.
         """
-        result = await run_to_end(
+        result = await run_subprocess(
             *self.entrance,
             *command,
-            given=given,
+            stdin_text=given,
             folder=self.folder,
             environment=self.environment,
         )
-        if result.code:
-            output = (result.complaint or result.printed).strip()[-WORDS_MAX:]
-            program = next(argument for argument in command if argument not in NOT_ROOT)
-            raise CommandFailed(f"{program} on {self.node}: {output}")
-        return result.printed
+        if result.exit_code:
+            output = (result.stderr or result.stdout).strip()[-ERROR_OUTPUT_CHARS_MAX:]
+            program = next(argument for argument in command if argument not in NON_ROOT_PREFIX)
+            raise CommandFailed(f"{program} failed on {self.node}: {output}")
+        return result.stdout
 
 
+@with_old_members
 @dataclass(frozen=True, slots=True)
-class Synced:
+class SyncPolicy:
     """When a write reaches the disk, according to the database's documentation."""
 
     within_s: float  # maximum delay after the acknowledgement; 0: synced before it
@@ -136,7 +141,7 @@ class Synced:
     page: str
 
     @property
-    def words(self) -> str:
+    def description(self) -> str:
         """Return the sync policy as a sentence for reports."""
         late = f"{self.within_s:g} s"
         when = (
@@ -148,37 +153,41 @@ class Synced:
         return f"A write is synced {when} ({self.setting}, {self.page})."
 
 
-def seconds(duration_ns: int) -> str:
-    """Format a duration for ``Engine.changed``, such as "0.1 s"."""
+def format_seconds(duration_ns: int) -> str:
+    """Format a duration in seconds, such as "0.1 s", for a report's list of settings."""
     return f"{duration_ns / 1e9:g} s"
 
 
 @dataclass(frozen=True, slots=True)
-class Held:
+class StoredValue:
     """The value stored under a key, with its timestamp if the database uses last-write-wins."""
 
     text: str
     timestamp_ns: int = 0  # Unix time
 
 
-async def called_back(
-    begin: Callable[[Callable[[Any], None], Callable[[BaseException], None]], object],
+@with_old_keywords
+async def await_callback(
+    send_request: Callable[[Callable[[Any], None], Callable[[BaseException], None]], object],
 ) -> Any:
     """Await the result that a driver delivers by callback from its own thread.
 
-    ``begin`` sends the request; it receives a success callback and an error callback.
+    ``send_request`` sends the request; it receives a success callback and an error callback.
     """
     loop = asyncio.get_running_loop()
     answer: asyncio.Future[Any] = loop.create_future()
 
-    def tell(act: Callable[[Any], None], found: Any) -> None:
+    def complete_future(act: Callable[[Any], None], found: Any) -> None:
         loop.call_soon_threadsafe(lambda: None if answer.done() else act(found))
 
-    begin(partial(tell, answer.set_result), partial(tell, answer.set_exception))
+    send_request(
+        partial(complete_future, answer.set_result), partial(complete_future, answer.set_exception)
+    )
     return await answer
 
 
-class Connections:
+@with_old_members
+class ConnectionPool:
     """A pool of connections per node, each handling one request at a time; it grows on demand.
 
     A node keeps executing a request after the caller has stopped waiting. The connection therefore
@@ -186,23 +195,27 @@ class Connections:
     its result: a write that is waiting for replicas would become visible without them.
     """
 
+    @with_old_keywords
     def __init__(
         self,
         connect: Callable[[Host], Awaitable[Any]],
         is_closed: Callable[[Any], bool],
         close: Callable[[Any], None],
         *,
-        most: int,
+        max_per_node: int,
     ) -> None:
-        """The three callbacks wrap the driver; ``most`` limits the connections per node."""
+        """Create an empty pool that opens at most ``max_per_node`` connections to each node.
+
+        ``connect``, ``is_closed`` and ``close`` are the driver's operations on one connection.
+        """
         self._connect = connect
         self._is_closed = is_closed
         self._close = close
-        self._most = most
+        self._max_per_node = max_per_node
         self._idle: dict[str, list[Any]] = {}  # by node
         self._busy: dict[str, list[Any]] = {}
         self._opening: dict[str, asyncio.Semaphore] = {}
-        self._new: Counter[str] = Counter()  # connections being opened, by node
+        self._opening_counts: Counter[str] = Counter()  # connections being opened, by node
         self._tasks: set[asyncio.Task[Any]] = set()  # tasks that open or use a connection
 
     async def use(self, host: Host, work: Callable[[Any], Coroutine[Any, Any, _T]]) -> _T:
@@ -210,7 +223,7 @@ class Connections:
 
         Raises Unreachable if no connection is available, since nothing was sent.
         """
-        connection = await self._take(host)
+        connection = await self._acquire(host)
         busy = self._busy.setdefault(host.node, [])
         busy.append(connection)
 
@@ -222,42 +235,48 @@ class Connections:
                 if not self._is_closed(connection):
                     self._idle.setdefault(host.node, []).append(connection)
 
-        return await asyncio.shield(self._begin(finish()))
+        return await asyncio.shield(self._start_task(finish()))
 
-    def _begin(self, work: Coroutine[Any, Any, _T]) -> "asyncio.Task[_T]":
+    def _start_task(self, work: Coroutine[Any, Any, _T]) -> "asyncio.Task[_T]":
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def _take(self, host: Host) -> Any:
-        """Return an idle connection; one that opens after a cancellation stays in the pool."""
+    async def _acquire(self, host: Host) -> Any:
+        """Return an idle connection to ``host``, opening a new one if there is none.
+
+        If the caller is cancelled, a connection that is still opening joins the pool later.
+        """
         while True:
             idle = self._idle.get(host.node, [])
             while idle:
                 if not self._is_closed(connection := idle.pop()):
                     return connection
             try:
-                await asyncio.shield(self._begin(self._open(host)))
+                await asyncio.shield(self._start_task(self._open(host)))
             except Exception as error:  # any driver error
                 raise Unreachable(host.node) from error
 
     async def _open(self, host: Host) -> None:
-        """Open another connection, unless one has become idle meanwhile."""
+        """Add a new connection to the pool, unless another has become idle in the meantime."""
         # Opening many at once slows the node down, which raises the demand for connections.
-        async with self._opening.setdefault(host.node, asyncio.Semaphore(OPENED_AT_ONCE)):
+        async with self._opening.setdefault(host.node, asyncio.Semaphore(CONCURRENT_CONNECTS_MAX)):
             if self._idle.get(host.node):
                 return
-            if len(self._busy.get(host.node, ())) + self._new[host.node] >= self._most:
+            if (
+                len(self._busy.get(host.node, ())) + self._opening_counts[host.node]
+                >= self._max_per_node
+            ):
                 raise Unreachable(host.node)
-            self._new[host.node] += 1
+            self._opening_counts[host.node] += 1
             try:
                 connection = await self._connect(host)
             finally:
-                self._new[host.node] -= 1
+                self._opening_counts[host.node] -= 1
             self._idle.setdefault(host.node, []).append(connection)
 
-    async def idle(self) -> None:
+    async def wait_until_idle(self) -> None:
         """Wait until no request or connection attempt is in flight."""
         while self._tasks:
             await asyncio.wait(self._tasks)
@@ -275,8 +294,11 @@ class Connections:
 Restart: TypeAlias = Callable[[str], Awaitable[None]]  # restarts a node, including ``prepare``
 
 
+@with_old_members
 class Engine(ABC):
-    """Adapter for one cluster of a database. It imports no driver before ``connect``.
+    """Base class of database adapters: starts one cluster's nodes and sends them requests.
+
+    An adapter must not import its driver before ``connect`` is called.
 
     Raise errors from ``replication.errors`` only when the outcome is known: NotLeader,
     QuorumUnreachable, Unreachable and the other definite errors mean that an operation did not and
@@ -287,24 +309,33 @@ class Engine(ABC):
     package: ClassVar[Package]
     cannot: ClassVar[Mapping[str, str]] = {}  # fault kind -> why this database does not support it
     site: ClassVar["Site | None"] = None  # set if the cluster is attached
-    accepts: ClassVar[Collection[str]] = ()  # the keys from ``Site.used`` that its driver supports
+    accepts: ClassVar[
+        Collection[str]
+    ] = ()  # the keys from ``Site.optional_settings_in_use`` that its driver supports
     failover: str = ""  # one sentence on how a failed leader is replaced
     product: ClassVar[str] = ""  # the plain product name, if the backend's title adds to it
     # The setting, if any, that acknowledged writes need to survive a failover. An attached cluster
     # may or may not have it enabled.
     durable_with: ClassVar[str] = ""
     level: str = ""  # one sentence on the isolation level, if the database has several
-    ends_by: ClassVar[signal.Signals] = signal.SIGTERM  # the signal for a graceful shutdown
+    shutdown_signal: ClassVar[signal.Signals] = signal.SIGTERM  # the signal for a graceful shutdown
     ports: ClassVar[Sequence[int]] = ()  # inter-node ports, if nodes can run without namespaces
-    doors: ClassVar[Sequence[int]] = ()  # client ports; the first is the one in ``url``
-    loads: ClassVar[bool] = False  # whether ``renew`` takes a script
+    client_ports: ClassVar[Sequence[int]] = ()  # client ports; the first is the one in ``url``
+    supports_load_script: ClassVar[bool] = False  # whether ``reset_database`` takes a script
     # One sentence on what expires when a client is unreachable, if anything does.
-    lapses: ClassVar[str] = ""
-    together: ClassVar[bool] = True  # start in parallel; else each once the previous one responds
-    copies_first: ClassVar[bool] = False  # start the first node, then all others in parallel
+    expiry_note: ClassVar[str] = ""
+    starts_in_parallel: ClassVar[bool] = (
+        True  # start in parallel; else each once the previous one responds
+    )
+    starts_first_node_alone: ClassVar[bool] = (
+        False  # start the first node, then all others in parallel
+    )
 
     def __init__(self, settings: Any, hosts: Mapping[str, Host]) -> None:
-        """``settings`` has the backend's settings type; ``hosts`` lists all nodes in order."""
+        """Store the database's ``settings`` and the ``hosts`` of all nodes, in node order.
+
+        ``settings`` is an instance of the backend's ``settings_type``.
+        """
         self.settings = settings
         self.hosts = hosts
 
@@ -318,9 +349,11 @@ class Engine(ABC):
         return ()
 
     def conditions(self, title: str, *, transacting: bool = False, disks: bool = False) -> str:
-        """Describe the configuration of a cluster that we started, for readers of its results.
+        """Return a paragraph for reports that describes how the database was configured.
 
-        ``disks``: the nodes use simulated disks (``replication.engines.disk``).
+        The paragraph begins with ``title``. With ``transacting`` it names the isolation level. With
+        ``disks`` the nodes use simulated disks (``replication.engines.disk``), and it says when
+        writes are synced. Returns "" if there is nothing to describe.
         """
         changed = [
             f"{name} {value} (default {'none' if default == '' else default})"
@@ -335,17 +368,23 @@ class Engine(ABC):
             settings_text = "All settings that affect the results are at their defaults."
         level = self.level if transacting else ""
         synced = self.synced(self.settings) if disks else None
-        syncs = f"{synced.words} {OWN_DISKS}" if synced else OWN_DISKS if disks else ""
+        syncs = (
+            f"{synced.description} {SIMULATED_DISKS_NOTE}"
+            if synced
+            else SIMULATED_DISKS_NOTE
+            if disks
+            else ""
+        )
         text = " ".join(filter(None, (self.failover, level, syncs, settings_text)))
         return f"{title}: {text}" if text else ""
 
     @classmethod
-    def synced(cls, settings: Any) -> "Synced | None":
-        """Return when a write reaches the disk, or None if that has not been researched."""
+    def synced(cls, settings: Any) -> "SyncPolicy | None":
+        """Return the database's policy for syncing writes to disk; None if it is unknown."""
         return None
 
     @classmethod
-    def replaced_ns(cls, settings: Any) -> int:
+    def failover_time_ns(cls, settings: Any) -> int:
         """Return how long a failover may take after the leader's machine is lost.
 
         0 means a few seconds, about as long as faults last in scenarios.
@@ -363,30 +402,46 @@ class Engine(ABC):
 
     @abstractmethod
     async def connect(self, host: Host) -> None:
-        """Connect to a node that was just started; raise any exception until it responds."""
+        """Connect to a node that has just been started.
+
+        Raise any exception if the node does not respond yet. The caller then retries.
+        """
 
     def schema(self) -> Sequence[str]:
-        """Return the statements that create the tables, for users who attach a cluster."""
+        """Return the statements that create the tables which the workload needs.
+
+        They are shown to users whose attached cluster lacks those tables.
+        """
         return ()
 
     async def form(self) -> None:  # noqa: B027
         """Form the cluster and create the tables, once all nodes respond for the first time."""
 
-    async def move_in(self, host: Host) -> None:  # noqa: B027
-        """Create the table if an attached cluster lacks it and this node is the one to do so."""
+    async def create_test_table(self, host: Host) -> None:  # noqa: B027
+        """Create the workload's table in an attached cluster, if the table is missing.
 
-    async def forget(self, host: Host, prefix: str) -> None:  # noqa: B027
-        """Delete all keys that begin with ``prefix``; raise as ``write`` does."""
+        This is called for every node. Do nothing on a node that cannot create it, such as a
+        standby.
+        """
 
-    def how_to_forget(self, prefix: str) -> str:
-        """Return a command with which users can do the same; "" while ``forget`` cannot work."""
+    async def delete_prefix(self, host: Host, prefix: str) -> None:  # noqa: B027
+        """Delete all keys that begin with ``prefix``. Errors are reported as in ``write``."""
+
+    def delete_prefix_command(self, prefix: str) -> str:
+        """Return a command with which a user can delete all keys that begin with ``prefix``.
+
+        Returns "" if the adapter cannot delete keys by prefix. Cleanup is then skipped.
+        """
         return ""
 
-    async def move_out(self, host: Host) -> None:  # noqa: B027
-        """Remove what ``move_in`` created."""
+    async def drop_test_table(self, host: Host) -> None:  # noqa: B027
+        """Remove what ``create_test_table`` created."""
 
     async def operate(self, restart: Restart) -> None:  # noqa: B027
-        """Act as the operator throughout the run: fail over, if the database does not do so."""
+        """Run in the background and perform failovers, for a database that has none built in.
+
+        ``restart`` restarts the node with the given name. By default this method does nothing.
+        """
 
     async def close(self) -> None:  # noqa: B027
         """Close all connections."""
@@ -395,10 +450,14 @@ class Engine(ABC):
 
     @classmethod
     def url(cls, place: str, name: str) -> str:
-        """Return the connection URL; ``place`` is host:port, ``name`` comes from ``renew``."""
+        """Return the connection URL that applications use for the database ``name``.
+
+        ``place`` is the host:port to connect to, and ``name`` comes from ``reset_database``. The
+        default, "", means that applications cannot connect to this database.
+        """
         return ""
 
-    async def renew(self, host: Host, script: str) -> str:
+    async def reset_database(self, host: Host, script: str) -> str:
         """Erase all application data on the leader; return the name of the fresh database.
 
         ``script`` creates the initial contents, in the database's own language. Raises ConfigError
@@ -408,17 +467,20 @@ class Engine(ABC):
 
     @staticmethod
     def is_answer(said: bytes) -> bool:
-        """Return whether ``said`` is a response to a request, not just protocol overhead."""
+        """Return whether the bytes ``said``, sent by a node, contain a response to a request.
+
+        Protocol overhead, such as a ping, is not a response.
+        """
         return True
 
     # Monitoring. Called often, possibly for a dead node: fail fast, with any exception.
 
     @abstractmethod
     async def status(self, host: Host) -> control_pb2.NodeStatus:
-        """Return the node's role and whether it serves requests, plus term and leader if any."""
+        """Return the node's role, whether it serves requests, and its term and leader if any."""
 
     @abstractmethod
-    async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
+    async def contents(self, host: Host, prefix: str) -> Mapping[str, StoredValue]:
         """Return this node's local values for all keys that begin with ``prefix``."""
 
     def owners(self, key: str) -> Sequence[str]:
@@ -430,7 +492,7 @@ class Engine(ABC):
     @abstractmethod
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
-    ) -> Held | None:
+    ) -> StoredValue | None:
         """Return the value of ``key``, or None if it has none."""
 
     @abstractmethod
@@ -440,17 +502,24 @@ class Engine(ABC):
         """Set ``key`` to ``text``; return when the database has acknowledged the write."""
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
-        """Compare-and-set ``key`` from ``old`` (None: absent) to ``new``; return True if set."""
+        """Set ``key`` to ``new`` if its value is ``old``; return whether it was set.
+
+        This is an atomic compare-and-set. If ``old`` is None, the key must not exist.
+        """
         try:
             await self.transact(host, Transaction(checks={key: old}, writes={key: new}))
         except Conflict:
             return False
         return True
 
-    async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
+    async def transact(self, host: Host, asked: Transaction) -> Sequence[StoredValue | None]:
         """Execute a transaction atomically; return the values of the keys that it reads.
 
         Needed only if the guarantees include transactions. Raises Conflict if it was aborted
         because of another transaction or a failed check.
         """
         raise NotImplementedError
+
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -9,71 +9,88 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
-from replication.engines.engine import Held, Host
+from replication.engines.engine import Host, StoredValue
 from replication.engines.transaction import Transaction
 from replication.errors import Conflict
 
-Found: TypeAlias = Sequence[Held | None]
+ReadResults: TypeAlias = Sequence[StoredValue | None]
 Writes: TypeAlias = Mapping[str, str]
 # Given what was read, returns what to write.
-Decide: TypeAlias = Callable[[Found], Awaitable[Writes]]
-# Begins a transaction, reads, calls ``Decide``, writes and commits; returns the values read. It
-# rolls back if ``Decide`` raises.
-Perform: TypeAlias = Callable[[Host, Transaction, Decide], Awaitable[Found]]
+ComputeWrites: TypeAlias = Callable[[ReadResults], Awaitable[Writes]]
+# Begins a transaction, reads, calls ``ComputeWrites``, writes and commits; returns the values read.
+# It rolls back if ``ComputeWrites`` raises.
+RunTransaction: TypeAlias = Callable[[Host, Transaction, ComputeWrites], Awaitable[ReadResults]]
 
 
-class _Left(Exception):
+class _TransactionAbandoned(Exception):
     """The client has abandoned its transaction."""
 
 
 @dataclass(slots=True)
-class _Open:
-    """A transaction between its reads and its writes."""
+class _OpenTransaction:
+    """An interactive transaction that has begun and waits for its client's writes."""
 
-    found: asyncio.Future[Found] = field(default_factory=asyncio.Future)
+    read_results: asyncio.Future[ReadResults] = field(default_factory=asyncio.Future)
     writes: asyncio.Future[Writes | None] = field(default_factory=asyncio.Future)  # None: abort
 
-    async def decide(self, found: Found) -> Writes:
-        """Pass the values read to the client, and wait for its writes."""
-        if not self.found.done():
-            self.found.set_result(found)
+    async def exchange_reads_for_writes(self, values_read: ReadResults) -> Writes:
+        """Pass the values read (``values_read``) to the client, and return the client's writes.
+
+        Raises _TransactionAbandoned if the client begins another transaction instead.
+        """
+        if not self.read_results.done():
+            self.read_results.set_result(values_read)
         writes = await self.writes
         if writes is None:
-            raise _Left
+            raise _TransactionAbandoned
         return writes
 
 
 class OpenTransactions:
-    """The open transactions of all clients, at most one per client."""
+    """Keeps database transactions open between a client's reads and its writes.
 
-    def __init__(self, perform: Perform) -> None:
-        """``perform`` executes one transaction with the database's driver."""
+    Each client has at most one open transaction.
+    """
+
+    def __init__(self, perform: RunTransaction) -> None:
+        """Start with no open transactions.
+
+        ``perform`` executes one whole transaction with the database's driver.
+        """
         self._perform = perform
-        self._open: dict[str, tuple[_Open, asyncio.Future[Found]]] = {}  # by client
+        self._open: dict[
+            str, tuple[_OpenTransaction, asyncio.Future[ReadResults]]
+        ] = {}  # by client
 
-    async def transact(self, host: Host, asked: Transaction) -> Found:
-        """See ``Engine.transact``."""
+    async def transact(self, host: Host, transaction: Transaction) -> ReadResults:
+        """Execute a transaction, or one half of an open one; return the values read.
 
-        async def decide(_: Found) -> Writes:
-            return asked.writes
+        Without ``transaction.client``, the transaction runs and commits at once. With a client, a
+        request without writes begins a transaction, and a request with writes commits it.
+        """
 
-        if not asked.client:
-            return await self._perform(host, asked, decide)
-        if asked.writes:
-            return await self._go_on(asked.client, asked.writes)
-        return await self._begin(host, asked)
+        async def decide(_: ReadResults) -> Writes:
+            return transaction.writes
 
-    async def _begin(self, host: Host, asked: Transaction) -> Found:
-        if asked.client in self._open:  # the client has abandoned its previous transaction
-            self._open.pop(asked.client)[0].writes.set_result(None)
-        begun = _Open()
-        task = asyncio.ensure_future(self._perform(host, asked, begun.decide))
+        if not transaction.client:
+            return await self._perform(host, transaction, decide)
+        if transaction.writes:
+            return await self._commit(transaction.client, transaction.writes)
+        return await self._begin(host, transaction)
+
+    async def _begin(self, host: Host, transaction: Transaction) -> ReadResults:
+        if transaction.client in self._open:  # the client has abandoned its previous transaction
+            self._open.pop(transaction.client)[0].writes.set_result(None)
+        begun = _OpenTransaction()
+        task = asyncio.ensure_future(
+            self._perform(host, transaction, begun.exchange_reads_for_writes)
+        )
         task.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
-        self._open[asked.client] = begun, task
-        await asyncio.wait((task, begun.found), return_when=asyncio.FIRST_COMPLETED)
-        return begun.found.result() if begun.found.done() else task.result()
+        self._open[transaction.client] = begun, task
+        await asyncio.wait((task, begun.read_results), return_when=asyncio.FIRST_COMPLETED)
+        return begun.read_results.result() if begun.read_results.done() else task.result()
 
-    async def _go_on(self, client: str, writes: Writes) -> Found:
+    async def _commit(self, client: str, writes: Writes) -> ReadResults:
         if client not in self._open:
             raise Conflict("the transaction is no longer open")
         begun, task = self._open.pop(client)

@@ -21,55 +21,59 @@ import uvloop
 
 from replication.backends.registry import load_backend
 from replication.cluster.process import child_environment
-from replication.cluster.processes import Processes
-from replication.engines.attach.run import Guest
-from replication.engines.sandbox.namespaces import apart
-from replication.engines.system import Databases
+from replication.cluster.processes import PlannedProcessSystem
+from replication.engines.attach.run import AttachedCluster
+from replication.engines.sandbox.namespaces import isolation_prefix
+from replication.engines.system import DatabaseCluster
 from replication.errors import ReplicationError
 from replication.history import History
 from replication.history.files import read_history, write_history
 from replication.host.parent_watch import watch_stdin
 from replication.plan.load import read_plan
 from replication.plan.plan import Plan
-from replication.plan.workload import stream
+from replication.plan.workload import named_rng
 from replication.protocol import Family
-from replication.runner.execute import Progress, Tell, execute_both
+from replication.runner.execute import Progress, ProgressCallback, execute_both
 from replication.system import System
 
 PLAN_FILE = "plan.json"
 END_TIMEOUT_S = 30.0  # to stop the databases and write the histories
 
 
-def is_needed(plan: Plan, families: Sequence[Family]) -> bool:
-    """Return whether any side is a real database that the run has to start."""
+def needs_subprocess(plan: Plan, families: Sequence[Family]) -> bool:
+    """Return whether the run has to start a real database, which needs a subprocess."""
     engines = [load_backend(plan.backends[family].path).engine for family in families]
     return any(engine is not None and engine.site is None for engine in engines)
 
 
-def system_of(plan: Plan, family: Family, folder: Path) -> System:
-    """Return one side's cluster: a real database, the backend's own system, or our processes."""
+def create_system(plan: Plan, family: Family, folder: Path) -> System:
+    """Create, but do not start, the plan's cluster for ``family`` (leader or leaderless).
+
+    Depending on the backend, the cluster is a real database, a ``System`` that the backend
+    provides, or local processes of a built-in protocol.
+    """
     choice, side_folder = plan.backends[family], folder / family.value
     backend = load_backend(choice.path)
     if backend.engine is not None:
-        rng, transacting = stream(plan.seed, "wires", family.value), family in plan.transacting
+        rng, transacting = named_rng(plan.seed, "wires", family.value), family in plan.transacting
         disks = any(fault.disk is not None and family in fault.targets for fault in plan.faults)
-        system_type = Databases if backend.engine.site is None else Guest
+        system_type = DatabaseCluster if backend.engine.site is None else AttachedCluster
         return system_type(
             plan.nodes, choice, side_folder, rng, transacting=transacting, disks=disks
         )
-    return (backend.system or Processes)(plan, family, side_folder)
+    return (backend.system or PlannedProcessSystem)(plan, family, side_folder)
 
 
-async def execute_apart(
-    folder: Path, families: Sequence[Family], tell: Tell | None
+async def execute_in_subprocess(
+    folder: Path, families: Sequence[Family], on_progress: ProgressCallback | None
 ) -> dict[Family, History]:
-    """Execute the plan in ``folder`` like ``execute_both``, but in a subprocess.
+    """Execute the plan in ``folder`` in a subprocess; return each cluster's history.
 
     As in ``execute_both``, a cancellation ends the run early and is swallowed.
     """
     process = await asyncio.create_subprocess_exec(
         *(
-            *apart(),
+            *isolation_prefix(),
             sys.executable,
             "-m",
             "replication.engines.run_process",
@@ -82,7 +86,7 @@ async def execute_apart(
         start_new_session=True,  # Ctrl-C reaches only this process, which then stops the child
     )
     assert process.stdin is not None, "stdin is a pipe"
-    listening = asyncio.create_task(_listen(process, tell))
+    listening = asyncio.create_task(_forward_progress(process, on_progress))
     try:
         await asyncio.shield(listening)
     except asyncio.CancelledError:
@@ -104,11 +108,13 @@ async def execute_apart(
     }
 
 
-async def _listen(process: asyncio.subprocess.Process, tell: Tell | None) -> None:
+async def _forward_progress(
+    process: asyncio.subprocess.Process, on_progress: ProgressCallback | None
+) -> None:
     assert process.stdout is not None, "stdout is a pipe"
     async for line in process.stdout:
-        if tell is not None:
-            tell(msgspec.json.decode(line, type=Progress))
+        if on_progress is not None:
+            on_progress(msgspec.json.decode(line, type=Progress))
     await process.wait()
 
 
@@ -116,26 +122,26 @@ async def _execute(folder: Path, families: Sequence[Family]) -> None:
     task = asyncio.current_task()
     assert task is not None, "coroutines run in tasks"
 
-    def ended() -> None:
+    def on_parent_exit() -> None:
         task.cancel()
         watchdog = threading.Timer(END_TIMEOUT_S, os._exit, (1,))
         watchdog.daemon = True
         watchdog.start()
 
-    watch_stdin(asyncio.get_running_loop(), ended)
+    watch_stdin(asyncio.get_running_loop(), on_parent_exit)
     plan = read_plan(folder / PLAN_FILE)
     progress_fd = os.dup(sys.stdout.fileno())
     os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # keep driver output out of the protocol
 
-    def tell(progress: Progress) -> None:
+    def report_progress(progress: Progress) -> None:
         with contextlib.suppress(BrokenPipeError):  # the parent is gone, so shutdown follows
             os.write(progress_fd, msgspec.json.encode(progress) + b"\n")
 
     await execute_both(
         plan,
-        lambda family: system_of(plan, family, folder),
+        lambda family: create_system(plan, family, folder),
         lambda history: write_history(history, folder / history.family),
-        tell,
+        report_progress,
         families,
     )
 

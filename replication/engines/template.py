@@ -1,4 +1,6 @@
-"""A database as one side of a comparison. This file runs as it is:
+"""Template for an adapter that adds your own database to a comparison.
+
+This file runs as it is:
 
     replication run real-crash --side leader --leader NAME:backend
 
@@ -15,7 +17,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from replication.engines.engine import Engine, Held, Host, Package
+from replication.engines.engine import Engine, Host, Package, StoredValue
 from replication.errors import NotLeader, Unreachable
 from replication.promises import Promises
 from replication.protocol import Backend, Family, setting
@@ -55,12 +57,15 @@ class Database(Engine):
         yield "synced", self.settings.synced, True
 
     async def connect(self, host: Host) -> None:
-        """Raise any exception until the node responds; the caller retries."""
-        await self._ask(host, "keys")
+        """Check that a node responds. Raise any exception if it does not; the caller retries."""
+        await self._send_request(host, "keys")
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
-        """Report the role and the leader. Ask the node: only it knows whether it still leads."""
-        await self._ask(host, "keys")
+        """Return the node's role and its leader.
+
+        Query the node itself, because only the node knows whether it is still the leader.
+        """
+        await self._send_request(host, "keys")
         leads = host.node == self._leader
         return control_pb2.NodeStatus(
             role=event_pb2.ROLE_LEADER if leads else event_pb2.ROLE_FOLLOWER,
@@ -68,10 +73,10 @@ class Database(Engine):
             leader=self._leader,
         )
 
-    async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
+    async def contents(self, host: Host, prefix: str) -> Mapping[str, StoredValue]:
         """Return this node's local data; the replicas are compared at the end of a run."""
-        stored = await self._ask(host, "keys")
-        return {key: Held(text) for key, text in stored.items() if key.startswith(prefix)}
+        stored = await self._send_request(host, "keys")
+        return {key: StoredValue(text) for key, text in stored.items() if key.startswith(prefix)}
 
     def owners(self, key: str) -> Sequence[str]:
         """Return the nodes that should store a key. Omit this method if all nodes do."""
@@ -79,40 +84,40 @@ class Database(Engine):
 
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
-    ) -> Held | None:
-        """Read from this node, without retries."""
-        self._refuse_unless_leader(host)
-        text = await self._ask(host, "read", key)
-        return None if text is None else Held(text)
+    ) -> StoredValue | None:
+        """Return the value of ``key`` on this node, or None if it has none. Do not retry."""
+        self._require_leader(host)
+        text = await self._send_request(host, "read", key)
+        return None if text is None else StoredValue(text)
 
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
     ) -> None:
         """Write without retries; return when your database has acknowledged the write."""
-        self._refuse_unless_leader(host)
-        await self._ask(host, "write", key, text)
+        self._require_leader(host)
+        await self._send_request(host, "write", key, text)
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
         """Atomically write ``new`` if the key holds ``old``; return whether it was written."""
-        self._refuse_unless_leader(host)
-        return bool(await self._ask(host, "swap", key, old, new))
+        self._require_leader(host)
+        return bool(await self._send_request(host, "swap", key, old, new))
 
     @property
     def _leader(self) -> str:
         return next(iter(self.hosts))
 
-    def _refuse_unless_leader(self, host: Host) -> None:
+    def _require_leader(self, host: Host) -> None:
         # NotLeader guarantees that nothing happened. If in doubt, let the driver's error propagate.
         if host.node != self._leader:
             raise NotLeader(self._leader, 0)
 
-    async def _ask(self, host: Host, *words: str | None) -> Any:
+    async def _send_request(self, host: Host, *request: str | None) -> Any:
         try:
             reader, writer = await asyncio.open_connection(host.binds, host.port(PORT))
         except OSError:
             raise Unreachable(host.node) from None
         try:
-            writer.write(json.dumps(words).encode() + b"\n")
+            writer.write(json.dumps(request).encode() + b"\n")
             return json.loads(await reader.readline())
         finally:
             writer.close()
@@ -143,43 +148,47 @@ backend = Backend(
 
 # The example database. Remove it once yours starts.
 
-Answer = str | bool | dict[str, str] | None
+Response = str | bool | dict[str, str] | None
 
 
-class Small:
+class ExampleStore:
     """A key-value store, persisted to the file ``data`` in its working directory."""
 
     def __init__(self, synced: bool) -> None:
         self._synced = synced
         self._file = open("data", "a+", encoding="utf-8")  # noqa: SIM115
         self._file.seek(0)
-        self._held: dict[str, str] = dict(map(json.loads, self._file))
+        self._values: dict[str, str] = dict(map(json.loads, self._file))
 
-    def answer(self, what: str, key: str = "", *texts: str) -> Answer:
-        """Execute one request."""
-        if what == "keys":
-            return self._held
-        if what == "read":
-            return self._held.get(key)
-        if what == "swap" and self._held.get(key) != texts[0]:
+    def handle_request(self, operation: str, key: str = "", *texts: str) -> Response:
+        """Execute a "keys", "read", "write" or "swap" request and return its result."""
+        if operation == "keys":
+            return self._values
+        if operation == "read":
+            return self._values.get(key)
+        if operation == "swap" and self._values.get(key) != texts[0]:
             return False
-        self._held[key] = texts[-1]
+        self._values[key] = texts[-1]
         print(json.dumps([key, texts[-1]]), file=self._file, flush=True)
         if self._synced:
             os.fsync(self._file.fileno())
         return True
 
-    async def talk(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def serve_connection(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         """Serve a connection: one request line, one response line."""
         request = json.loads(await reader.readline())
-        writer.write(json.dumps(self.answer(*request)).encode() + b"\n")
+        writer.write(json.dumps(self.handle_request(*request)).encode() + b"\n")
         await writer.drain()
         writer.close()
 
 
 async def serve(address: str, port: int, synced: bool) -> None:
-    """Run one node."""
-    async with await asyncio.start_server(Small(synced).talk, address, port) as server:
+    """Run one node of the example database, listening on ``address`` and ``port``."""
+    async with await asyncio.start_server(
+        ExampleStore(synced).serve_connection, address, port
+    ) as server:
         await server.serve_forever()
 
 

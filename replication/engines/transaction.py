@@ -4,9 +4,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from replication.compat import with_old_members
 from replication.v1 import storage_pb2
 
 
+@with_old_members
 class Isolation(StrEnum):
     """SQL isolation levels by name. Their meaning differs between databases."""
 
@@ -15,17 +17,19 @@ class Isolation(StrEnum):
     SERIALIZABLE = "serializable"
 
     @property
-    def words(self) -> str:
+    def sql_name(self) -> str:
         return self.value.replace("-", " ")
 
-    def told(self, shipped: "Isolation") -> str:
-        """Return the sentence for ``Engine.level``."""
-        default = " (the default)" if self is shipped else f" (default {shipped.words})"
-        return f"Transactions use the {self.words} isolation level{default}."
+    def describe(self, default_level: "Isolation") -> str:
+        """Return a sentence for reports that names this level and the database's default."""
+        default = (
+            " (the default)" if self is default_level else f" (default {default_level.sql_name})"
+        )
+        return f"Transactions use the {self.sql_name} isolation level{default}."
 
 
 # Description of each isolation level, by its name in ``Promises.isolation``.
-KEPT = {
+ISOLATION_DESCRIPTIONS = {
     "read-committed": "Transactions are read committed, which allows lost updates.",
     "read-atomic": "Transactions are read atomic: their writes become visible together, but lost "
     "updates are possible.",
@@ -34,9 +38,13 @@ KEPT = {
 }
 
 
+@with_old_members
 @dataclass(frozen=True, slots=True)
 class Transaction:
-    """Keys to read, or values to write if all checks pass."""
+    """A request to read several keys, or to write several keys atomically.
+
+    The writes take effect only if every key in ``checks`` has its expected value.
+    """
 
     reads: Sequence[str] = ()
     level: storage_pb2.Consistency.ValueType = storage_pb2.CONSISTENCY_UNSPECIFIED
@@ -47,6 +55,6 @@ class Transaction:
     client: str = ""
 
     @property
-    def local(self) -> bool:
+    def allows_stale_reads(self) -> bool:
         """Whether stale reads are allowed."""
         return self.level == storage_pb2.CONSISTENCY_LOCAL

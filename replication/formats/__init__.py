@@ -1,4 +1,4 @@
-"""Import of other tools' histories for checking, and export of ours for their checkers.
+"""Imports histories recorded by other tools, and exports histories for external checkers.
 
     file ──sources──▶ text ──loader──▶ records ──events, tables──▶ Calls ──semantics──▶ Calls
     Calls ──analysis.objects──▶ Finding          (transactions ──analysis.transactions──▶ Finding)
@@ -9,3 +9,7 @@ invocation or completion of an operation (``events``), or a whole operation (``t
 ``semantics`` infers the semantics of an operation from its values, because tools use the same names
 for different operations.
 """
+
+from replication.compat import old_names
+
+__getattr__ = old_names(__name__)

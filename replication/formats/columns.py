@@ -1,11 +1,11 @@
-"""Infers the role of each column of an imported table from its name."""
+"""Infers from its name what each column of an imported table holds, such as key or start time."""
 
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from replication.errors import ConfigError
-from replication.formats.names import plain
+from replication.formats.names import normalize_name
 
 ROLES: dict[str, tuple[str, ...]] = {
     role: tuple(names.split())
@@ -28,57 +28,67 @@ ROLES: dict[str, tuple[str, ...]] = {
     )
 }  # fmt: skip
 _UNITS_NS = {"ns": 1, "us": 1_000, "µs": 1_000, "ms": 1_000_000, "s": 1_000_000_000}
-_SPELLED = {"nanos": "ns", "nanoseconds": "ns", "micros": "us", "microseconds": "us", "μs": "us",
-            "usec": "us", "millis": "ms", "milliseconds": "ms", "msec": "ms", "sec": "s",
-            "secs": "s", "seconds": "s"}  # fmt: skip
-_OF_TIMES = ("time", "at", "timestamp", "ts", "date")
-_FILLING = (*_OF_TIMES, "id", "value", "name", "number")
-EXPECTED = "expected columns like client, op, key, value, result, start, end"
+_UNIT_ALIASES = {"nanos": "ns", "nanoseconds": "ns", "micros": "us", "microseconds": "us",
+                 "μs": "us", "usec": "us", "millis": "ms", "milliseconds": "ms", "msec": "ms",
+                 "sec": "s", "secs": "s", "seconds": "s"}  # fmt: skip
+_TIME_WORDS = ("time", "at", "timestamp", "ts", "date")
+_FILLER_WORDS = (*_TIME_WORDS, "id", "value", "name", "number")
+EXPECTED_COLUMNS = "expected columns like client, op, key, value, result, start, end"
 
 
 @dataclass(slots=True)
-class Columns:
-    """The column index of each role, and the time units that column names specify."""
+class ColumnRoles:
+    """Which column of a history table has which role, such as "key", "value" or "start".
 
-    places: dict[str, int]
+    ``units_ns`` holds the time unit of each role whose column name includes one, as in
+    ``start_ms``.
+    """
+
+    indexes: dict[str, int]
     units_ns: dict[str, int]
     unused: list[str]  # names of the other columns
 
     def __contains__(self, role: str) -> bool:
-        return role in self.places
+        return role in self.indexes
 
 
 @dataclass(slots=True)
-class _Named:
-    """A column and the roles that its name allows, most likely first."""
+class _ColumnCandidate:
+    """A table column, with the roles (such as "key" or "start") that its name could mean.
 
-    place: int
+    The most likely role comes first.
+    """
+
+    position: int
     roles: list[str]
     rank: int  # position among the names of its first role: "start" comes before "ts"
     unit_ns: int | None
 
 
-def recognized(names: Sequence[str]) -> Columns:
-    """Assign each role to at most one column. The remaining columns are listed as unused."""
-    columns = Columns({}, {}, [])
+def infer_column_roles(names: Sequence[str]) -> ColumnRoles:
+    """Infer from the header ``names`` which column holds the key, value, start time and so on.
+
+    Each role is assigned to at most one column. The remaining columns are listed as unused.
+    """
+    columns = ColumnRoles({}, {}, [])
     # Unambiguous columns are assigned first: "return" is a time, unless there is an "end".
     for column in sorted(
-        (_named(place, name) for place, name in enumerate(names)),
-        key=lambda named: (len(named.roles), named.rank, named.place),
+        (_parse_column_name(place, name) for place, name in enumerate(names)),
+        key=lambda named: (len(named.roles), named.rank, named.position),
     ):
-        role = next((role for role in column.roles if role not in columns.places), None)
+        role = next((role for role in column.roles if role not in columns.indexes), None)
         if role is None:
-            columns.unused.append(names[column.place].strip())
+            columns.unused.append(names[column.position].strip())
             continue
-        columns.places[role] = column.place
+        columns.indexes[role] = column.position
         if column.unit_ns is not None:
             columns.units_ns[role] = column.unit_ns
     columns.unused = [name for name in columns.unused if name]
     return columns
 
 
-def lacking(columns: Columns) -> str | None:
-    """Return a message that names the missing required columns, or None."""
+def describe_missing_columns(columns: ColumnRoles) -> str | None:
+    """Return an error message that names the missing required columns, or None if all exist."""
     missing = []
     if "operation" not in columns:
         missing.append("the operation (op)")
@@ -89,32 +99,32 @@ def lacking(columns: Columns) -> str | None:
     return f"no column for {' and '.join(missing)}" if missing else None
 
 
-def _named(place: int, name: str) -> _Named:
-    words = [part for part in re.split(r"[-()\[\]]+", plain(name)) if part]
+def _parse_column_name(place: int, name: str) -> _ColumnCandidate:
+    words = [part for part in re.split(r"[-()\[\]]+", normalize_name(name)) if part]
     unit_ns = None
     if len(words) > 1:
-        unit_ns = _UNITS_NS.get(_SPELLED.get(words[-1], words[-1]))
+        unit_ns = _UNITS_NS.get(_UNIT_ALIASES.get(words[-1], words[-1]))
         if unit_ns is not None:
             words.pop()
-    significant = [part for part in words if part not in _FILLING] or words[:1]
+    significant = [part for part in words if part not in _FILLER_WORDS] or words[:1]
     # "Request method" is a method, "start of call" a start.
     word = next(
         (
             candidate
             for candidate in ("-".join(significant), *significant[::-1])
-            if _roles(candidate)
+            if _roles_for_word(candidate)
         ),
         "",
     )
-    roles = _roles(word)
-    if len(words) > 1 and not {*words}.isdisjoint(_OF_TIMES):
+    roles = _roles_for_word(word)
+    if len(words) > 1 and not {*words}.isdisjoint(_TIME_WORDS):
         roles = [role for role in roles if role in ("start", "end", "duration")] or roles
-    return _Named(place, roles, ROLES[roles[0]].index(word) if roles else 0, unit_ns)
+    return _ColumnCandidate(place, roles, ROLES[roles[0]].index(word) if roles else 0, unit_ns)
 
 
-def _roles(word: str) -> list[str]:
+def _roles_for_word(word: str) -> list[str]:
     return [role for role, names in ROLES.items() if word in names]
 
 
-def refuse(place: str, line: int, words: str) -> ConfigError:
-    return ConfigError([f"{place}:{line}: {words}, {EXPECTED}"])
+def header_error(place: str, line: int, message: str) -> ConfigError:
+    return ConfigError([f"{place}:{line}: {message}, {EXPECTED_COLUMNS}"])

@@ -1,7 +1,10 @@
-"""The subset of EDN that histories need (github.com/edn-format/edn), with error positions.
+"""Parser and writer for the subset of EDN that Jepsen histories use.
+
+EDN is specified at github.com/edn-format/edn. Syntax errors include the line and column.
 
 Most maps and vectors of a history contain only scalars, which ``str.split`` separates faster than
-any regular expression. So such a collection is one token, as is a run of scalars.
+any regular expression. The tokenizer therefore treats such a collection, or a sequence of scalars,
+as a single token.
 """
 
 import re
@@ -22,13 +25,13 @@ _TOKEN = re.compile(
     |(?P<broken>.))""",
     re.VERBOSE | re.DOTALL,
 )
-_CLOSES = {"[": "]", "(": ")", "{": "}", "#{": "}"}
+_CLOSING_BRACKETS = {"[": "]", "(": ")", "{": "}", "#{": "}"}
 _NUMBER = re.compile(r"([+-]?\d+)(\.\d*)?([eE][+-]?\d+)?[NM]?", re.ASCII)
-_NAMED = {"nil": None, "true": True, "false": False}
+_LITERALS = {"nil": None, "true": True, "false": False}
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r", "\\": "\\", '"': '"'}
 _DEPTH_MAX = 100
 _DIGITS_MAX = 4_000  # Python limits int(); longer numbers stay strings, and remain distinct
-_SCALARS_KEPT_MAX = 100_000
+_CACHED_SCALARS_MAX = 100_000
 
 
 class EdnError(ConfigError):
@@ -39,7 +42,7 @@ class EdnError(ConfigError):
         self.reason = reason
 
 
-class Reader:
+class EdnReader:
     """Parses the EDN forms of a text in sequence.
 
     A keyword keeps its colon, so ``:a`` is not ``"a"``. Tags are dropped.
@@ -49,19 +52,22 @@ class Reader:
         self._text = text
         self._place = place
         self._tokens = _TOKEN.finditer(text)
-        self._scalar = _Scalars(_NAMED).__getitem__
+        self._scalar = _ScalarCache(_LITERALS).__getitem__
 
-    def first(self) -> Any:
-        """Return the first form, None if there is none."""
+    def first_form(self) -> Any:
+        """Parse and return the first EDN value in the text, or None if the text has no value."""
         forms: list[Any] = []
         for token in self._tokens:
-            self._take(token, forms, 0)
+            self._parse_token(token, forms, 0)
             if forms:
                 return forms[0]
         return None
 
     def records(self) -> Iterator[tuple[int, Any]]:
-        """Yield (line, form) for each form at the top level or in a top-level vector or list."""
+        """Yield (line number, value) for each EDN value in the text.
+
+        The elements of a top-level vector or list are yielded one by one.
+        """
         line, counted = 1, 0
         enclosing: list[re.Match[str]] = []
         forms: list[Any] = []
@@ -69,9 +75,9 @@ class Reader:
             if token.lastgroup == "open" and token["open"] in ("[", "("):
                 enclosing.append(token)
             elif enclosing and token.lastgroup == "close":
-                self._close(enclosing.pop(), token)
+                self._check_closing(enclosing.pop(), token)
             else:
-                self._take(token, forms, 0)
+                self._parse_token(token, forms, 0)
                 at = token.start(token.lastindex or 0)
                 line += self._text.count("\n", counted, at)
                 counted = at
@@ -79,99 +85,107 @@ class Reader:
                     yield line, form
                 forms.clear()
         if enclosing:
-            raise self._endless(enclosing[-1])
+            raise self._unterminated_error(enclosing[-1])
 
-    def _take(self, token: re.Match[str], forms: list[Any], depth: int) -> None:
-        """Append the zero or more forms that start at ``token`` to ``forms``."""
+    def _parse_token(self, token: re.Match[str], parsed_values: list[Any], depth: int) -> None:
+        """Parse the EDN values that start at ``token``; append them to ``parsed_values``."""
         match token.lastgroup:
             case "flat":
                 text = token["flat"]
-                inner = [*self._scalars(text[1:-1])]
-                forms.append(self._map(token, inner) if text[0] == "{" else tuple(inner))
+                inner = [*self._parse_scalars(text[1:-1])]
+                parsed_values.append(
+                    self._build_map(token, inner) if text[0] == "{" else tuple(inner)
+                )
             case "scalars":
-                forms += self._scalars(token["scalars"])
+                parsed_values += self._parse_scalars(token["scalars"])
             case "open":
-                forms.append(self._collection(token, depth + 1))
+                parsed_values.append(self._parse_collection(token, depth + 1))
             case "text":
-                forms.append(re.sub(r"\\(.)", _unescaped, token["text"], flags=re.DOTALL))
+                parsed_values.append(re.sub(r"\\(.)", _unescape, token["text"], flags=re.DOTALL))
             case "char":
-                forms.append(token["char"])
+                parsed_values.append(token["char"])
             case "symbolic":
-                forms.append(token["symbolic"])
+                parsed_values.append(token["symbolic"])
             case "dropped":
-                forms += self._after_dropped(token, depth)
+                parsed_values += self._skip_discarded(token, depth)
             case "close":
-                raise self._problem(token, f"unmatched {token['close']!r}, expected a value")
+                raise self._syntax_error(token, f"unmatched {token['close']!r}, expected a value")
             case "broken":
                 char = token["broken"]
                 message = "unterminated string" if char == '"' else f"unexpected character {char!r}"
-                raise self._problem(token, f"{message}, expected an EDN value")
+                raise self._syntax_error(token, f"{message}, expected an EDN value")
 
-    def _after_dropped(self, token: re.Match[str], depth: int) -> list[Any]:
-        """Skip the forms that ``token`` discards; return any further forms parsed with them.
+    def _skip_discarded(self, token: re.Match[str], depth: int) -> list[Any]:
+        """Skip the EDN values that follow a discard marker (``#_``) or metadata marker (``^``).
 
-        ``#_ #_ a b`` discards both forms, so counting the markers is enough.
+        One token can hold several scalars, so values after the skipped ones may be parsed too;
+        those values are returned. Each marker skips one value: ``#_ #_ a b`` skips both.
         """
         dropped, following = 1, list[Any]()
         while len(following) < dropped:
-            next_token = self._next(token)
+            next_token = self._next_token(token)
             if next_token.lastgroup == "dropped":
                 dropped += 1
             else:
-                self._take(next_token, following, depth)
+                self._parse_token(next_token, following, depth)
         return following[dropped:]
 
-    def _collection(self, opening: re.Match[str], depth: int) -> Any:
+    def _parse_collection(self, opening: re.Match[str], depth: int) -> Any:
         if depth > _DEPTH_MAX:
-            raise self._problem(opening, f"nested more than {_DEPTH_MAX} levels deep")
+            raise self._syntax_error(
+                opening, f"values are nested more than {_DEPTH_MAX} levels deep"
+            )
         forms: list[Any] = []
         for token in self._tokens:
             if token.lastgroup == "close":
                 break
-            self._take(token, forms, depth)
+            self._parse_token(token, forms, depth)
         else:
-            raise self._endless(opening)
-        self._close(opening, token)
+            raise self._unterminated_error(opening)
+        self._check_closing(opening, token)
         if opening["open"] == "#{":
-            return frozenset(map(hashable, forms))
-        return self._map(opening, forms) if opening["open"] == "{" else tuple(forms)
+            return frozenset(map(to_hashable, forms))
+        return self._build_map(opening, forms) if opening["open"] == "{" else tuple(forms)
 
-    def _scalars(self, text: str) -> Iterator[Any]:
+    def _parse_scalars(self, text: str) -> Iterator[Any]:
         return map(self._scalar, text.replace(",", " ").split())
 
-    def _map(self, opening: re.Match[str], forms: list[Any]) -> dict[Any, Any]:
+    def _build_map(self, opening: re.Match[str], forms: list[Any]) -> dict[Any, Any]:
         if len(forms) % 2:
-            raise self._problem(opening, "a map has a key without a value")
+            raise self._syntax_error(opening, "a map has a key without a value")
         try:
             return dict(zip(forms[::2], forms[1::2], strict=True))
         except TypeError:
-            return dict(zip(map(hashable, forms[::2]), forms[1::2], strict=True))
+            return dict(zip(map(to_hashable, forms[::2]), forms[1::2], strict=True))
 
-    def _next(self, inside: re.Match[str]) -> re.Match[str]:
-        """Return the next token. Raises ConfigError, located at ``inside``, if the text ends."""
+    def _next_token(self, inside: re.Match[str]) -> re.Match[str]:
+        """Return the next token; at the end of the text, raise ConfigError at token ``inside``."""
         token = next(self._tokens, None)
         if token is None:
-            raise self._endless(inside)
+            raise self._unterminated_error(inside)
         return token
 
-    def _close(self, opening: re.Match[str], closing: re.Match[str]) -> None:
-        expected = _CLOSES[opening["open"]]
+    def _check_closing(self, opening: re.Match[str], closing: re.Match[str]) -> None:
+        expected = _CLOSING_BRACKETS[opening["open"]]
         if closing["close"] != expected:
-            raise self._problem(closing, f"found {closing['close']!r}, expected {expected!r}")
+            raise self._syntax_error(closing, f"found {closing['close']!r}, expected {expected!r}")
 
-    def _endless(self, token: re.Match[str]) -> ConfigError:
+    def _unterminated_error(self, token: re.Match[str]) -> ConfigError:
         message = f"unexpected end of file after this {token[token.lastindex or 0]!r}"
-        return self._problem(token, message)
+        return self._syntax_error(token, message)
 
-    def _problem(self, token: re.Match[str], words: str) -> ConfigError:
+    def _syntax_error(self, token: re.Match[str], message: str) -> ConfigError:
         at = token.start(token.lastindex or 0)
         line = self._text.count("\n", 0, at) + 1
         column = at - self._text.rfind("\n", 0, at)
-        return EdnError(f"{self._place}:{line}: column {column}", words)
+        return EdnError(f"{self._place}:{line}: column {column}", message)
 
 
-class _Scalars(dict[str, Any]):
-    """Cache of parsed scalars by their text: a history mostly repeats the same few."""
+class _ScalarCache(dict[str, Any]):
+    """Maps the text of an EDN scalar to its parsed value, parsing the text on first use.
+
+    Caching helps because a history mostly repeats the same few scalars.
+    """
 
     def __missing__(self, text: str) -> Any:
         number = _NUMBER.fullmatch(text)
@@ -179,21 +193,21 @@ class _Scalars(dict[str, Any]):
         if number is not None and len(text) <= _DIGITS_MAX:
             is_integer = number[2] is None and number[3] is None
             value = int(number[1]) if is_integer else float(text.rstrip("NM"))
-        if len(self) < _SCALARS_KEPT_MAX:
+        if len(self) < _CACHED_SCALARS_MAX:
             self[text] = value
         return value
 
 
-def _unescaped(escape: re.Match[str]) -> str:
+def _unescape(escape: re.Match[str]) -> str:
     return _ESCAPES.get(escape[1], escape[1])
 
 
-def hashable(value: Any) -> Any:
-    """Return a hashable equivalent of a form, for use as a set element or map key."""
+def to_hashable(value: Any) -> Any:
+    """Return a parsed EDN value with its maps and lists converted to tuples, so it is hashable."""
     if isinstance(value, dict):
-        return tuple(sorted(map(hashable, value.items()), key=str))
+        return tuple(sorted(map(to_hashable, value.items()), key=str))
     if isinstance(value, list | tuple):
-        return tuple(map(hashable, value))
+        return tuple(map(to_hashable, value))
     return value
 
 
@@ -203,7 +217,7 @@ class Keyword(str):
     __slots__ = ()
 
 
-def text_of(value: Any) -> str:
+def to_edn(value: Any) -> str:
     """Return a plain value as EDN. Strings are quoted, and map keys become keywords."""
     match value:
         case Keyword():
@@ -216,7 +230,7 @@ def text_of(value: Any) -> str:
             escaped = value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
             return f'"{escaped}"'
         case list() | tuple():
-            return f"[{' '.join(map(text_of, value))}]"
+            return f"[{' '.join(map(to_edn, value))}]"
         case dict():
-            return "{" + ", ".join(f":{name} {text_of(item)}" for name, item in value.items()) + "}"
+            return "{" + ", ".join(f":{name} {to_edn(item)}" for name, item in value.items()) + "}"
     return str(value)

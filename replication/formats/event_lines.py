@@ -12,13 +12,13 @@ from collections.abc import Iterator
 from typing import Any
 
 from replication.errors import ConfigError
-from replication.formats.edn import Reader
+from replication.formats.edn import EdnReader
 
 _BLOCK_CHARACTERS = 1 << 20
 _KEYWORD = re.compile(r":[A-Za-z][\w-]*")
 _MARK = "~"  # replaces the colon of a keyword that is already converted
-_TRUTH = ("true", "false")  # Python's booleans compare equal to 1 and 0
-_SIGNS = (
+_BOOLEANS = ("true", "false")  # Python's booleans compare equal to 1 and 0
+_EDN_TO_JSON = (
     ("{", "["),
     ("}", "]"),
     (", ", " "),
@@ -30,28 +30,33 @@ _SIGNS = (
 )
 
 
-class NotLinesError(Exception):
+class NotLineDelimitedError(Exception):
     """The text is not in the one-event-per-line form that this module parses."""
 
 
-def events(text: str, place: str) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Yield (line, event) from EDN or JSON. EDN keywords keep their colons.
+def parse_event_lines(text: str, place: str) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Yield (line number, event) for each line of an EDN or JSON history.
 
-    Raises NotLinesError if an event spans lines, or a line is not an event.
+    EDN keywords keep their leading colons.
+
+    Raises NotLineDelimitedError if an event spans lines, or a line is not an event.
     """
     keywords: dict[str, str] = {}
-    for first, block in _blocks(text):
-        if any(word in block for word in _TRUTH):
-            raise NotLinesError
+    for first, block in _split_blocks(text):
+        if any(word in block for word in _BOOLEANS):
+            raise NotLineDelimitedError
         lines = block.replace("#jepsen.history.Op{", "{").splitlines()
         if text[:100].lstrip("[ \t\r\n")[:2] == '{"':
-            yield from _of_json(lines, first)
+            yield from _parse_json_lines(lines, first)
         else:
-            yield from _of_edn(lines, first, place, keywords)
+            yield from _parse_edn_lines(lines, first, place, keywords)
 
 
-def _blocks(text: str) -> Iterator[tuple[int, str]]:
-    """Yield (first line number, block) for blocks of whole lines of about a megabyte."""
+def _split_blocks(text: str) -> Iterator[tuple[int, str]]:
+    """Split ``text`` into blocks of about 1 MB; yield (number of its first line, block).
+
+    Blocks end at line boundaries.
+    """
     begin, line = 0, 1
     while begin < len(text):
         end = text.find("\n", begin + _BLOCK_CHARACTERS)
@@ -61,45 +66,51 @@ def _blocks(text: str) -> Iterator[tuple[int, str]]:
         begin = end
 
 
-def _of_json(lines: list[str], first: int) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Yield the events of JSON Lines, or of an array with one event per line."""
+def _parse_json_lines(lines: list[str], first: int) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Yield (line number, event) from JSON Lines, or from a JSON array with one event per line."""
     stripped = {number: line.strip(" \t[,]") for number, line in enumerate(lines, first)}
     numbers = [number for number, line in stripped.items() if line]
     try:
         records = json.loads(f"[{','.join(stripped[number] for number in numbers)}]")
     except ValueError:
-        raise NotLinesError from None
+        raise NotLineDelimitedError from None
     if len(records) != len(numbers) or not all(isinstance(record, dict) for record in records):
-        raise NotLinesError
+        raise NotLineDelimitedError
     yield from zip(numbers, records, strict=True)
 
 
-def _of_edn(
+def _parse_edn_lines(
     lines: list[str], first: int, place: str, keywords: dict[str, str]
 ) -> Iterator[tuple[int, dict[str, Any]]]:
     plain: list[str] = []
     numbers: list[int] = []
     others: dict[int, dict[str, Any]] = {}
     for number, line in enumerate(lines, first):
-        if line.startswith("{:") and line.endswith("}") and not _is_special(line):
+        if line.startswith("{:") and line.endswith("}") and not _needs_full_parser(line):
             plain.append(line)
             numbers.append(number)
         elif line.strip() and not line.lstrip().startswith(";"):
-            others[number] = _alone(line, number, place)
-    decoded = _decoded("\n".join(plain), keywords) if plain else []
+            others[number] = _parse_single_line(line, number, place)
+    decoded = _decode_as_json("\n".join(plain), keywords) if plain else []
     if decoded is None or len(decoded) != len(plain):
-        decoded = [_alone(line, number, place) for line, number in zip(plain, numbers, strict=True)]
+        decoded = [
+            _parse_single_line(line, number, place)
+            for line, number in zip(plain, numbers, strict=True)
+        ]
     events = zip(numbers, decoded, strict=True)
     yield from sorted([*events, *others.items()], key=lambda pair: pair[0]) if others else events
 
 
-def _is_special(line: str) -> bool:
+def _needs_full_parser(line: str) -> bool:
     """Return whether the line has a string or a nested map, and so needs the full parser."""
     return '"' in line or line.count("{") > 1
 
 
-def _decoded(block: str, keywords: dict[str, str]) -> list[dict[str, Any]] | None:
-    """Return the events of simple lines, or None if the conversion to JSON fails."""
+def _decode_as_json(block: str, keywords: dict[str, str]) -> list[dict[str, Any]] | None:
+    """Parse EDN events quickly by rewriting them as JSON; return None if that fails.
+
+    ``keywords`` caches the JSON replacement of each EDN keyword, and is updated in place.
+    """
     if _MARK in block:
         return None
     for retry in (False, True):
@@ -109,7 +120,7 @@ def _decoded(block: str, keywords: dict[str, str]) -> list[dict[str, Any]] | Non
         # Longest first: one keyword may be a prefix of another.
         for keyword in sorted(keywords, key=len, reverse=True):
             text = text.replace(keyword, keywords[keyword])
-        for edn_text, json_text in _SIGNS:
+        for edn_text, json_text in _EDN_TO_JSON:
             text = text.replace(edn_text, json_text)
         try:
             records = json.loads(f"[{text}]")
@@ -119,11 +130,11 @@ def _decoded(block: str, keywords: dict[str, str]) -> list[dict[str, Any]] | Non
     return None
 
 
-def _alone(line: str, number: int, place: str) -> dict[str, Any]:
+def _parse_single_line(line: str, number: int, place: str) -> dict[str, Any]:
     try:
-        forms = [form for _, form in Reader(line, place).records()]
+        forms = [form for _, form in EdnReader(line, place).records()]
     except ConfigError:
-        raise NotLinesError from None
+        raise NotLineDelimitedError from None
     if len(forms) != 1 or not isinstance(forms[0], dict):
-        raise NotLinesError
+        raise NotLineDelimitedError
     return forms[0]

@@ -7,14 +7,14 @@ most one pending operation. ``info`` means that the outcome is unknown; its proc
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, TypeAlias
 
-from replication.analysis.linearizability.models import UNREAD
-from replication.analysis.objects.calls import Call, Calls
-from replication.analysis.objects.values import comparable, in_words
-from replication.analysis.phrases import plural
+from replication.analysis.linearizability.models import NO_RESULT
+from replication.analysis.objects.calls import Call, CallHistory
+from replication.analysis.objects.values import format_value, to_comparable
+from replication.analysis.phrases import pluralize
 from replication.errors import ConfigError
-from replication.formats.names import NAMES, OPERATIONS, operation
-from replication.formats.semantics import is_transaction, question
-from replication.formats.times import Clock, ranks
+from replication.formats.names import NAMES, OPERATIONS, canonical_operation
+from replication.formats.semantics import is_transaction, request_key
+from replication.formats.times import TimestampParser, timestamp_ranks
 from replication.history import Outcome
 
 # Yields (line, record), from the start on each call.
@@ -30,8 +30,8 @@ ANOTHER_VALUE = "another-value"
 _REFUSED = (ANOTHER_VALUE, f":{ANOTHER_VALUE}")
 
 
-class Fields(NamedTuple):
-    """The field names of an event in one format."""
+class EventFields(NamedTuple):
+    """The names of a Jepsen event's fields in one file format: "type" in JSON, ":type" in EDN."""
 
     type: str = "type"
     f: str = "f"
@@ -42,12 +42,12 @@ class Fields(NamedTuple):
     time: str = "time"
 
 
-JSON = Fields()
-EDN = Fields(*(f":{name}" for name in JSON))
+JSON = EventFields()
+EDN = EventFields(*(f":{name}" for name in JSON))
 
 
-def is_event(record: Any, fields: Fields) -> bool:
-    """Return whether a record is an event, rather than a whole operation."""
+def is_event(record: Any, fields: EventFields) -> bool:
+    """Return whether a record is a Jepsen event: just the invocation or completion of a call."""
     return (
         isinstance(record, dict)
         and record.get(fields.type) in _TYPES
@@ -55,57 +55,70 @@ def is_event(record: Any, fields: Fields) -> bool:
     )
 
 
-def paired(records: Records, place: str, fields: Fields, *, recorders: int | None = None) -> Calls:
-    """Pair events into operations, with their raw values as arguments and results.
+def pair_events(
+    records: Records, place: str, fields: EventFields, *, recorders: int | None = None
+) -> CallHistory:
+    """Match each invocation event with its completion event, and return the resulting calls.
 
-    A file usually has one recorder, so line order is time order. If timestamps decrease, the file
-    was merged from several recorders, and the timestamps define the order. Missing timestamps are
-    reported in a note, unless ``recorders`` is known to be 1.
+    Arguments and results are the events' values, not yet interpreted.
+
+    A file is usually written by one process, so its lines are in time order. If timestamps
+    decrease, the file was merged from several logs, and events are ordered by timestamp instead.
+    The history gets a note about missing timestamps, unless ``recorders`` (the number of processes
+    that wrote the file) is 1.
     """
-    pairing = _Pairing(place, fields)
-    pairing.take(records())
+    pairing = _EventsToCallsConverter(place, fields)
+    pairing.add_events(records())
     clock = pairing.clock
-    if clock.backwards and clock.missing is not None:
-        cause = f"the timestamp decreases, and line {clock.missing} has no timestamp to sort by"
-        raise ConfigError([f"{place}:{clock.backwards}: {cause}"])
-    if clock.backwards:
-        if pairing.problems or pairing.runs_back:
-            clock = Clock()
+    if clock.first_decreasing_line and clock.first_untimed_line is not None:
+        cause = (
+            "the timestamp decreases, and line "
+            f"{clock.first_untimed_line} has no timestamp to sort by"
+        )
+        raise ConfigError([f"{place}:{clock.first_decreasing_line}: {cause}"])
+    if clock.first_decreasing_line:
+        if pairing.problems or pairing.has_decreasing_time:
+            clock = TimestampParser()
 
             def at(event: tuple[int, Any]) -> float:
-                return clock.read(event[1].get(fields.time), event[0], place) or 0
+                return clock.parse(event[1].get(fields.time), event[0], place) or 0
 
-            pairing = _Pairing(place, fields)
-            pairing.take(sorted(records(), key=at))
-        pairing.go_by_time()
-    return pairing.result(untimed=recorders != 1)
+            pairing = _EventsToCallsConverter(place, fields)
+            pairing.add_events(sorted(records(), key=at))
+        pairing.order_by_timestamp()
+    return pairing.build_history(untimed=recorders != 1)
 
 
-class _Pairing:
-    """Collects calls in invocation order, with the timestamps of their events."""
+class _EventsToCallsConverter:
+    """Builds calls by matching each invocation event with the completion event of its process.
 
-    def __init__(self, place: str, fields: Fields) -> None:
-        self.clock = Clock()
+    The calls are kept in invocation order, along with the timestamps of their events.
+    """
+
+    def __init__(self, place: str, fields: EventFields) -> None:
+        self.clock = TimestampParser()
         self.problems: list[str] = []
-        self.runs_back = False  # whether timestamps decrease within one process
+        self.has_decreasing_time = False  # whether timestamps decrease within one process
         self._place = place
         self._fields = fields
         self._calls: list[Call] = []
         self._begins: list[float | None] = []
         self._ends: list[float | None] = []
-        self._under_way: dict[Any, int] = {}
+        self._pending: dict[Any, int] = {}
         self._last: dict[Any, float] = {}  # time of each process's last event
         self._notes: list[str] = []
         self._nemesis = 0
 
-    def take(self, records: Iterable[tuple[int, Any]]) -> None:
-        fields, read = self._fields, self.clock.read
+    def add_events(self, records: Iterable[tuple[int, Any]]) -> None:
+        fields, read = self._fields, self.clock.parse
         types: dict[Any, str] = {**_TYPES}
         names: dict[Any, str] = {**OPERATIONS}
         for position, (line, record) in enumerate(records):
             if not isinstance(record, dict):
-                actual = in_words(comparable(record))
-                self._problem(line, f"expected a map with {', '.join(fields[:4])}, found {actual}")
+                actual = format_value(to_comparable(record))
+                self._report_problem(
+                    line, f"expected a map with {', '.join(fields[:4])}, found {actual}"
+                )
                 continue
             process = record.get(fields.process)
             if process in _NEMESIS:
@@ -113,25 +126,30 @@ class _Pairing:
                 continue
             kind, name = types.get(record.get(fields.type)), names.get(record.get(fields.f))
             if kind is None or name is None:
-                kind, name = self._rarely(line, record)
+                kind, name = self._parse_nonstandard_event(line, record)
                 if kind is None or name is None:
                     continue
             at = read(record.get(fields.time), line, self._place)
             caller = (
-                question(name, record.get(fields.value))
+                request_key(name, record.get(fields.value))
                 if process is None
                 else str(process).removeprefix(":")
             )
             if at is not None:
-                self.runs_back |= self._last.get(caller, at) > at
+                self.has_decreasing_time |= self._last.get(caller, at) > at
                 self._last[caller] = at
             if kind == "invoke":
-                self._begin(position, line, process, caller, name, record, at)
+                self._record_invocation(position, line, process, caller, name, record, at)
             else:
-                self._end(position, line, caller, name, kind, record, at)
+                self._record_completion(position, line, caller, name, kind, record, at)
 
-    def _rarely(self, line: int, record: dict[Any, Any]) -> tuple[str | None, str | None]:
-        """Return type and operation of an event with unusual names; report invalid ones."""
+    def _parse_nonstandard_event(
+        self, line: int, record: dict[Any, Any]
+    ) -> tuple[str | None, str | None]:
+        """Return (event type, operation name) for an event that the fast lookup did not recognize.
+
+        If the event is invalid, records the problem and returns (None, None).
+        """
         fields = self._fields
         kind, name = record.get(fields.type), record.get(fields.f)
         if name is None and is_transaction(record.get(fields.value)):
@@ -139,58 +157,64 @@ class _Pairing:
         if kind is None or name is None:
             wanted = {"type": kind, "f": name}
             missing = " and ".join(field for field, value in wanted.items() if value is None)
-            self._problem(line, f"an event without {missing}, expected {', '.join(fields[:4])}")
+            self._report_problem(
+                line, f"an event without {missing}, expected {', '.join(fields[:4])}"
+            )
         elif kind not in _TYPES:
-            self._problem(line, f"the type is {in_words(kind)}, expected {', '.join(_KINDS)}")
-        elif operation(name) is None:
+            self._report_problem(
+                line, f"the type is {format_value(kind)}, expected {', '.join(_KINDS)}"
+            )
+        elif canonical_operation(name) is None:
             expected = ", ".join(NAMES)
-            self._problem(line, f"the operation is {in_words(name)}, expected one of {expected}")
+            self._report_problem(
+                line, f"the operation is {format_value(name)}, expected one of {expected}"
+            )
         else:
-            return _TYPES[kind], operation(name)
+            return _TYPES[kind], canonical_operation(name)
         return None, None
 
-    def _begin(
+    def _record_invocation(
         self,
         position: int,
         line: int,
         process: Any,
-        whose: Any,
+        caller_id: Any,
         name: str,
         record: Any,
         at: float | None,
     ) -> None:
         fields = self._fields
-        pending = self._under_way.get(whose)
+        pending = self._pending.get(caller_id)
         if pending is not None:
             subject = "a client" if process is None else f"process {process}"
-            self._problem(
+            self._report_problem(
                 line,
                 f"{subject} invokes an operation, expected the completion of its invocation in "
                 f"line {self._calls[pending].line}",
             )
-        self._under_way[whose] = len(self._calls)
+        self._pending[caller_id] = len(self._calls)
         self._begins.append(at)
         self._ends.append(None)
-        key = comparable(record[fields.key]) if fields.key in record else None
-        caller = None if process is None else whose
+        key = to_comparable(record[fields.key]) if fields.key in record else None
+        caller = None if process is None else caller_id
         argument = record.get(fields.value)
-        call = Call(caller, name, argument, UNREAD, key, position, None, Outcome.UNKNOWN, line)
+        call = Call(caller, name, argument, NO_RESULT, key, position, None, Outcome.UNKNOWN, line)
         self._calls.append(call)
 
-    def _end(
+    def _record_completion(
         self,
         position: int,
         line: int,
-        whose: Any,
+        caller_id: Any,
         name: str,
         kind: str,
         record: Any,
         at: float | None,
     ) -> None:
-        index = self._under_way.pop(whose, None)
+        index = self._pending.pop(caller_id, None)
         if index is None:
-            subject = f"process {whose}" if isinstance(whose, str) else "a client"
-            self._problem(line, f"{subject} completes {name}, expected an invocation first")
+            subject = f"process {caller_id}" if isinstance(caller_id, str) else "a client"
+            self._report_problem(line, f"{subject} completes {name}, expected an invocation first")
             return
         call = self._calls[index]
         call.end_line, self._ends[index] = line, at
@@ -201,32 +225,37 @@ class _Pairing:
         if kind == "fail" and name == "cas" and record.get(self._fields.error) in _REFUSED:
             call.name = "refused"
 
-    def _problem(self, line: int, words: str) -> None:
-        self.problems.append(f"{self._place}:{line}: {words}")
+    def _report_problem(self, line: int, message: str) -> None:
+        self.problems.append(f"{self._place}:{line}: {message}")
         if len(self.problems) >= PROBLEMS_MAX:
             raise ConfigError(self.problems)
 
-    def go_by_time(self) -> None:
+    def order_by_timestamp(self) -> None:
         """Order the calls by their timestamps instead of their positions in the file."""
-        rank = ranks([*self._begins, *self._ends])
+        rank = timestamp_ranks([*self._begins, *self._ends])
         for call, begin, end in zip(self._calls, self._begins, self._ends, strict=True):
             assert begin is not None, "every event has a time"
             call.invoke_ns = rank[begin]
             if call.complete_ns is not None and end is not None:
                 call.complete_ns = rank[end]
         self._notes.append(
-            f"timestamps decrease at line {self.clock.backwards}, so events are ordered by "
+            f"timestamps decrease at line {self.clock.first_decreasing_line}, so events are "
+            "ordered by "
             "timestamp"
         )
 
-    def result(self, *, untimed: bool) -> Calls:
+    def build_history(self, *, untimed: bool) -> CallHistory:
         if self.problems:
             raise ConfigError(self.problems)
         if not self._calls:
             raise ConfigError([f"{self._place}: no client operations found, expected events"])
         if self._nemesis:
-            self._notes.append(f"{plural(self._nemesis, 'nemesis event')} ignored")
-        if untimed and self.clock.missing is not None:
-            subject = f"line {self.clock.missing} has" if self.clock.known else "the events have"
+            self._notes.append(f"{pluralize(self._nemesis, 'nemesis event')} ignored")
+        if untimed and self.clock.first_untimed_line is not None:
+            subject = (
+                f"line {self.clock.first_untimed_line} has"
+                if self.clock.has_timestamps
+                else "the events have"
+            )
             self._notes.append(f"{subject} no timestamp, so events are ordered by line")
-        return Calls(self._calls, self._notes)
+        return CallHistory(self._calls, self._notes)

@@ -1,12 +1,13 @@
-"""Export of our histories for external checkers."""
+"""Exports the history of a run for external checkers such as Knossos, Elle and Porcupine."""
 
 import json
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from replication.analysis.linearizability.models import refused
+from replication.analysis.linearizability.models import is_refused_cas
+from replication.compat import with_callable_module
 from replication.errors import ConfigError
-from replication.formats.edn import Keyword, text_of
+from replication.formats.edn import Keyword, to_edn
 from replication.formats.events import ANOTHER_VALUE
 from replication.history import History, Operation, OperationKind, Outcome
 
@@ -19,6 +20,7 @@ _FUNCTIONS = {
 _TYPES = {Outcome.OK: "ok", Outcome.FAIL: "fail", Outcome.UNKNOWN: "info"}
 
 
+@with_callable_module
 def export(history: History, form: str) -> str:
     """Return the operations of a history in the format ``form``, one of ``FORMATS``.
 
@@ -37,7 +39,7 @@ def export(history: History, form: str) -> str:
     return FORMATS[form](history)
 
 
-def _records(history: History) -> Iterator[dict[str, Any]]:
+def _jepsen_events(history: History) -> Iterator[dict[str, Any]]:
     """Yield the operations as Jepsen events.
 
     Overlapping operations of a client get separate processes. A process is not reused after an
@@ -50,7 +52,7 @@ def _records(history: History) -> Iterator[dict[str, Any]]:
         if op.complete_ns is not None:
             events.append((op.complete_ns, 1, op.index, _TYPES[op.outcome], op))
     events.sort(key=lambda event: event[:3])
-    values = _Values(history)
+    values = _JepsenValueConverter(history)
     count = 0
     process: dict[int, int] = {}
     idle: list[int] = []
@@ -69,28 +71,34 @@ def _records(history: History) -> Iterator[dict[str, Any]]:
             "type": Keyword(kind),
             "process": process_id,
             "f": Keyword("add" if operation.update else _FUNCTIONS[operation.kind]),
-            "value": [operation.key, values.of(operation, kind)],
+            "value": [operation.key, values.value_of(operation, kind)],
         }
-        if kind == "fail" and refused(operation):
+        if kind == "fail" and is_refused_cas(operation):
             record["error"] = Keyword(ANOTHER_VALUE)
         yield record
 
 
-class _Values:
-    """The values that operations write and read, in the data model of their workload."""
+class _JepsenValueConverter:
+    """Converts the values that operations wrote and read into the values of Jepsen events.
+
+    Depending on the workload, a read returns a register's string, a counter's integer or a set's
+    elements.
+    """
 
     def __init__(self, history: History) -> None:
-        self._written = {op.write_id: _written(op) for op in history.operations}
+        self._written = {op.write_id: _written_value(op) for op in history.operations}
         self._merged = next((op.update for op in history.operations if op.update), None)
 
-    def of(self, operation: Operation, kind: str) -> Any:
+    def value_of(self, operation: Operation, kind: str) -> Any:
         if operation.kind is OperationKind.COMPARE_AND_SET:
             return [operation.expected, operation.value]
         if operation.kind is OperationKind.GET:
-            return self._read(operation) if kind == "ok" else None
-        return int(operation.value or 0) if operation.update == "count" else _written(operation)
+            return self._read_value(operation) if kind == "ok" else None
+        return (
+            int(operation.value or 0) if operation.update == "count" else _written_value(operation)
+        )
 
-    def _read(self, read: Operation) -> Any:
+    def _read_value(self, read: Operation) -> Any:
         text = None
         for version in read.live:
             written = self._written.get(version.write_id, version.write_id)
@@ -102,25 +110,28 @@ class _Values:
         return text.split(",") if text else []
 
 
-def _written(write: Operation) -> str | None:
+def _written_value(write: Operation) -> str | None:
     if write.kind is OperationKind.DELETE:
         return None
     return write.write_id if write.value is None else write.value
 
 
-def _edn(history: History) -> str:
-    return "".join(f"{text_of(record)}\n" for record in _records(history))
+def _export_edn(history: History) -> str:
+    return "".join(f"{to_edn(record)}\n" for record in _jepsen_events(history))
 
 
-def _json(history: History) -> str:
-    lines = [json.dumps(record, ensure_ascii=False) for record in _records(history)]
+def _export_json(history: History) -> str:
+    lines = [json.dumps(record, ensure_ascii=False) for record in _jepsen_events(history)]
     return "[" + ",\n".join(lines) + "]\n"
 
 
-def _porcupine(history: History) -> str:
-    """Return a Porcupine key-value log. It has only get and put; a missing key reads as ""."""
+def _export_porcupine(history: History) -> str:
+    """Return the history as a Porcupine key-value log, in which a missing key reads as "".
+
+    Raises ConfigError if the history has operations other than reads and plain writes.
+    """
     lines = []
-    for record in _records(history):
+    for record in _jepsen_events(history):
         if record["f"] in ("cas", "add"):
             unsupported = "compare-and-set" if record["f"] == "cas" else "counters and sets"
             raise ConfigError(
@@ -135,12 +146,12 @@ def _porcupine(history: History) -> str:
             "key": key,
             "value": None if invokes_read else value or "",
         }
-        lines.append(f"{text_of(event)}\n")
+        lines.append(f"{to_edn(event)}\n")
     return "".join(lines)
 
 
 FORMATS: dict[str, Callable[[History], str]] = {
-    "edn": _edn,
-    "json": _json,
-    "porcupine": _porcupine,
+    "edn": _export_edn,
+    "json": _export_json,
+    "porcupine": _export_porcupine,
 }

@@ -1,4 +1,6 @@
-"""Fast loader for our JSON Lines: a million operations into columns, without an object each.
+"""Fast linearizability check for this tool's own ``history.jsonl`` files.
+
+Operations are loaded into NumPy arrays, so a million of them do not need a million objects.
 
 msgspec decodes only the declared fields, in a sixth of the time that ``json`` takes
 (tests/benchmarks/checkers.py). Keys with a violation are read again as full operations, to explain
@@ -20,13 +22,13 @@ from replication.analysis.linearizability.zones import (
     INITIAL_VALUE,
     Ints,
     RegisterColumns,
-    contradictions,
+    find_zone_violations,
 )
-from replication.analysis.verdicts import conclude_file, counted
+from replication.analysis.verdicts import coverage_from_tally, finalize_external_history_finding
 from replication.analysis.view import NEVER, View
 from replication.errors import ConfigError
 from replication.history import History, OperationKind, Outcome
-from replication.history.files import header_from, operation_from
+from replication.history.files import parse_header, parse_operation
 from replication.promises import Promises
 
 
@@ -56,32 +58,38 @@ class _Fault(msgspec.Struct, tag="fault"):
 _LINE = msgspec.json.Decoder(_Operation | _Header | _Fault)
 
 
-class Loaded:
-    """The acknowledged reads and possibly applied writes of ``history.jsonl``, as columns.
+class ColumnarHistory:
+    """The reads and writes of a ``history.jsonl`` file, loaded into NumPy arrays.
 
-    Values are hashes of write IDs, renumbered densely. If two writes collide, they appear in
-    ``contradictions(...).repeated`` and their key is checked from the full operations. A collision
-    can therefore hide only a read of a write that is missing from the history (probability 2^-44
-    for a million operations).
+    Only successful reads, and writes that may have taken effect, are loaded.
 
-    Raises ConfigError with the line, the column if known, and the expected input.
+    Each value is represented by the hash of its write ID, renumbered densely. If the hashes of two
+    writes collide, the writes appear in ``find_zone_violations(...).duplicate_writes``, and their
+    key is checked again from the full operations. A collision can therefore hide only a read of a
+    write that is missing from the history (probability 2^-44 for a million operations).
+
+    Raises ConfigError for invalid input, with the line, the column if known, and what was expected.
     """
 
     def __init__(self, lines: Iterable[bytes], place: str) -> None:
         self.keys: defaultdict[str, int] = defaultdict(count().__next__)  # key to number
-        self.apart: set[str] = set()  # keys with CAS or siblings, which columns cannot check
+        self.complex_keys: set[str] = set()  # keys with CAS or siblings, which columns cannot check
         self._tally: Counter[tuple[OperationKind, Outcome]] = Counter()
         self._line = 0
         try:
-            self.columns = RegisterColumns.of(self._rows(lines))
+            self.columns = RegisterColumns.from_rows(self._rows(lines))
         except (msgspec.MsgspecError, ValueError, OverflowError) as error:
-            raise _problem(f"{place}:{self._line}", error) from None
+            raise _decode_error(f"{place}:{self._line}", error) from None
         if not self._tally:
             raise ConfigError([f"{place}: no operations found, expected lines of type operation"])
-        self.columns.value = _numbered(self.columns.value)
+        self.columns.value = _renumber_hashes(self.columns.value)
 
     def _rows(self, lines: Iterable[bytes]) -> Iterator[tuple[int, int, bool, int, int]]:
-        """Yield (key, hash of the write id, whether it is a write, begin, end)."""
+        """Yield (key number, hash of the write ID, is_write, start_ns, end_ns) for each operation.
+
+        Operations that failed, or that cannot be checked as plain register reads and writes, are
+        skipped.
+        """
         decode, keys, tally = _LINE.decode, self.keys, self._tally
         for self._line, raw in enumerate(lines, 1):
             line = decode(raw)
@@ -95,7 +103,7 @@ class Loaded:
                 if end_ns is None:
                     raise ValueError("a read with outcome ok has no complete_ns")
                 if len(line.seen) > 1:
-                    self.apart.add(line.key)
+                    self.complex_keys.add(line.key)
                     continue
                 seen = hash(line.seen[0].write_id) if line.seen else INITIAL_VALUE
                 yield keys[line.key], seen, False, line.invoke_ns, end_ns
@@ -107,7 +115,7 @@ class Loaded:
             elif line.write_id is None:
                 raise ValueError(f"a {kind} has no write_id")
             elif kind is OperationKind.COMPARE_AND_SET:
-                self.apart.add(line.key)
+                self.complex_keys.add(line.key)
             else:
                 key = keys[line.key]
                 if end_ns is None or outcome is Outcome.UNKNOWN:
@@ -118,14 +126,14 @@ class Loaded:
     @property
     def coverage(self) -> Coverage:
         """Counts of the loaded operations and keys."""
-        coverage = counted(self._tally, len(self.keys.keys() | self.apart))
+        coverage = coverage_from_tally(self._tally, len(self.keys.keys() | self.complex_keys))
         coverage.by_outcome = {
             name: amount for name, amount in coverage.by_outcome.items() if amount
         }
         return coverage
 
 
-def _numbered(hashes: Ints) -> Ints:
+def _renumber_hashes(hashes: Ints) -> Ints:
     known, numbers = np.unique(hashes, return_inverse=True)
     # No string hashes to -1, so -1 marks the initial value. It sorts among the other hashes.
     initial = np.searchsorted(known, INITIAL_VALUE)
@@ -134,38 +142,43 @@ def _numbered(hashes: Ints) -> Ints:
     return numbers.astype(np.int64)
 
 
-def judge_lines(lines: Callable[[], Iterable[bytes]], place: str, budget: Budget) -> Finding:
-    """Check whether a history in our own format is linearizable, key by key.
+def check_json_lines(lines: Callable[[], Iterable[bytes]], place: str, budget: Budget) -> Finding:
+    """Check whether a ``history.jsonl`` file of this tool is linearizable, key by key.
 
     Each call of ``lines`` must return the file from its start.
     """
-    loaded = Loaded(lines(), place)
-    violations = contradictions(loaded.columns)
-    rows = {row for group in violations.rows for row in group} | set(violations.repeated.tolist())
+    loaded = ColumnarHistory(lines(), place)
+    violations = find_zone_violations(loaded.columns)
+    rows = {row for group in violations.rows for row in group} | set(
+        violations.duplicate_writes.tolist()
+    )
     names = list(loaded.keys)
-    recheck = {names[loaded.columns.key[row]] for row in rows} | loaded.apart
-    view = View(_history(lines() if recheck else (), place, recheck))
-    finding = linearizability.judge(view, loaded.coverage, budget)
-    return conclude_file(finding, view.problems[:3])
+    recheck = {names[loaded.columns.key[row]] for row in rows} | loaded.complex_keys
+    view = View(_load_history(lines() if recheck else (), place, recheck))
+    finding = linearizability.check_linearizability_with_coverage(view, loaded.coverage, budget)
+    return finalize_external_history_finding(finding, view.problems[:3])
 
 
-def _history(lines: Iterable[bytes], place: str, keys: set[str]) -> History:
-    """Return a history of the operations on ``keys``. The index of an operation is its line."""
+def _load_history(lines: Iterable[bytes], place: str, keys: set[str]) -> History:
+    """Parse only the operations on ``keys`` into a History, using line numbers as their indexes."""
     promises = Promises("", one_order=True, durable=True, fresh=True)
     # Without a header, nodes, clients and times are unknown.
     history = History("leader", "", place, promises, False, 0, [], {}, 0, 0, 0, 0, 0)
     for number, raw in enumerate(lines, 1):
         line, where = _LINE.decode(raw), f"{place}:{number}"
         if isinstance(line, _Header):
-            history = header_from(where, json.loads(raw))
+            history = parse_header(where, json.loads(raw))
         elif isinstance(line, _Operation) and line.key in keys:
             record = {**json.loads(raw), "index": number}
-            history.operations.append(operation_from(where, record))
+            history.operations.append(parse_operation(where, record))
     return history
 
 
-def _problem(where: str, error: Exception) -> ConfigError:
-    """Return a located error. msgspec gives a byte offset, or the path of a mistyped field."""
+def _decode_error(where: str, error: Exception) -> ConfigError:
+    """Convert a decoding error into a ConfigError that names the position in the file.
+
+    msgspec's message contains either a byte offset or the path of a field with the wrong type.
+    """
     message = str(error)
     before, byte, position = message.partition("(byte ")
     if byte:

@@ -1,4 +1,4 @@
-"""JSON records with line numbers, from an array, JSON Lines, or objects as jq prints them."""
+"""Parses JSON records and their line numbers from an array, JSON Lines or the output of jq."""
 
 import json
 import re
@@ -7,11 +7,11 @@ from typing import Any
 
 from replication.errors import ConfigError
 
-_BETWEEN = re.compile(r"[\s,]*")
+_SEPARATORS = re.compile(r"[\s,]*")
 _DIGITS_MAX = 4_000  # Python limits int(); longer numbers stay strings, and remain distinct
 
 
-def records(text: str, place: str) -> Iterator[tuple[int, Any]]:
+def parse_json_records(text: str, place: str) -> Iterator[tuple[int, Any]]:
     """Yield (line, record) for each object at the top level or in a top-level array.
 
     If the text is a single line (``is_one_line``), the record number replaces the line number.
@@ -23,10 +23,10 @@ def records(text: str, place: str) -> Iterator[tuple[int, Any]]:
     number, one_line = 0, is_one_line(text)
     end = len(text)
     while True:
-        at = _BETWEEN.match(text, at).end()  # type: ignore[union-attr]
+        at = _SEPARATORS.match(text, at).end()  # type: ignore[union-attr]
         if at == end:
             if inside:
-                raise _problem(text, at, place, "the file ends inside an array")
+                raise _syntax_error(text, at, place, "the file ends inside an array")
             return
         if text[at] == ("]" if inside else "["):
             inside = not inside
@@ -37,11 +37,11 @@ def records(text: str, place: str) -> Iterator[tuple[int, Any]]:
         try:
             record, at = decoder.raw_decode(text, at)
         except json.JSONDecodeError as error:
-            raise _problem(text, error.pos, place, error.msg) from None
+            raise _syntax_error(text, error.pos, place, error.msg) from None
         except RecursionError:
-            raise _problem(text, at, place, "nested too deeply") from None
+            raise _syntax_error(text, at, place, "nested too deeply") from None
         except ValueError:  # more digits than int() accepts
-            record, at = json.JSONDecoder(parse_int=_integer).raw_decode(text, at)
+            record, at = json.JSONDecoder(parse_int=_parse_integer).raw_decode(text, at)
         number += 1
         yield number if one_line else line, record
 
@@ -50,11 +50,11 @@ def is_one_line(text: str) -> bool:
     return "\n" not in text.strip()
 
 
-def _integer(digits: str) -> int | str:
+def _parse_integer(digits: str) -> int | str:
     return int(digits) if len(digits) <= _DIGITS_MAX else digits
 
 
-def _problem(text: str, at: int, place: str, words: str) -> ConfigError:
+def _syntax_error(text: str, at: int, place: str, message: str) -> ConfigError:
     line = text.count("\n", 0, at) + 1
     column = at - text.rfind("\n", 0, at)
-    return ConfigError([f"{place}:{line}: column {column}: {words}, expected JSON"])
+    return ConfigError([f"{place}:{line}: column {column}: {message}, expected JSON"])

@@ -1,4 +1,4 @@
-"""Normalization of operation and outcome names in any spelling: ``compareAndSet``, ``CAS``."""
+"""Maps different spellings of an operation, such as ``compareAndSet`` and ``CAS``, to one name."""
 
 import re
 from typing import Any
@@ -27,12 +27,12 @@ OPERATIONS = {
 NAMES = tuple(name for name, *_ in _OPERATIONS)
 
 
-def plain(text: Any) -> str:
-    """Return a name such as "compareAndSet" or "Compare and_set" in lower case with hyphens."""
+def normalize_name(text: Any) -> str:
+    """Normalize a name to lower case with hyphens: "compareAndSet" becomes "compare-and-set"."""
     hyphenated = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "-", str(text).strip().lstrip(":"))
     return re.sub(r"[\s_./-]+", "-", hyphenated).strip("-").lower()
 
 
-def operation(text: Any) -> str | None:
+def canonical_operation(text: Any) -> str | None:
     """Return the canonical name of an operation, or None if the name is unknown."""
-    return OPERATIONS.get(plain(text)) if isinstance(text, str) else None
+    return OPERATIONS.get(normalize_name(text)) if isinstance(text, str) else None

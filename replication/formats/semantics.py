@@ -4,83 +4,102 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from replication.analysis.linearizability.models import UNREAD
-from replication.analysis.objects.calls import Call, Calls
-from replication.analysis.objects.values import comparable, in_words, is_collection
+from replication.analysis.linearizability.models import NO_RESULT
+from replication.analysis.objects.calls import Call, CallHistory
+from replication.analysis.objects.values import format_value, is_collection, to_comparable
 from replication.errors import ConfigError
 from replication.history import Outcome
 
 _WITHOUT_ARGUMENT = ("read", "dequeue", "drain", "acquire", "release")
 _READS = {"r": "r", "read": "r", "get": "r"}
 _WRITES = {"w": "w", "write": "w", "put": "w", "append": "append"}
-_MICRO = {text: name for word, name in (_READS | _WRITES).items() for text in (word, f":{word}")}
+_MICRO_OPERATIONS = {
+    text: name for word, name in (_READS | _WRITES).items() for text in (word, f":{word}")
+}
 _PROBLEMS_MAX = 10
 
 
 def is_transaction(value: Any) -> bool:
-    """Return whether ``value`` is a list of [f key value]; a read may lack its value."""
+    """Return whether ``value`` is a Jepsen transaction: a list of [function, key, value] steps.
+
+    A read step may omit its value.
+    """
     return isinstance(value, list | tuple) and all(
         isinstance(op, list | tuple)
         and len(op) in (2, 3)
         and isinstance(op[0], str)
-        and op[0] in _MICRO
-        and (len(op) == 3 or _MICRO[op[0]] == "r")
+        and op[0] in _MICRO_OPERATIONS
+        and (len(op) == 3 or _MICRO_OPERATIONS[op[0]] == "r")
         for op in value
     )
 
 
-def question(name: str, value: Any) -> Hashable:
-    """Return a key for the request that an operation's invocation and completion share."""
+def request_key(name: str, value: Any) -> Hashable:
+    """Return a hashable key for matching an invocation with its completion without a process ID.
+
+    The key omits the values that were read, because only the completion has them.
+    """
     if name != "txn" and not (value and is_transaction(value)):
-        return name, None if name == "read" else comparable(value)
+        return name, None if name == "read" else to_comparable(value)
     return name, tuple(
-        (op[0], comparable(op[1]), None if _MICRO[op[0]] == "r" else comparable(op[2]))
+        (
+            op[0],
+            to_comparable(op[1]),
+            None if _MICRO_OPERATIONS[op[0]] == "r" else to_comparable(op[2]),
+        )
         for op in value or ()
     )
 
 
-def understand(found: Calls, place: str, *, refusals: bool = False) -> Calls:
-    """Convert the raw values of a file into keys, arguments and results.
+def interpret_calls(history: CallHistory, place: str, *, refusals: bool = False) -> CallHistory:
+    """Infer each call's key, argument and result from its raw values; return the updated history.
 
-    With ``refusals``, a failed compare-and-set observed another value, as in Porcupine's logs.
-    Otherwise a failed operation had no effect and observed nothing, as in Jepsen's.
+    With ``refusals``, a failed compare-and-set proves that the key had a different value, as in
+    Porcupine's logs. Without it, a failed operation had no effect and proves nothing, as in
+    Jepsen's histories.
     """
-    calls = found.calls
-    if _are_maps(calls):
+    calls = history.calls
+    if _have_map_values(calls):
         for call in calls:
-            call.argument = _micro(call.name, call.argument)
-            call.result = _micro(call.name, call.result)
+            call.argument = _map_to_micro_operations(call.name, call.argument)
+            call.result = _map_to_micro_operations(call.name, call.result)
     if _are_transactions(calls):
         for call in calls:
             call.name = "txn"
             call.argument = call.argument or []
     elif _is_key_value_log(calls):
-        found.start = ""
-    elif _are_pairs(calls):
-        if all(_is_argument(call.name, call.argument) for call in calls):
-            found.notes.append(
+        history.initial_value = ""
+    elif _are_key_value_pairs(calls):
+        if all(_is_valid_argument(call.name, call.argument) for call in calls):
+            history.notes.append(
                 "every value is a pair and no read disambiguates them, so they are treated as "
                 "[key value] (jepsen.independent)"
             )
-        alone = not all(call.outcome is not Outcome.OK or _has_key(call) for call in calls)
+        alone = not all(
+            call.outcome is not Outcome.OK or _result_repeats_key(call) for call in calls
+        )
         for call in calls:
-            _divide(call, alone)
-    _name_by_values(calls)
-    found.calls = calls = [*_each_drained(calls)]
+            _split_key(call, alone)
+    _rename_writes_to_adds(calls)
+    history.calls = calls = [*_expand_drains(calls)]
     problems = []
     for call in calls:
-        problem = _understand(call, refusals)
+        problem = _normalize_call(call, refusals)
         if problem is not None:
             problems.append(f"{place}:{call.line}: {problem}")
             if len(problems) >= _PROBLEMS_MAX:
                 break
     if problems:
         raise ConfigError(problems)
-    return found
+    return history
 
 
-def _are_maps(calls: Sequence[Call]) -> bool:
-    """Return whether reads and writes are maps, each of a subset of the keys."""
+def _have_map_values(calls: Sequence[Call]) -> bool:
+    """Return whether every read and write carries a map of keys to values, as a multi-key call.
+
+    To rule out a register whose values are maps, some read must return a set of keys that no single
+    write wrote.
+    """
     written = [call.argument for call in calls if call.name == "write"]
     read = [call.result for call in calls if call.name == "read" and call.outcome is Outcome.OK]
     maps = [value for value in (*written, *read) if isinstance(value, dict)]
@@ -93,12 +112,12 @@ def _are_maps(calls: Sequence[Call]) -> bool:
     )
 
 
-def _micro(name: str, value: Any) -> Any:
+def _map_to_micro_operations(name: str, value: Any) -> Any:
     return [[name, key, item] for key, item in value.items()] if isinstance(value, dict) else value
 
 
 def _are_transactions(calls: Sequence[Call]) -> bool:
-    """Return whether the operations are multi-key transactions, whatever their names."""
+    """Return whether every call's value is a list of reads and writes, that is, a transaction."""
     return all(
         call.name in ("read", "write", "txn")
         and call.key is None
@@ -109,9 +128,9 @@ def _are_transactions(calls: Sequence[Call]) -> bool:
 
 
 def _is_key_value_log(calls: Sequence[Call]) -> bool:
-    """Return whether these are gets and puts of strings, as in Porcupine's key-value logs.
+    """Return whether the calls look like a Porcupine key-value log, with keys and string values.
 
-    A key that was never written reads as "" there.
+    In such a log, reading a key that was never written returns "".
     """
     return all(
         call.key is not None
@@ -121,44 +140,51 @@ def _is_key_value_log(calls: Sequence[Call]) -> bool:
     )
 
 
-def _are_pairs(calls: Sequence[Call]) -> bool:
+def _are_key_value_pairs(calls: Sequence[Call]) -> bool:
     """Return whether every value can be a [key value] pair, as in jepsen.independent.
 
     A compare-and-set may be [key from to], a delete [key].
     """
     return all(
         call.key is None
-        and _is_pair(call.name, call.argument)
-        and (call.outcome is not Outcome.OK or _answers(call))
-        and (len(call.argument) != 2 or _is_argument(call.name, call.argument[1]))
+        and _is_key_value_pair(call.name, call.argument)
+        and (call.outcome is not Outcome.OK or _result_fits_keyed_argument(call))
+        and (len(call.argument) != 2 or _is_valid_argument(call.name, call.argument[1]))
         for call in calls
     )
 
 
-def _answers(call: Call) -> bool:
-    """Return whether the result repeats the key, or is a read's collection without the key."""
-    return _has_key(call) or (call.name == "read" and is_collection(call.result))
+def _result_fits_keyed_argument(call: Call) -> bool:
+    """Return whether a call's result is consistent with an argument of the form [key value].
+
+    The result must either be a pair with the same key, or be a collection returned by a read.
+    """
+    return _result_repeats_key(call) or (call.name == "read" and is_collection(call.result))
 
 
-def _has_key(call: Call) -> bool:
-    return _is_pair(call.name, call.result) and bool(call.result[0] == call.argument[0])
+def _result_repeats_key(call: Call) -> bool:
+    return _is_key_value_pair(call.name, call.result) and bool(call.result[0] == call.argument[0])
 
 
-def _is_pair(name: str, value: Any) -> bool:
+def _is_key_value_pair(name: str, value: Any) -> bool:
     lengths = {"cas": (2, 3), "refused": (2, 3), "delete": (1, 2)}.get(name, (2,))
     return isinstance(value, list | tuple) and len(value) in lengths
 
 
-def _divide(call: Call, alone: bool) -> None:
-    """Split the key off argument and result. With ``alone``, read results have no key."""
+def _split_key(call: Call, reads_omit_key: bool) -> None:
+    """Move the key from a call's [key value] argument to ``call.key``, leaving only the value.
+
+    The key is removed from the result too. With ``reads_omit_key``, the results of reads contain no
+    key and are left unchanged.
+    """
     key, *rest = call.argument
-    call.key = comparable(key)
+    call.key = to_comparable(key)
     call.argument = rest if len(rest) == 2 else rest[0] if rest else None
-    if call.outcome is Outcome.OK and not (alone and call.name == "read"):
+    if call.outcome is Outcome.OK and not (reads_omit_key and call.name == "read"):
         call.result = call.result[-1]
 
 
-def _is_argument(name: str, value: Any) -> bool:
+def _is_valid_argument(name: str, value: Any) -> bool:
     """Return whether ``value`` is a valid argument of the operation ``name``."""
     if name in _WITHOUT_ARGUMENT:
         return value is None
@@ -167,8 +193,8 @@ def _is_argument(name: str, value: Any) -> bool:
     return name not in ("cas", "refused") or (isinstance(value, list | tuple) and len(value) == 2)
 
 
-def _name_by_values(calls: Sequence[Call]) -> None:
-    """Rename writes to additions if reads return collections of the written values."""
+def _rename_writes_to_adds(calls: Sequence[Call]) -> None:
+    """Rename "write" calls to "add" if reads return collections, as they do for a set."""
     if {call.name for call in calls} != {"read", "write"}:
         return
     results = [call.result for call in calls if call.name == "read" and call.outcome is Outcome.OK]
@@ -182,8 +208,8 @@ def _name_by_values(calls: Sequence[Call]) -> None:
             call.name = "add" if call.name == "write" else call.name
 
 
-def _each_drained(calls: Sequence[Call]) -> Iterator[Call]:
-    """Yield a dequeue for each element that a drain returned."""
+def _expand_drains(calls: Sequence[Call]) -> Iterator[Call]:
+    """Yield the calls, replacing each queue "drain" by one "dequeue" per element it returned."""
     for call in calls:
         if call.name != "drain":
             yield call
@@ -193,12 +219,18 @@ def _each_drained(calls: Sequence[Call]) -> Iterator[Call]:
             yield replace(call, name="dequeue")
 
 
-def _understand(call: Call, refusals: bool) -> str | None:
-    """Normalize argument and result for the models; return an error message, or None."""
+def _normalize_call(call: Call, refusals: bool) -> str | None:
+    """Convert a call's argument and result, in place, to the form that the checkers expect.
+
+    Returns an error message if the argument is invalid, and None on success.
+    """
     argument, result = call.argument, call.result
-    if not _is_argument(call.name, argument) and call.name not in _WITHOUT_ARGUMENT:
+    if not _is_valid_argument(call.name, argument) and call.name not in _WITHOUT_ARGUMENT:
         expected = "[from to]" if call.name == "cas" else "a list of [f key value]"
-        return f"the value of {call.name} is {in_words(comparable(argument))}, expected {expected}"
+        return (
+            f"the value of {call.name} is "
+            f"{format_value(to_comparable(argument))}, expected {expected}"
+        )
     succeeded = call.outcome is Outcome.OK
     if call.name == "add" and argument is None:
         argument = 1
@@ -207,7 +239,7 @@ def _understand(call: Call, refusals: bool) -> str | None:
     elif call.name == "txn":
         known = succeeded and is_transaction(result)
         call.argument = _micro_operations(result if known else argument, known)
-        call.result = UNREAD
+        call.result = NO_RESULT
         return None
     elif (
         call.name == "cas"
@@ -216,19 +248,25 @@ def _understand(call: Call, refusals: bool) -> str | None:
         and isinstance(result, list | tuple)
     ):
         call.name = "refused"  # after a timeout the value would not be the pair
-    call.argument = comparable(argument)
+    call.argument = to_comparable(argument)
     has_result = call.name in ("read", "dequeue") and succeeded
-    call.result = comparable(result) if has_result else UNREAD
+    call.result = to_comparable(result) if has_result else NO_RESULT
     return None
 
 
 def _micro_operations(value: Any, known: bool) -> tuple[Any, ...]:
-    """Return (f, key, value) per micro-operation. Read values are UNREAD unless ``known``."""
+    """Return the steps of a transaction as (function, key, value) tuples.
+
+    If ``known`` is false, the transaction's results are unknown and each read has the value
+    NO_RESULT.
+    """
     return tuple(
         (
-            _MICRO[name],
-            comparable(key),
-            comparable(given[0]) if given and (known or _MICRO[name] != "r") else UNREAD,
+            _MICRO_OPERATIONS[name],
+            to_comparable(key),
+            to_comparable(given[0])
+            if given and (known or _MICRO_OPERATIONS[name] != "r")
+            else NO_RESULT,
         )
         for name, key, *given in value or ()
     )

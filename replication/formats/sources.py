@@ -1,4 +1,4 @@
-"""History sources: a file, a Jepsen run directory, a gzip file or standard input."""
+"""Opens a history from a file, a Jepsen run directory, a gzip file or standard input."""
 
 import gzip
 import sys
@@ -14,8 +14,8 @@ from replication.errors import ConfigError
 
 STANDARD_INPUT = "-"
 # History files in a run directory, most precise first. history.jsonl is ours, the rest Jepsen's.
-_IN_FOLDERS = ("history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log")
-_OF_RUNS = ("run.json", "plan.json")
+_HISTORY_FILES = ("history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log")
+_RUN_FILES = ("run.json", "plan.json")
 _GZIP = b"\x1f\x8b"
 _BINARY = (
     (b"JEPSEN", "Jepsen's binary test.jepsen"),
@@ -25,18 +25,20 @@ _BOMS = ((b"\xef\xbb\xbf", "utf-8-sig"), (b"\xff\xfe", "utf-16"), (b"\xfe\xff", 
 
 
 @dataclass(slots=True)
-class Source:
+class HistorySource:
     place: str  # its name in error messages
-    opened: Callable[[], BinaryIO]  # returns a new stream from the start
+    open_stream: Callable[[], BinaryIO]  # returns a new stream from the start
 
     @contextmanager
     def stream(self) -> Iterator[BinaryIO]:
-        """Open the source. Read errors are raised as ConfigError."""
+        """Open the history as a binary stream. Read errors are raised as ConfigError."""
         try:
-            with self.opened() as stream:
+            with self.open_stream() as stream:
                 yield stream
         except (EOFError, zlib.error, gzip.BadGzipFile) as error:
-            raise ConfigError([f"{self.place}: corrupt or truncated: {error}"]) from None
+            raise ConfigError(
+                [f"{self.place}: the file is corrupt or truncated: {error}"]
+            ) from None
         except OSError as error:
             raise ConfigError([f"{self.place}: {error.strerror or error}"]) from None
 
@@ -63,46 +65,47 @@ class Source:
             raise ConfigError([f"{self.place}:{line}: {message}"]) from None
 
 
-def is_source(target: str) -> bool:
-    """Return whether ``target`` names a history rather than a run.
+def is_history_source(target: str) -> bool:
+    """Return True if ``target`` is a history file or Jepsen folder, False if it may be a run.
 
-    Raises ConfigError if it can be neither. The name of a run has no file extension.
+    "-" (standard input) counts as a history file. Raises ConfigError for a missing path with a file
+    extension, since run names have none, and for a folder with neither a history nor a run.
     """
     path = Path(target)
-    if target == STANDARD_INPUT or path.is_file() or _in_folder(path) is not None:
+    if target == STANDARD_INPUT or path.is_file() or _find_history_file(path) is not None:
         return True
     if path.suffix and not path.exists():
         raise ConfigError([f"there is no file {target}"])
-    if path.is_dir() and not any((path / name).is_file() for name in _OF_RUNS):
-        raise ConfigError([f"{target} has no history: expected one of {', '.join(_IN_FOLDERS)}"])
+    if path.is_dir() and not any((path / name).is_file() for name in _RUN_FILES):
+        raise ConfigError([f"{target} has no history: expected one of {', '.join(_HISTORY_FILES)}"])
     return False
 
 
-def find_source(target: Path) -> Source:
-    """Return the source for ``target``: "-", a file, or a directory with a history."""
+def find_source(target: Path) -> HistorySource:
+    """Return a reader for the history at ``target``: a file, a directory, or "-" for stdin."""
     if str(target) == STANDARD_INPUT:
         content = sys.stdin.buffer.read()
-        return _unpacked("standard input", lambda: BytesIO(content))
-    path = _in_folder(target) or target
-    return _unpacked(str(path), lambda: path.open("rb"))
+        return _decompressed_source("standard input", lambda: BytesIO(content))
+    path = _find_history_file(target) or target
+    return _decompressed_source(str(path), lambda: path.open("rb"))
 
 
-def _in_folder(folder: Path) -> Path | None:
+def _find_history_file(folder: Path) -> Path | None:
     if not folder.is_dir():
         return None
-    candidates = (folder / f"{name}{suffix}" for name in _IN_FOLDERS for suffix in ("", ".gz"))
+    candidates = (folder / f"{name}{suffix}" for name in _HISTORY_FILES for suffix in ("", ".gz"))
     return next((path for path in candidates if path.is_file()), None)
 
 
-def _unpacked(place: str, opened: Callable[[], BinaryIO]) -> Source:
-    source = Source(place, opened)
+def _decompressed_source(place: str, open_stream: Callable[[], BinaryIO]) -> HistorySource:
+    source = HistorySource(place, open_stream)
     with source.stream() as stream:
         compressed = stream.read(2) == _GZIP
     if not compressed:
         return source
 
     def unpacked() -> BinaryIO:
-        with opened() as stream:
+        with open_stream() as stream:
             return BytesIO(gzip.decompress(stream.read()))
 
-    return Source(place, unpacked)
+    return HistorySource(place, unpacked)

@@ -22,13 +22,13 @@ _DECIMAL_COMMA = re.compile(r"(\d{4,}),(\d+)|(\d{1,3}),(\d{1,2}|\d{4,})", re.ASC
 EXPECTED = "expected a number, or a date like 2026-01-31T12:00:00.000001Z"
 
 
-def moment(text: str) -> tuple[Time, str]:
+def parse_timestamp(text: str) -> tuple[Time, str]:
     """Return a timestamp and its kind: "number", "date" or "date with a zone".
 
     A date becomes nanoseconds since the epoch. Raises ValueError if ``text`` is neither a number
     nor an unambiguous date.
     """
-    text = _point(text.strip())
+    text = _normalize_number(text.strip())
     if _NUMBER.fullmatch(text):
         # Float rounding may make two timestamps equal, but never reorders them.
         return (int(text) if text.isdecimal() else float(text)), "number"
@@ -45,8 +45,8 @@ def moment(text: str) -> tuple[Time, str]:
     return seconds * 1_000_000_000 + int((fraction or "0").ljust(9, "0")), kind
 
 
-def _point(text: str) -> str:
-    """Return a number without thousands separators, and with a decimal point.
+def _normalize_number(text: str) -> str:
+    """Remove thousands separators from a number, and replace a decimal comma with a point.
 
     "1,234" is ambiguous, so it is returned unchanged.
     """
@@ -56,27 +56,31 @@ def _point(text: str) -> str:
     return text.replace(",", ".") if _DECIMAL_COMMA.fullmatch(text) else text
 
 
-class Clock:
+class TimestampParser:
     """Parses the timestamps of a file in line order, and notes missing or decreasing ones."""
 
     def __init__(self) -> None:
-        self.backwards: int | None = None  # the first line whose timestamp decreases
-        self.missing: int | None = None  # the first line without a timestamp
-        self.known = False
+        self.first_decreasing_line: int | None = None  # the first line whose timestamp decreases
+        self.first_untimed_line: int | None = None  # the first line without a timestamp
+        self.has_timestamps = False
         self._last: Time = float("-inf")
         self._kind = ""
 
-    def read(self, raw: Any, line: int, place: str) -> Time | None:
-        """Return a timestamp as a number. Raises ConfigError unless all are of the same kind."""
+    def parse(self, raw: Any, line: int, place: str) -> Time | None:
+        """Return the timestamp ``raw`` as a number, or None if it is empty.
+
+        Raises ConfigError if the timestamp is invalid, or if the file mixes formats such as numbers
+        and dates.
+        """
         if raw is None or raw == "":
-            self.missing = self.missing or line
+            self.first_untimed_line = self.first_untimed_line or line
             return None
         at: Time
         if is_number(raw):
             at, kind = raw, "number"
         else:
             try:
-                at, kind = moment(str(raw))
+                at, kind = parse_timestamp(str(raw))
             except ValueError as error:
                 raise ConfigError([f"{place}:{line}: {error}"]) from None
         if kind != self._kind:
@@ -85,13 +89,13 @@ class Clock:
                 raise ConfigError([f"{place}:{line}: {message}"])
             self._kind = kind
         if at < self._last:
-            self.backwards = self.backwards or line
-        self._last, self.known = at, True
+            self.first_decreasing_line = self.first_decreasing_line or line
+        self._last, self.has_timestamps = at, True
         return at
 
 
-def ranks(times: list[Time | None]) -> dict[Time, int]:
-    """Map each timestamp to its rank, an integer that preserves the order."""
+def timestamp_ranks(times: list[Time | None]) -> dict[Time, int]:
+    """Map each distinct timestamp to its position in sorted order, ignoring None."""
     return {
         time: rank for rank, time in enumerate(sorted({time for time in times if time is not None}))
     }

@@ -1,21 +1,21 @@
-"""Import of transaction histories for the isolation checker.
+"""Imports histories of transactions for the isolation checker.
 
-The calls of a history in any format are converted to transactions here. Large histories are usually
-EDN with one event per line; a fast path reads those without building calls first.
+This module converts the calls of a history, in any file format, to transactions. Large histories
+are usually EDN with one event per line. A fast path reads such files without building calls first.
 """
 
 import gc
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any
 
-from replication.analysis.linearizability.models import UNREAD
-from replication.analysis.objects.calls import Calls
-from replication.analysis.objects.values import comparable, in_words
-from replication.analysis.phrases import plural
+from replication.analysis.linearizability.models import NO_RESULT
+from replication.analysis.objects.calls import CallHistory
+from replication.analysis.objects.values import format_value, to_comparable
+from replication.analysis.phrases import pluralize
 from replication.analysis.transactions.bank import (
-    Transfers,
-    are_transfers,
-    judge_transfers,
+    BankHistory,
+    check_transfers,
+    is_bank_workload,
 )
 from replication.analysis.transactions.history import (
     APPEND,
@@ -23,13 +23,13 @@ from replication.analysis.transactions.history import (
     WRITE,
     Action,
     Transaction,
-    Transactions,
+    TransactionHistory,
 )
 from replication.analysis.transactions.isolation import Level, TransactionFinding
-from replication.analysis.transactions.levels import judge_transactions
+from replication.analysis.transactions.levels import check_transactions
 from replication.analysis.view import NEVER
 from replication.errors import ConfigError
-from replication.formats.event_lines import NotLinesError, events
+from replication.formats.event_lines import NotLineDelimitedError, parse_event_lines
 from replication.formats.events import EDN, JSON
 from replication.history import Outcome
 
@@ -46,32 +46,43 @@ _OUTCOMES = {
 
 
 def find_transactions(
-    text: str, place: str, parse: Callable[[str, str], Calls]
-) -> Transactions | Transfers | Calls:
-    """Return the transactions of a history, or the calls from ``parse`` for any other history."""
-    quick = quick_transactions(text, place)
+    text: str, place: str, parse: Callable[[str, str], CallHistory]
+) -> TransactionHistory | BankHistory | CallHistory:
+    """Parse a history as transactions or bank transfers if possible, and as plain calls otherwise.
+
+    ``parse`` is the general parser, which is used when the fast path cannot read the text.
+    """
+    quick = parse_simple_transactions(text, place)
     if quick is not None:
         return quick
     history = parse(text, place)
-    if are_transfers(history.calls):
-        return Transfers(history.calls, history.notes)
-    return transactions_of(history)
+    if is_bank_workload(history.calls):
+        return BankHistory(history.calls, history.notes)
+    return calls_to_transactions(history)
 
 
-def judge_isolation(
-    history: Transactions | Transfers, promised: Level | None, initial: object
+def check_isolation(
+    history: TransactionHistory | BankHistory, promised: Level | None, initial: object
 ) -> TransactionFinding:
-    """Check the isolation levels of a history. ``initial`` maps keys to values, or is None."""
+    """Check which isolation levels a history of transactions satisfies.
+
+    ``promised`` is the level that the history must satisfy. ``initial`` maps keys to their initial
+    values, or is None if none were given.
+    """
     if initial is not None and not isinstance(initial, dict):
-        actual = in_words(comparable(initial))
+        actual = format_value(to_comparable(initial))
         raise ConfigError([f"--initial is {actual}, expected a map of keys to values"])
-    if isinstance(history, Transfers):
-        return judge_transfers(history, promised, initial)
-    return judge_transactions(history, promised, first_values(history, initial or {}))
+    if isinstance(history, BankHistory):
+        return check_transfers(history, promised, initial)
+    return check_transactions(history, promised, initial_values_by_key(history, initial or {}))
 
 
-def transactions_of(history: Calls) -> Transactions | Calls:
-    """Return a history as transactions; unchanged if it has other calls or mixes data types."""
+def calls_to_transactions(history: CallHistory) -> TransactionHistory | CallHistory:
+    """Convert a history of calls into a history of transactions, if possible.
+
+    Returns ``history`` unchanged if some call is not a transaction, or if the transactions mix list
+    appends with register writes.
+    """
     if any(call.name != "txn" for call in history.calls):
         return history
     transactions = [
@@ -86,55 +97,63 @@ def transactions_of(history: Calls) -> Transactions | Calls:
         )
         for call in history.calls
     ]
-    return Transactions(transactions, history.notes) if _are_alike(transactions) else history
+    return (
+        TransactionHistory(transactions, history.notes)
+        if _have_one_data_type(transactions)
+        else history
+    )
 
 
-def first_values(history: Transactions, initial: Mapping[str, Any]) -> dict[Hashable, Any]:
-    """Return the initial values by key; ``initial`` gives them by key name."""
+def initial_values_by_key(
+    history: TransactionHistory, initial: Mapping[str, Any]
+) -> dict[Hashable, Any]:
+    """Return ``initial`` with its string keys replaced by the history's keys, such as 1 or :x."""
     if not initial:
         return {}
     keys = {str(key).removeprefix(":"): key for txn in history.all for _, key, _ in txn.actions}
-    return {keys.get(name, name): comparable(value) for name, value in initial.items()}
+    return {keys.get(name, name): to_comparable(value) for name, value in initial.items()}
 
 
-def _are_alike(transactions: Sequence[Transaction]) -> bool:
-    """Return whether the transactions do not mix list appends with register writes."""
+def _have_one_data_type(transactions: Sequence[Transaction]) -> bool:
+    """Return False if the transactions mix list appends with register writes, True otherwise."""
     return not {WRITE, APPEND} <= {name for txn in transactions for name, _, _ in txn.actions}
 
 
-def quick_transactions(text: str, place: str) -> Transactions | None:
-    """Return the transactions of a simple file, or None if it needs the general parser.
+def parse_simple_transactions(text: str, place: str) -> TransactionHistory | None:
+    """Parse a history of transactions on the fast path; return None if the file is unsuitable.
 
-    A simple file has one event per line, integer process IDs and non-decreasing timestamps.
+    The fast path requires one event per line, integer process IDs and non-decreasing timestamps.
     """
-    pairing = _Pairing()
+    pairing = _TransactionEventParser()
     # The parsed lists have no reference cycles, and garbage collection takes a quarter of the time.
     gc_enabled = gc.isenabled()
     gc.disable()
     try:
-        transactions = pairing.transactions(events(text, place))
-    except (NotLinesError, _NotPlainError):
+        transactions = pairing.transactions(parse_event_lines(text, place))
+    except (NotLineDelimitedError, _NeedsFullParserError):
         return None
     finally:
         if gc_enabled:
             gc.enable()
-    notes = [f"{plural(pairing.nemesis, 'nemesis event')} ignored"]
+    notes = [f"{pluralize(pairing.nemesis_events, 'nemesis event')} ignored"]
     return (
-        Transactions(transactions, notes[: pairing.nemesis]) if _are_alike(transactions) else None
+        TransactionHistory(transactions, notes[: pairing.nemesis_events])
+        if _have_one_data_type(transactions)
+        else None
     )
 
 
-class _NotPlainError(Exception):
-    """The events need the general parser."""
+class _NeedsFullParserError(Exception):
+    """Raised when the fast transaction parser meets input that only the general parser handles."""
 
 
-class _Pairing:
+class _TransactionEventParser:
     def __init__(self) -> None:
-        self.nemesis = 0  # number of nemesis events
-        self._same: dict[Any, Any] = {}  # interns list elements, which repeat across reads
+        self.nemesis_events = 0  # number of nemesis events
+        self._interned: dict[Any, Any] = {}  # interns list elements, which repeat across reads
 
     def transactions(self, records: Iterable[tuple[int, dict[str, Any]]]) -> list[Transaction]:
-        """Return the transactions in invocation order, with their outcomes."""
+        """Match invocation and completion events; return the transactions in invocation order."""
         transactions: list[Transaction] = []
         pending: dict[int, Transaction] = {}
         time = 0
@@ -145,45 +164,49 @@ class _Pairing:
             process, kind = event.get(fields.process), event.get(fields.type)
             value = event.get(fields.value)
             if process in (":nemesis", "nemesis"):
-                self.nemesis += 1
+                self.nemesis_events += 1
                 continue
             now = event.get(fields.time)
             if type(process) is not int or type(now) is not int or now < time:
-                raise _NotPlainError
+                raise _NeedsFullParserError
             time = now
             if kind in (":invoke", "invoke"):
                 if process in pending or not isinstance(value, list | tuple):
-                    raise _NotPlainError
+                    raise _NeedsFullParserError
                 invoked = Transaction(str(process), value, position, line=line)
                 transactions.append(invoked)
                 pending[process] = invoked
                 continue
             txn = pending.pop(process, None)
             if txn is None or kind not in _OUTCOMES:
-                raise _NotPlainError
+                raise _NeedsFullParserError
             txn.outcome, txn.end_line = _OUTCOMES[kind], line
             txn.end = NEVER if txn.outcome is Outcome.UNKNOWN else position
             known = txn.outcome is Outcome.OK and isinstance(value, list | tuple)
-            txn.actions = self._actions(value if known else txn.actions, known)
+            txn.actions = self._parse_actions(value if known else txn.actions, known)
         for txn in pending.values():
-            txn.actions = self._actions(txn.actions, False)
+            txn.actions = self._parse_actions(txn.actions, False)
         return transactions
 
-    def _actions(self, value: Any, known: bool) -> Sequence[Action]:
-        """Return a transaction's actions. Read results are ``known`` only if it committed."""
+    def _parse_actions(self, value: Any, known: bool) -> Sequence[Action]:
+        """Parse a transaction's reads and writes into (function, key, value) tuples.
+
+        ``known`` says whether the transaction committed. If it is false, each read has the value
+        NO_RESULT.
+        """
         actions: list[Action] = []
         try:
             for name, key, given in value:
                 argument = given
                 if _NAMES[name] == READ:
-                    argument = self._read(given) if known else UNREAD
+                    argument = self._intern_list(given) if known else NO_RESULT
                 actions.append((_NAMES[name], key, argument))
             hash(tuple(actions))
         except (KeyError, TypeError, ValueError):
-            raise _NotPlainError from None
+            raise _NeedsFullParserError from None
         return tuple(actions)
 
-    def _read(self, value: Any) -> Any:
+    def _intern_list(self, value: Any) -> Any:
         if not isinstance(value, list | tuple):
             return value
-        return tuple([self._same.setdefault(element, element) for element in value])
+        return tuple([self._interned.setdefault(element, element) for element in value])

@@ -1,12 +1,13 @@
-"""A campaign of many seeds. Results are saved as they arrive, so it can resume if interrupted.
+"""A fuzzing campaign: simulates many seeds and saves the results, so that it can resume.
 
-The file of a campaign has a line for each simulation, in order. Memory does not grow with them.
+The campaign's journal file has one line per simulation, in order. Memory use does not grow with the
+number of simulations.
 
-After all seeds are tried, the search is coverage-guided: it varies the seeds that reached the most
-exchanges (see ``coverage``), and the variations that reached new ones, since one rare state leads
-to the next. When a campaign restarts, usually because the code has changed, the seeds that failed
-last time come first, then those with the most coverage. ``tests/benchmarks/planted_bugs.py``
-shows how much sooner this finds bugs.
+After all seeds are tried, the search is coverage-guided. It varies the seeds that reached the most
+message patterns (the "exchanges" of ``coverage``). It also varies the variations that reached new
+patterns, since one rare state leads to the next. When a campaign restarts, usually because the code
+has changed, the seeds that failed last time come first, then those with the most coverage.
+``tests/benchmarks/planted_bugs.py`` shows how much sooner this order finds bugs.
 """
 
 from collections import defaultdict
@@ -22,7 +23,7 @@ from typing import BinaryIO
 import msgspec
 
 from replication.errors import ConfigError, check_format
-from replication.fuzz.coverage import Covered
+from replication.fuzz.coverage import CoverageItem
 from replication.fuzz.seeds import Seed, SeedResult, Task
 from replication.protocol import Family
 
@@ -33,7 +34,7 @@ VARIATION_BATCH_SIZE = 60  # with fewer, one family of variations displaces all 
 
 @dataclass(slots=True)
 class Totals:
-    """Totals over the simulations of one side."""
+    """Counts of seeds, operations and faults, summed over all simulations of one cluster."""
 
     seeds: int = 0
     failed: int = 0
@@ -46,26 +47,26 @@ class Totals:
     lost: int = 0  # acknowledged writes lost in those seeds
 
     @property
-    def promises_nothing(self) -> bool:
+    def has_no_guarantees(self) -> bool:
         return 0 < self.unjudged == self.seeds
 
 
 @dataclass(slots=True)
 class Campaign:
-    """The seeds and sides to simulate, and the results so far."""
+    """A fuzzing campaign: the seeds and clusters to simulate, and the results so far."""
 
     name: str
     seeds: Sequence[Seed]
     families: Sequence[Family]
     keep_going: bool = False  # after a failure
     variations: int = 0  # to be tried after the seeds
-    first: Sequence[Seed] = ()  # seeds and variations to be tried before the others
+    priority_seeds: Sequence[Seed] = ()  # seeds and variations to be tried before the others
     done: int = 0  # simulations
     failed_seeds: int = 0
     failed: list[SeedResult] = field(default_factory=list)  # the first FAILED_MAX failures
     totals: dict[Family, Totals] = field(default_factory=dict)
-    covered: dict[Family, set[Covered]] = field(default_factory=dict)
-    kept: list[SeedResult] = field(default_factory=list)  # to be varied: they added coverage
+    covered: dict[Family, set[CoverageItem]] = field(default_factory=dict)
+    corpus: list[SeedResult] = field(default_factory=list)  # to be varied: they added coverage
     _exchanges: dict[Family, set[int]] = field(default_factory=dict)
     _last_failed: Seed = -1
 
@@ -76,42 +77,51 @@ class Campaign:
 
     @property
     def size(self) -> int:
-        """The total number of simulations."""
+        """The number of simulations in the whole campaign, both finished and remaining."""
         return (len(self.seeds) + self.variations) * len(self.families)
 
     @property
-    def over(self) -> bool:
-        """Whether nothing is left to do."""
+    def is_finished(self) -> bool:
+        """Whether all simulations have run, or one has failed and ``keep_going`` is off."""
         return self.done == self.size or bool(self.failed and not self.keep_going)
 
     @property
-    def tried(self) -> int:
-        """How many seeds were tried, the last perhaps not on all sides."""
+    def seeds_tried(self) -> int:
+        """The number of seeds that have been simulated on at least one of the clusters."""
         return -(-self.done // len(self.families))
 
-    def tasks(self) -> Iterator[Task]:
-        """Yield the remaining tasks; variations are chosen by the results so far."""
+    def remaining_tasks(self) -> Iterator[Task]:
+        """Return the (seed, family) pairs that are still to be simulated.
+
+        Variations of seeds are chosen lazily, based on the results so far.
+        """
         whole, part = divmod(self.done, len(self.families))
-        tasks = ((seed, family) for seed in self._seeds(whole) for family in self.families)
+        tasks = ((seed, family) for seed in self._iter_seeds(whole) for family in self.families)
         return islice(tasks, part, self.size - self.done + part)
 
-    def _seeds(self, number: int) -> Iterator[Seed]:
-        """Yield the seeds from position ``number`` on; endless if there are variations."""
-        first = frozenset(self.first)
+    def _iter_seeds(self, position: int) -> Iterator[Seed]:
+        """Yield the campaign's seeds in the order to try them, skipping the first ``position``.
+
+        If the campaign has variations, they follow the seeds and the iterator never ends.
+        """
+        first = frozenset(self.priority_seeds)
         yield from islice(
-            chain(self.first, (seed for seed in self.seeds if seed not in first)), number, None
+            chain(self.priority_seeds, (seed for seed in self.seeds if seed not in first)),
+            position,
+            None,
         )
-        number = max(number, len(self.seeds) + sum(isinstance(seed, str) for seed in first))
+        position = max(position, len(self.seeds) + sum(isinstance(seed, str) for seed in first))
         while self.variations:
-            best = [*islice(most_first(self.kept), VARIATION_BATCH_SIZE)]
+            best = [*islice(order_by_coverage(self.corpus), VARIATION_BATCH_SIZE)]
             for seed in best or self.seeds[:VARIATION_BATCH_SIZE]:
-                number += 1
-                yield f"{seed}+{number}"
+                position += 1
+                yield f"{seed}+{position}"
 
     def add(self, result: SeedResult) -> SeedResult:
-        """Add the next result; return it with only the coverage that it was the first to reach.
+        """Add a simulation's result to the totals; return a copy to store in the journal.
 
-        It keeps all its exchanges if any of them is new, and none otherwise.
+        The copy lists only the coverage items that no earlier result had. Its ``exchanges`` are
+        complete if at least one of them is new, and empty otherwise.
         """
         seed, family = result.seed, result.family
         self.done += 1
@@ -137,12 +147,12 @@ class Campaign:
         covered |= new
         exchanges |= kept
         if self.variations and kept and result.failure is None:
-            self.kept.append(msgspec.structs.replace(result, exchanges=kept))
+            self.corpus.append(msgspec.structs.replace(result, exchanges=kept))
         return msgspec.structs.replace(result, covered=new, exchanges=kept)
 
 
-class Header(msgspec.Struct):
-    """The first line of a campaign's file."""
+class JournalHeader(msgspec.Struct):
+    """The first line of a campaign's journal: code digests, seeds to try first, format version."""
 
     code: Mapping[str, str] = {}  # format 1 had these entries at the top level
     first: Sequence[Seed] = ()
@@ -150,22 +160,25 @@ class Header(msgspec.Struct):
 
 
 class Journal:
-    """The file of a campaign that is under way."""
+    """The open file to which a running fuzzing campaign appends its results."""
 
-    def __init__(self, file: BinaryIO, before: str) -> None:
+    def __init__(self, file: BinaryIO, resume_note: str) -> None:
         self._file = file
-        self.before = before  # message on resuming or restarting; "" if there was no earlier run
+        self.resume_note = (
+            resume_note  # message on resuming or restarting; "" if there was no earlier run
+        )
 
     def add(self, record: msgspec.Struct) -> None:
-        """Write a line."""
+        """Append ``record`` to the journal as one line of JSON."""
         self._file.write(msgspec.json.encode(record) + b"\n")
 
 
 @contextmanager
-def journal(path: Path, campaign: Campaign, code: Mapping[str, str]) -> Iterator[Journal]:
-    """Open a campaign's file; resume an interrupted campaign if the code is unchanged.
+def open_journal(path: Path, campaign: Campaign, code: Mapping[str, str]) -> Iterator[Journal]:
+    """Open the journal file that records a fuzzing campaign's results.
 
-    Its name ends in ".part" until the campaign is over.
+    If an interrupted campaign left a journal and the ``code`` digests are unchanged, its results
+    are loaded into ``campaign``. The file's name ends in ".part" until the campaign is over.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     part = path.with_name(f"{path.name}.part")
@@ -174,68 +187,77 @@ def journal(path: Path, campaign: Campaign, code: Mapping[str, str]) -> Iterator
             flock(file, LOCK_EX | LOCK_NB)
         except BlockingIOError:
             raise ConfigError([f"{part}: another process is running this campaign"]) from None
-        if intact_bytes := _take_up(part, campaign, code):
+        if intact_bytes := _resume_from_journal(part, campaign, code):
             note = f"resuming: {campaign.done:,} of {campaign.size:,} simulations are already done"
             file.truncate(intact_bytes)
             yield Journal(file, note)
         else:
             changed = "the code has changed: " if part.stat().st_size else ""
-            campaign.first = _worth_first(path, part)
-            note = f"{changed}starting over" if changed or campaign.first else ""
-            if campaign.first:
+            campaign.priority_seeds = _priority_seeds(path, part)
+            note = f"{changed}starting over" if changed or campaign.priority_seeds else ""
+            if campaign.priority_seeds:
                 note += ", with the seeds that failed or had the most coverage"
             file.truncate(0)
             opened = Journal(file, note)
-            opened.add(Header(code, campaign.first, FORMAT))
+            opened.add(JournalHeader(code, campaign.priority_seeds, FORMAT))
             yield opened
         part.replace(path)
 
 
-def _take_up(part: Path, campaign: Campaign, code: Mapping[str, str]) -> int:
-    """Load the file's results into the campaign; return the length of its intact prefix."""
+def _resume_from_journal(part: Path, campaign: Campaign, code: Mapping[str, str]) -> int:
+    """Load a journal's results into ``campaign``; return the number of valid bytes in the file.
+
+    Returns 0 if the journal is unreadable or was written for different code.
+    """
     with part.open("rb") as lines, suppress(msgspec.DecodeError):
-        header = _header(part, lines)
+        header = _read_header(part, lines)
         if header.code == code:
-            campaign.first = header.first
+            campaign.priority_seeds = header.first
             intact_bytes = lines.tell()
-            for result in _results(lines):
+            for result in _read_results(lines):
                 campaign.add(result)
                 intact_bytes = lines.tell()
             return intact_bytes
     return 0
 
 
-def _header(path: Path, lines: BinaryIO) -> Header:
-    """Return the first line; raise ConfigError if a later version has written it."""
-    header = msgspec.json.decode(lines.readline(), type=Header)
+def _read_header(path: Path, lines: BinaryIO) -> JournalHeader:
+    """Read a journal's header line; raise ConfigError if its format is newer than this release."""
+    header = msgspec.json.decode(lines.readline(), type=JournalHeader)
     check_format(path, header.format, FORMAT)
     return header
 
 
-def _results(lines: BinaryIO) -> Iterator[SeedResult]:
+def _read_results(lines: BinaryIO) -> Iterator[SeedResult]:
     decoder = msgspec.json.Decoder(SeedResult)
     while (line := lines.readline()).endswith(b"\n"):  # a crash may have torn the last line
         yield decoder.decode(line)
 
 
-def _worth_first(*paths: Path) -> Sequence[Seed]:
-    """Return the seeds that failed in earlier campaigns, then those with the most coverage."""
+def _priority_seeds(*paths: Path) -> Sequence[Seed]:
+    """Return the seeds to try first, based on the journals of earlier campaigns at ``paths``.
+
+    The seeds that failed come first, followed by the seeds with the most coverage.
+    """
     failed: list[Seed] = []
     kept: list[SeedResult] = []
     for path in paths:
         # There may be none, or one that an older version wrote.
         with suppress(FileNotFoundError, msgspec.DecodeError), path.open("rb") as lines:
-            _header(path, lines)
-            for result in _results(lines):
+            _read_header(path, lines)
+            for result in _read_results(lines):
                 if result.failure is not None:
                     failed.append(result.seed)
                 elif result.exchanges:
                     kept.append(result)
-    return [*dict.fromkeys((*failed, *most_first(kept)))]
+    return [*dict.fromkeys((*failed, *order_by_coverage(kept)))]
 
 
-def most_first(results: Iterable[SeedResult]) -> Iterator[Seed]:
-    """Yield seeds greedily: always the one that adds the most exchanges not yet reached."""
+def order_by_coverage(results: Iterable[SeedResult]) -> Iterator[Seed]:
+    """Yield the seeds of ``results``, each time choosing the one that adds the most coverage.
+
+    Coverage is the number of distinct message patterns. Seeds that add none are omitted.
+    """
     reached: defaultdict[Family, set[int]] = defaultdict(set)
     heap = [(-len(result.exchanges), number, result) for number, result in enumerate(results)]
     heapify(heap)

@@ -1,4 +1,4 @@
-"""Coverage of a simulation, for any core: faults, cluster states and message exchanges."""
+"""Measures which faults, cluster states and message patterns a simulation exercised."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -11,19 +11,19 @@ from replication.history import NodeEvent
 from replication.plan.model import PlannedFault
 from replication.plan.plan import Plan
 from replication.protocol import NodeId
-from replication.simulation.execute import Simulated
+from replication.simulation.execute import SimulationResult
 
-Topic = Literal["faults", "pairs", "states"]
-
-
-class Covered(NamedTuple):
-    """One coverage item: a kind of fault, two overlapping kinds, or a state of the cluster."""
-
-    topic: Topic
-    what: str
+CoverageTopic = Literal["faults", "pairs", "states"]
 
 
-class Fault(NamedTuple):
+class CoverageItem(NamedTuple):
+    """Something that a simulation exercised: a fault kind, a pair of faults or a cluster state."""
+
+    topic: CoverageTopic
+    name: str
+
+
+class FaultInterval(NamedTuple):
     """A kind of fault and the interval in which it was active."""
 
     kind: str
@@ -31,38 +31,42 @@ class Fault(NamedTuple):
     end_ns: int
 
 
-def covered(plan: Plan, simulated: Simulated) -> frozenset[Covered]:
-    """Return everything that a simulation covered."""
+def measure_coverage(plan: Plan, simulated: SimulationResult) -> frozenset[CoverageItem]:
+    """Return the fault kinds, overlapping fault pairs and cluster states that a simulation had."""
     history = simulated.history
     faults = [
-        Fault(_kind(plan.faults[record.number - 1]), record.injected_ns, record.healed_ns or 0)
+        FaultInterval(
+            _detailed_fault_kind(plan.faults[record.number - 1]),
+            record.injected_ns,
+            record.healed_ns or 0,
+        )
         for record in history.faults
         if record.effective and record.injected_ns is not None
     ]
     return frozenset(
         (
-            *(Covered("faults", fault.kind) for fault in faults),
-            *_pairs(faults),
-            *_states(history.events),
+            *(CoverageItem("faults", fault.kind) for fault in faults),
+            *_overlapping_fault_pairs(faults),
+            *_cluster_states(history.events),
         )
     )
 
 
-def _kind(fault: PlannedFault) -> str:
-    """Return the kind of a fault, more exactly than the scenario's ``kind`` says."""
+def _detailed_fault_kind(fault: PlannedFault) -> str:
+    """Return a fault's kind for coverage: the partition's shape or disk effect, if it has one."""
     if fault.shape is not None:
         return fault.shape.value
     return fault.kind.value if fault.disk is None else f"{fault.disk.effect.value} disk"
 
 
-def _pairs(faults: Sequence[Fault]) -> Iterator[Covered]:
+def _overlapping_fault_pairs(faults: Sequence[FaultInterval]) -> Iterator[CoverageItem]:
     for one, other in combinations(sorted(faults, key=lambda fault: fault.begin_ns), 2):
         if other.begin_ns <= max(one.begin_ns, one.end_ns):
-            yield Covered("pairs", " and ".join(sorted((one.kind, other.kind))))
+            yield CoverageItem("pairs", " and ".join(sorted((one.kind, other.kind))))
 
 
-def _states(events: Iterable[NodeEvent]) -> Iterator[Covered]:
-    """Yield the number of nodes in each role, after every role change."""
+def _cluster_states(events: Iterable[NodeEvent]) -> Iterator[CoverageItem]:
+    """Yield the cluster's state after each role change, such as "4 follower, 1 leader"."""
     roles: dict[str, str] = {}
     for event in events:
         role = "starting" if event.name == "node_started" else event.fields.get("role")
@@ -70,43 +74,47 @@ def _states(events: Iterable[NodeEvent]) -> Iterator[Covered]:
             roles[event.node] = role
             counts = Counter(roles.values())
             state = ", ".join(f"{counts[name]} {name}" for name in sorted(counts))
-            yield Covered("states", state)
+            yield CoverageItem("states", state)
 
 
-class Exchanges:
-    """A ``Traffic`` that collects exchanges: a sent message with the sender's previous traffic.
+class ExchangeCoverage:
+    """Measures protocol coverage by recording the distinct message patterns that nodes produce.
 
-    An exchange is a hash of the shapes of three messages: the last one sent to the sender, the last
-    one it sent, and the new one. A shape is the set of fields that are set. This approximates a
-    core's code paths from outside, and field values alone never make two simulations differ.
+    This class is a ``TrafficObserver``. A pattern, called an exchange, is a hash of the shapes of
+    three messages: the last one sent to a node, the last one that the node sent, and the one that
+    it sends now. A message's shape is the set of its fields that are set. Exchanges approximate the
+    protocol's code paths from outside, and field values alone never make two simulations differ.
     """
 
     def __init__(self) -> None:
         self.seen: set[int] = set()
-        self._said: dict[NodeId, int] = {}
-        self._told: dict[NodeId, int] = {}
+        self._last_sent: dict[NodeId, int] = {}
+        self._last_received: dict[NodeId, int] = {}
 
-    def sent(
+    def on_peer_messages(
         self, sender: NodeId, receiver: NodeId, messages: Sequence[Message], at_ns: int | None
     ) -> None:
-        """Record the exchanges of the messages that a node sends."""
-        last_sent, last_received = self._said, self._told
+        """Record a coverage hash for each message that ``sender`` sends to ``receiver``."""
+        last_sent, last_received = self._last_sent, self._last_received
         for message in messages:
-            shape = _shape(message)
+            shape = _message_shape(message)
             self.seen.add(hash((last_received.get(sender, 0), last_sent.get(sender, 0), shape)))
             last_sent[sender] = shape
             if at_ns is not None:
                 last_received[receiver] = shape
 
-    def asked(self, *_: Any) -> None:
-        """Ignore client requests: their shapes never vary."""
+    def on_client_request(self, *_: Any) -> None:
+        """Ignore a client request: requests always set the same fields, so they add no coverage."""
 
-    def answered(self, *_: Any) -> None:
+    def on_client_response(self, *_: Any) -> None:
         """Ignore responses to clients."""
 
 
-def _shape(message: Message) -> int:
-    """Return which fields are set, down to the second level; the same number in every process."""
+def _message_shape(message: Message) -> int:
+    """Return a hash of which fields are set in ``message`` and in its direct submessages.
+
+    The hash is the same in every process.
+    """
     return hash(
         tuple(
             (field.number, *(part.number for part, _ in value.ListFields()))

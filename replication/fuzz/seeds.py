@@ -1,8 +1,9 @@
-"""One seed of a swarm: generate a scenario within ``[swarm]``, simulate one side, check it.
+"""Generates a random scenario from a seed, simulates it on one cluster, and checks the result.
 
-Phase one injects faults under load, and every step is checked against the family's invariants.
-Phase two heals everything. Then the cluster must serve again, every key must be readable, and the
-backend must have kept its guarantees. ``shrinking`` minimises a failing seed.
+The scenario stays within the limits of the ``[swarm]`` table. The simulation first injects faults
+under load, and checks the protocol's invariants at every step. Then it heals all faults. After that
+the cluster must serve requests again, every key must be readable, and the backend must have met its
+guarantees. ``shrinking`` minimises a failing seed.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -13,16 +14,16 @@ from typing import Any, TypeAlias, get_args
 
 import msgspec
 
-from replication.analysis.analyse import verdicts
+from replication.analysis.analyse import run_checks
 from replication.analysis.checks.durability import lost_writes
 from replication.analysis.findings import Verdict
 from replication.analysis.view import View
 from replication.backends.registry import load_backend
-from replication.batch.workers import Workers, in_order, open_workers
+from replication.batch.workers import Workers, open_workers, submit_in_order
 from replication.errors import ConfigError
-from replication.fuzz.coverage import Covered, Exchanges, covered
+from replication.fuzz.coverage import CoverageItem, ExchangeCoverage, measure_coverage
 from replication.history import Outcome, Phase
-from replication.plan.placement import places_per_region
+from replication.plan.placement import uses_per_region_placement
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems
 from replication.plan.scenario import read_scenario
@@ -31,13 +32,13 @@ from replication.plan.schema import (
     ScenarioDocument,
     SwarmMachineKind,
     SwarmTable,
-    level_spelling,
+    normalize_level_name,
 )
-from replication.plan.units import duration_ns, duration_text
+from replication.plan.units import duration_text, parse_duration_ns
 from replication.plan.validation import read_document
-from replication.plan.workload import stream
+from replication.plan.workload import named_rng
 from replication.protocol import MILLISECOND_NS, Family, level_name
-from replication.simulation.execute import Simulated, simulate
+from replication.simulation.execute import SimulationResult, simulate
 
 Tables = dict[str, Any]
 Seed: TypeAlias = int | str  # "7+301" is variation 301 of seed 7, and "7+301+355" one of that
@@ -46,25 +47,26 @@ Task = tuple[Seed, Family]  # a seed, and the side to try it on
 JOINS_MAX = 2
 LEAVES_MAX = 1  # leaves two of three members
 REPLACE = "replace"
-REPLACED_SHARE = 0.25  # fraction of seeds that replace a node; only one, since its disk is lost
+REPLACED_FRACTION = 0.25  # fraction of seeds that replace a node; only one, since its disk is lost
 CHANGES_MAX = {"join": JOINS_MAX, "leave": LEAVES_MAX}
-OF_MEMBERS = ("join", "leave", REPLACE)
+MEMBERSHIP_KINDS = ("join", "leave", REPLACE)
 MOMENTARY_KINDS = ("restart", "transfer", "join", "leave")
 WIPE_GAP_NS = 500 * MILLISECOND_NS  # between wipes: a wiped node first has to get its data back
-MOVED_SHARE = 0.3  # fraction of the faults that a variation moves to another time
+MOVED_FRACTION = 0.3  # fraction of the faults that a variation moves to another time
 RUN_SEED_MAX = 2**31  # upper bound of a variation's run seed
 
 
 def draw_scenario(raw: Mapping[str, Any], name: str, seed: Seed) -> Tables:
-    """Return the scenario of ``seed`` within the limits in ``raw``.
+    """Generate the random scenario for ``seed``, within the ``[swarm]`` limits of scenario ``raw``.
 
-    The result is an ordinary scenario as tables, with explicit times. It can be written to a file,
-    replayed by ``simulate`` and, where real machines allow it, run by ``compare``. Every topic has
-    its own random stream, so a new kind of fault does not change the workload.
+    The result is an ordinary scenario as TOML tables, with explicit times. It can be written to a
+    file, replayed by ``simulate`` and, where real machines allow it, run by ``compare``. Cluster,
+    workload and faults use separate random streams, so a new kind of fault does not change the
+    workload.
 
-    Everything that ``[swarm]`` does not draw (routes, consistency levels, backends, the mix of
-    operations) is as in the scenario, and with ``faults = [0, 0]`` so are the faults. Raises
-    ConfigError if its tables are wrong.
+    Everything that ``[swarm]`` does not randomize (routes, consistency levels, backends, the mix of
+    operations) is copied from ``raw``. With ``faults = [0, 0]``, the faults are copied too. Raises
+    ConfigError if ``raw`` is invalid.
     """
     problems = Problems(name)
     document = read_document(raw, problems)
@@ -73,33 +75,37 @@ def draw_scenario(raw: Mapping[str, Any], name: str, seed: Seed) -> Tables:
         message = 'an explicit list of operations cannot be fuzzed, expected "register"'
         raise ConfigError([f"{name}: workload.kind: {message}"])
     first, *variations = map(int, str(seed).split("+"))
-    drawn = _draw(raw, document, first)
+    drawn = _draw_base_scenario(raw, document, first)
     for number in variations:
-        _vary(drawn, document.swarm, stream(first, "swarm", "vary", number))
-    changes = [fault for fault in drawn["fault"] if fault["kind"] in OF_MEMBERS]
+        _mutate_scenario(drawn, document.swarm, named_rng(first, "swarm", "vary", number))
+    changes = [fault for fault in drawn["fault"] if fault["kind"] in MEMBERSHIP_KINDS]
     changes_members = changes or drawn["cluster"].get("spares")
-    fixed = (load_backend(name).fixed_members for name in _backends(document))
-    if changes_members and (any(fixed) or places_per_region(drawn)):
+    fixed = (load_backend(name).fixed_members for name in _backend_names(document))
+    if changes_members and (any(fixed) or uses_per_region_placement(drawn)):
         drawn["fault"] = [fault for fault in drawn["fault"] if fault not in changes]
         drawn["cluster"].pop("spares", None)
     return {**drawn, "title": f"{raw.get('title', name)} (seed {seed})"}
 
 
-def _draw(raw: Mapping[str, Any], document: ScenarioDocument, seed: int) -> Tables:
+def _draw_base_scenario(raw: Mapping[str, Any], document: ScenarioDocument, seed: int) -> Tables:
     limits = document.swarm
-    cluster = stream(seed, "swarm", "cluster")
-    whole_ns = _whole_ms(_between(cluster, limits.duration))
+    cluster = named_rng(seed, "swarm", "cluster")
+    whole_ns = _floor_to_ms(_random_int_between(cluster, limits.duration))
     nodes = limits.nodes[int(cluster.random() * len(limits.nodes))]
     drawn: Tables = {
         "question": raw.get("question", "Does anything break?"),
         "run": {**raw.get("run", {}), "warmup": "0s", "seed": seed},
         "cluster": {**raw.get("cluster", {}), "nodes": nodes},
         "workload": {
-            **_workload(raw, limits, stream(seed, "swarm", "workload")),
-            **_chosen(limits.workload, stream(seed, "swarm", "workload", "choices")),
+            **_draw_workload(raw, limits, named_rng(seed, "swarm", "workload")),
+            **_choose_random_settings(
+                limits.workload, named_rng(seed, "swarm", "workload", "choices")
+            ),
         },
-        "simulation": _room(
-            raw, limits, *(stream(seed, "swarm", topic) for topic in ("room", "replay", "choices"))
+        "simulation": _draw_simulation_settings(
+            raw,
+            limits,
+            *(named_rng(seed, "swarm", topic) for topic in ("room", "replay", "choices")),
         ),
         "fault": [] if limits.faults[1] else [*raw.get("fault", [])],
     }
@@ -109,10 +115,13 @@ def _draw(raw: Mapping[str, Any], document: ScenarioDocument, seed: int) -> Tabl
     levels = drawn["workload"].get("consistency")
     if levels:
         drawn["workload"]["consistency"] = {
-            family: _offered(levels[family], getattr(document.cluster, family)) for family in levels
+            family: _supported_levels(levels[family], getattr(document.cluster, family))
+            for family in levels
         }
     for family in ("leader", "leaderless"):
-        settings = _settings(raw, limits, family, stream(seed, "swarm", "settings", family))
+        settings = _draw_backend_settings(
+            raw, limits, family, named_rng(seed, "swarm", "settings", family)
+        )
         if settings:
             drawn[family] = settings
     if not limits.faults[1]:
@@ -120,49 +129,55 @@ def _draw(raw: Mapping[str, Any], document: ScenarioDocument, seed: int) -> Tabl
     spares = JOINS_MAX * ("join" in limits.fault_kinds)
     if spares:
         drawn["cluster"]["spares"] = spares
-    _faults(drawn, limits, nodes, whole_ns, stream(seed, "swarm", "faults"))
+    _add_random_faults(drawn, limits, nodes, whole_ns, named_rng(seed, "swarm", "faults"))
     if REPLACE in limits.fault_kinds:
-        _replace(drawn, whole_ns, stream(seed, "swarm", REPLACE))
+        _add_node_replacement(drawn, whole_ns, named_rng(seed, "swarm", REPLACE))
     return drawn
 
 
-def _backends(document: ScenarioDocument) -> tuple[str, str]:
+def _backend_names(document: ScenarioDocument) -> tuple[str, str]:
     return document.cluster.leader, document.cluster.leaderless
 
 
-def _offered(levels: Tables, backend: str) -> Tables:
-    """Return the consistency levels that ``backend`` supports: a swarm runs on any backend."""
+def _supported_levels(levels: Tables, backend: str) -> Tables:
+    """Return the entries of ``levels`` whose consistency level ``backend`` supports.
+
+    Unsupported levels are dropped so that a fuzzing scenario can run on any backend.
+    """
     offered = {level_name(level) for level in load_backend(backend).consistencies}
-    return {kind: level for kind, level in levels.items() if level_spelling(level) in offered}
+    return {kind: level for kind, level in levels.items() if normalize_level_name(level) in offered}
 
 
-def _between(rng: Random, bounds: list[int]) -> int:
+def _random_int_between(rng: Random, bounds: list[int]) -> int:
     low, high = bounds
     return low + int(rng.random() * (high - low + 1))
 
 
-def _whole_ms(duration_ns: int) -> int:
+def _floor_to_ms(duration_ns: int) -> int:
     return max(1, duration_ns // MILLISECOND_NS) * MILLISECOND_NS
 
 
-def _ms_text(duration_ns: float) -> str:
-    return duration_text(_whole_ms(int(duration_ns)))
+def _format_whole_ms(duration_ns: float) -> str:
+    return duration_text(_floor_to_ms(int(duration_ns)))
 
 
-def _workload(raw: Mapping[str, Any], limits: SwarmTable, rng: Random) -> Tables:
+def _draw_workload(raw: Mapping[str, Any], limits: SwarmTable, rng: Random) -> Tables:
     low, high = limits.rate
     return {
         **raw.get("workload", {}),
-        "clients": _between(rng, limits.clients),
-        "keys": {"count": _between(rng, limits.keys)},
+        "clients": _random_int_between(rng, limits.clients),
+        "keys": {"count": _random_int_between(rng, limits.keys)},
         "arrival": {"kind": "open", "rate": f"{round(low + rng.random() * (high - low))}/s"},
     }
 
 
-def _room(
+def _draw_simulation_settings(
     raw: Mapping[str, Any], limits: SwarmTable, rng: Random, replays: Random, choices: Random
 ) -> Tables:
-    """Draw ``[simulation]``. Each disturbance is off in half the seeds, to test that too."""
+    """Generate a random ``[simulation]`` table with message loss, reordering, clock skew and more.
+
+    Each disturbance is disabled in half of the seeds, so that runs without it are tested too.
+    """
     given = raw.get("simulation", {})
     network = dict(given.get("network", {}))
     for kind, most, source in (
@@ -176,47 +191,58 @@ def _room(
             network[kind] = round(most * amount, 4)
     clock = dict(given.get("clock", {}))
     if rng.random() < 0.5 and limits.clock_offset:
-        clock["offset"] = _ms_text(limits.clock_offset * rng.random())
+        clock["offset"] = _format_whole_ms(limits.clock_offset * rng.random())
     if rng.random() < 0.5 and limits.clock_drift_ppm:
         clock["drift_ppm"] = int(limits.clock_drift_ppm * rng.random())
     simulation = {**given, "network": network, "clock": clock}
     for table, offered in limits.simulation.items():
-        simulation[table] = {**simulation.get(table, {}), **_chosen(offered, choices)}
+        simulation[table] = {
+            **simulation.get(table, {}),
+            **_choose_random_settings(offered, choices),
+        }
     return simulation
 
 
-def _settings(raw: Mapping[str, Any], limits: SwarmTable, family: str, rng: Random) -> Tables:
+def _draw_backend_settings(
+    raw: Mapping[str, Any], limits: SwarmTable, family: str, rng: Random
+) -> Tables:
     settings = {name: dict(table) for name, table in raw.get(family, {}).items()}
     for backend, choices in getattr(limits, family).items():
-        settings[backend] = {**settings.get(backend, {}), **_chosen(choices, rng)}
+        settings[backend] = {**settings.get(backend, {}), **_choose_random_settings(choices, rng)}
     return settings
 
 
-def _chosen(choices: Choices, rng: Random) -> Tables:
+def _choose_random_settings(choices: Choices, rng: Random) -> Tables:
     return {key: values[int(rng.random() * len(values))] for key, values in choices.items()}
 
 
-def _faults(drawn: Tables, limits: SwarmTable, nodes: int, whole_ns: int, rng: Random) -> None:
-    """Add random faults to those already in ``drawn``."""
-    timed = [(duration_ns(fault["at"]), fault) for fault in drawn["fault"]]
+def _add_random_faults(
+    drawn: Tables, limits: SwarmTable, nodes: int, run_duration_ns: int, rng: Random
+) -> None:
+    """Add random faults, within ``limits``, to the fault list of the scenario ``drawn``."""
+    timed = [(parse_duration_ns(fault["at"]), fault) for fault in drawn["fault"]]
     wiped_until_ns = max(
-        (at_ns + duration_ns(fault["for"]) for at_ns, fault in timed if fault["kind"] == "wipe"),
+        (
+            at_ns + parse_duration_ns(fault["for"])
+            for at_ns, fault in timed
+            if fault["kind"] == "wipe"
+        ),
         default=-WIPE_GAP_NS,
     )
     kinds = [kind for kind in limits.fault_kinds if kind != REPLACE]
-    for _ in range(_between(rng, limits.faults) if kinds else 0):
-        at_ns = _whole_ms(int(rng.random() * whole_ns * 0.9))
-        length_ns = _whole_ms(_between(rng, limits.fault_length))
-        until_ns = min(at_ns + length_ns, whole_ns)
+    for _ in range(_random_int_between(rng, limits.faults) if kinds else 0):
+        at_ns = _floor_to_ms(int(rng.random() * run_duration_ns * 0.9))
+        length_ns = _floor_to_ms(_random_int_between(rng, limits.fault_length))
+        until_ns = min(at_ns + length_ns, run_duration_ns)
         kind = kinds[int(rng.random() * len(kinds))]
-        table: Tables = {"kind": kind, "at": _ms_text(at_ns)}
+        table: Tables = {"kind": kind, "at": _format_whole_ms(at_ns)}
         if kind not in MOMENTARY_KINDS:
-            table["for"] = _ms_text(until_ns - at_ns)
+            table["for"] = _format_whole_ms(until_ns - at_ns)
         if kind in get_args(SwarmMachineKind):
             table["target"] = f"n{1 + int(rng.random() * nodes)}"
-            _machine_fault(table, limits, rng)
+            _draw_machine_fault(table, limits, rng)
         else:
-            _plan_fault(table, limits, nodes, rng)
+            _draw_cluster_fault(table, limits, nodes, rng)
         if kind == "wipe":
             # Three replicas are not guaranteed to survive two wiped disks at once.
             if at_ns < wiped_until_ns + WIPE_GAP_NS:
@@ -234,47 +260,53 @@ def _faults(drawn: Tables, limits: SwarmTable, nodes: int, whole_ns: int, rng: R
     drawn["fault"] = [table for _, table in sorted(timed, key=lambda entry: entry[0])]
 
 
-def _replace(drawn: Tables, whole_ns: int, rng: Random) -> None:
-    """Replace a node in some seeds, without changing the other faults of the seed."""
+def _add_node_replacement(drawn: Tables, run_duration_ns: int, rng: Random) -> None:
+    """Randomly decide whether to add a fault that replaces a node to the scenario ``drawn``.
+
+    The scenario's other faults stay unchanged.
+    """
     wanted, moment, choice = rng.random(), rng.random(), rng.random()
-    if wanted >= REPLACED_SHARE and drawn["fault"]:
+    if wanted >= REPLACED_FRACTION and drawn["fault"]:
         return
     drawn["cluster"]["spares"] = drawn["cluster"].get("spares", 0) + 1
     target = "leader" if choice < 0.4 else "follower"
-    at = _ms_text(moment * whole_ns * 0.9)
+    at = _format_whole_ms(moment * run_duration_ns * 0.9)
     drawn["fault"].append({"kind": REPLACE, "at": at, "target": target})
 
 
-def _vary(drawn: Tables, limits: SwarmTable, rng: Random) -> None:
-    """Vary a scenario: move some faults in time, add others, and reseed the run.
+def _mutate_scenario(drawn: Tables, limits: SwarmTable, rng: Random) -> None:
+    """Mutate the scenario ``drawn`` in place: move some faults, add others, and reseed the run.
 
-    Cluster, workload and settings stay the same: they are usually why a seed reached a rare state.
+    The cluster, workload and settings stay the same, because they are usually the reason why a seed
+    reached a rare state.
     """
     drawn["run"]["seed"] = int(rng.random() * RUN_SEED_MAX)
     if not limits.faults[1]:
         return
     if len(drawn["fault"]) > 2 * limits.faults[1]:
         drawn["fault"] = [fault for fault in drawn["fault"] if rng.random() < 0.5]
-    whole_ns = duration_ns(drawn["run"]["duration"])
+    whole_ns = parse_duration_ns(drawn["run"]["duration"])
     for fault in drawn["fault"]:
-        moved, moment = rng.random() < MOVED_SHARE, rng.random()
+        moved, moment = rng.random() < MOVED_FRACTION, rng.random()
         if moved and fault["kind"] != "wipe":
-            latest_ns = min(whole_ns * 0.9, whole_ns - duration_ns(fault.get("for", "0s")))
-            fault["at"] = _ms_text(moment * latest_ns)
-    _faults(drawn, limits, drawn["cluster"]["nodes"], whole_ns, rng)
+            latest_ns = min(whole_ns * 0.9, whole_ns - parse_duration_ns(fault.get("for", "0s")))
+            fault["at"] = _format_whole_ms(moment * latest_ns)
+    _add_random_faults(drawn, limits, drawn["cluster"]["nodes"], whole_ns, rng)
 
 
-def _machine_fault(table: Tables, limits: SwarmTable, rng: Random) -> None:
+def _draw_machine_fault(table: Tables, limits: SwarmTable, rng: Random) -> None:
     amount, sign = rng.random(), "" if rng.random() >= 0.5 else "-"
     match table["kind"]:
         case "clock-jump":
-            table.update(kind="clock", offset=sign + _ms_text(limits.clock_jump * amount))
+            table.update(kind="clock", offset=sign + _format_whole_ms(limits.clock_jump * amount))
         case "clock-drift":
             ppm = int(limits.clock_drift_ppm * amount) or 1
             # The sign of a drift is inverted, so that old seeds stay the same.
             table.update(kind="clock", drift_ppm=ppm if sign else -ppm)
         case "slow-disk":
-            table.update(kind="disk", effect="slow", delay=_ms_text(limits.slow_disk * amount))
+            table.update(
+                kind="disk", effect="slow", delay=_format_whole_ms(limits.slow_disk * amount)
+            )
         case "stalled-disk":
             table.update(kind="disk", effect="stall")
         case "full-disk":
@@ -283,7 +315,7 @@ def _machine_fault(table: Tables, limits: SwarmTable, rng: Random) -> None:
             table.update(kind="disk", effect="lose-unsynced", torn=True)
 
 
-def _plan_fault(table: Tables, limits: SwarmTable, nodes: int, rng: Random) -> None:
+def _draw_cluster_fault(table: Tables, limits: SwarmTable, nodes: int, rng: Random) -> None:
     choice, amount, other = rng.random(), rng.random(), rng.random()
     # Leaders are hit more often than others, since most failures involve them.
     target = "leader" if choice < 0.4 else f"n{1 + int(other * nodes)}"
@@ -297,15 +329,15 @@ def _plan_fault(table: Tables, limits: SwarmTable, nodes: int, rng: Random) -> N
                 table["target"] = target
         case "delay":
             table["target"] = "all" if choice > 0.8 else target
-            table["delay"] = _ms_text(limits.fault_delay * amount)
-            table["jitter"] = _ms_text(limits.fault_delay * other)
+            table["delay"] = _format_whole_ms(limits.fault_delay * amount)
+            table["jitter"] = _format_whole_ms(limits.fault_delay * other)
         case "loss":
             table["target"] = "all" if choice > 0.8 else target
             table["loss"] = max(0.01, round(limits.fault_loss * amount, 3))
         case "jitter":
-            table.update(target=target, jitter=_ms_text(limits.fault_delay * amount))
+            table.update(target=target, jitter=_format_whole_ms(limits.fault_delay * amount))
         case "duplicate" | "reorder" as kind:
-            hold = _ms_text(limits.fault_delay * other)
+            hold = _format_whole_ms(limits.fault_delay * other)
             table.update({"target": target, kind: max(0.01, round(amount, 3)), "hold": hold})
         case "bandwidth":
             # From enough for heartbeats only to enough for a busy link.
@@ -330,7 +362,10 @@ def _plan_fault(table: Tables, limits: SwarmTable, nodes: int, rng: Random) -> N
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A failed check. Two failures are the same if their ``check`` is."""
+    """A check that failed in a simulation.
+
+    Two failures count as the same bug if they have the same ``check`` name.
+    """
 
     check: str  # "Election Safety", "linearizability", "progress" ...
     text: str
@@ -338,12 +373,12 @@ class Failure:
     in_flight: bool = False  # found in a step, which ended the simulation
 
 
-def judge(simulated: Simulated) -> Failure | None:
-    """Return the most severe failure of a side, None if it kept every guarantee.
+def find_failure(simulated: SimulationResult) -> Failure | None:
+    """Return the most severe failure in a simulation, or None if there was no failure.
 
-    In this order: an invariant violation or an error in the core; a cluster that does not serve
-    after healing (no progress); a guarantee violated in the history; a final read without an
-    answer.
+    From most to least severe, the failures are: an invariant violation or an exception in the
+    protocol; a cluster that serves no requests after healing; a guarantee violated in the history;
+    and a final read that got no response.
     """
     broken = simulated.broken
     if broken is not None:
@@ -364,7 +399,7 @@ def judge(simulated: Simulated) -> Failure | None:
         (fault.kind == "wipe" and fault.effective) or (fault.kind == "replace" and alone)
         for fault in history.faults
     )
-    findings = {} if wiped else verdicts(history)
+    findings = {} if wiped else run_checks(history)
     for name, finding in findings.items():
         if finding.promised and finding.verdict is Verdict.VIOLATED:
             witness = finding.witnesses[0] if finding.witnesses else None
@@ -380,7 +415,7 @@ def judge(simulated: Simulated) -> Failure | None:
 
 
 class SeedResult(msgspec.Struct, frozen=True, array_like=True):
-    """The result of one seed on one side."""
+    """The result of simulating one fuzzer seed on one cluster: its failure, counts and coverage."""
 
     seed: Seed
     family: Family
@@ -391,37 +426,40 @@ class SeedResult(msgspec.Struct, frozen=True, array_like=True):
     acknowledged: int
     virtual_ns: int
     actions: int
-    covered: frozenset[Covered]
+    covered: frozenset[CoverageItem]
     exchanges: frozenset[int] = frozenset()  # older campaigns have none
     # Number of lost acknowledged writes; set only if the cluster makes no guarantee to check.
     lost: int | None = None
 
 
-def simulate_seed(raw: Mapping[str, Any], name: str, seed: Seed, family: Family) -> Simulated:
-    """Return the simulation of one seed on one side."""
-    return simulate(plan_of(raw, name, seed), family)
+def simulate_seed(
+    raw: Mapping[str, Any], name: str, seed: Seed, family: Family
+) -> SimulationResult:
+    """Simulate the random scenario of ``seed`` on the leader-based or the leaderless cluster."""
+    return simulate(plan_for_seed(raw, name, seed), family)
 
 
-def plan_of(raw: Mapping[str, Any], name: str, seed: Seed) -> Plan:
-    """Return the plan of the scenario that a seed draws."""
+def plan_for_seed(raw: Mapping[str, Any], name: str, seed: Seed) -> Plan:
+    """Generate the random scenario for ``seed``, and return its plan."""
     return read_scenario(draw_scenario(raw, name, seed), name, f"seed {seed}").plan
 
 
-def swarm(
+def run_seeds(
     raw: Mapping[str, Any],
     name: str,
     tasks: Iterable[Task],
     workers: Workers | None = None,
 ) -> Iterator[SeedResult]:
-    """Try each seed on its side, in this process without ``workers``; yield the results in order.
+    """Simulate and check each (seed, family) task, and yield the results in task order.
 
-    The caller may stop iterating at any time.
+    If ``workers`` is None, the simulations run in this process. The caller may stop iterating at
+    any time.
     """
     if workers is None:
         with open_workers(1, 1) as here:
-            yield from swarm(raw, name, tasks, here)
+            yield from run_seeds(raw, name, tasks, here)
         return
-    for _, result in in_order(workers, partial(_run_task, dict(raw), name), tasks):
+    for _, result in submit_in_order(workers, partial(_run_task, dict(raw), name), tasks):
         yield result.result()
 
 
@@ -430,25 +468,29 @@ def _run_task(raw: Mapping[str, Any], name: str, task: Task) -> SeedResult:
 
 
 def run_seed(raw: Mapping[str, Any], name: str, seed: Seed, family: Family) -> SeedResult:
-    """Try one seed on one side. KeyboardInterrupt propagates: half a run proves nothing."""
-    plan = plan_of(raw, name, seed)
-    exchanges = Exchanges()
+    """Simulate the random scenario of ``seed`` on one cluster, and check it for failures.
+
+    Raises KeyboardInterrupt if the simulation was interrupted, because a partial run proves
+    nothing.
+    """
+    plan = plan_for_seed(raw, name, seed)
+    exchanges = ExchangeCoverage()
     simulated = simulate(plan, family, traffic=exchanges)
     history = simulated.history
     if history.interrupted:
         raise KeyboardInterrupt
-    lost = len(lost_writes(View(history))) if history.promises.nothing else None
+    lost = len(lost_writes(View(history))) if history.promises.guarantees_nothing else None
     return SeedResult(
         seed=seed,
         family=family,
-        failure=judge(simulated),
+        failure=find_failure(simulated),
         faults=len(history.faults),
         effective_faults=sum(fault.effective for fault in history.faults),
         operations=len(history.operations),
         acknowledged=sum(operation.outcome is Outcome.OK for operation in history.operations),
         virtual_ns=simulated.end_ns,
         actions=simulated.actions,
-        covered=covered(plan, simulated),
+        covered=measure_coverage(plan, simulated),
         exchanges=frozenset(exchanges.seen),
         lost=lost,
     )

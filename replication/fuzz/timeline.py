@@ -1,4 +1,4 @@
-"""A text timeline of a simulation, for shrunk failures."""
+"""Formats the faults, node events and operations of a simulation as a text timeline."""
 
 from collections.abc import Iterator
 
@@ -7,9 +7,9 @@ from replication.history import History, NodeEvent, Operation, OperationKind, Ou
 from replication.protocol import MILLISECOND_NS
 from replication.wording import phrases
 
-Moment = tuple[int, str]
+TimelineEntry = tuple[int, str]
 
-_TOLD = {
+_ALWAYS_SHOWN_EVENTS = {
     *("log_truncated", "snapshot_taken", "snapshot_installed", "leadership_transfer"),
     *("siblings_created", "siblings_resolved", "version_dropped", "siblings_excessive"),
     *("read_repaired", "replica_synced", "tombstone_purged", "delete_undone"),
@@ -19,10 +19,10 @@ _TOLD = {
 }
 
 
-def story(history: History, failure: Failure | None) -> list[str]:
+def format_timeline(history: History, failure: Failure | None) -> list[str]:
     """Return one line per event, with times in milliseconds after the start of the load."""
     start_ns = history.load_start_ns
-    moments = [*_faults(history), *_events(history), *_operations(history)]
+    moments = [*_fault_entries(history), *_event_entries(history), *_operation_entries(history)]
     lines = [
         f"{(time_ns - start_ns) / MILLISECOND_NS:10.1f} ms  {text}"
         for time_ns, text in sorted(moments, key=lambda moment: moment[0])
@@ -37,7 +37,7 @@ def story(history: History, failure: Failure | None) -> list[str]:
     return lines
 
 
-def _faults(history: History) -> Iterator[Moment]:
+def _fault_entries(history: History) -> Iterator[TimelineEntry]:
     for fault in history.faults:
         evidence = "; ".join(fault.evidence)
         if fault.injected_ns is None:
@@ -48,14 +48,14 @@ def _faults(history: History) -> Iterator[Moment]:
             yield fault.healed_ns, f"fault {fault.number} is healed"
 
 
-def _events(history: History) -> Iterator[Moment]:
+def _event_entries(history: History) -> Iterator[TimelineEntry]:
     for event in history.events:
-        if _matters(event):
-            yield event.time_ns, f"{event.node} {phrases.event(event)}"
+        if _belongs_in_timeline(event):
+            yield event.time_ns, f"{event.node} {phrases.describe_event(event)}"
 
 
-def _matters(event: NodeEvent) -> bool:
-    """Return whether an event belongs in the timeline; those that change nothing do not."""
+def _belongs_in_timeline(event: NodeEvent) -> bool:
+    """Return whether a node event is significant enough to show in the timeline."""
     fields = event.fields
     match event.name:
         case "node_started":
@@ -72,23 +72,29 @@ def _matters(event: NodeEvent) -> bool:
             return not fields["held"]
         case "incarnation_learned":
             return bool(event.node == fields["peer"])
-    return event.name in _TOLD
+    return event.name in _ALWAYS_SHOWN_EVENTS
 
 
-def _operations(history: History) -> Iterator[Moment]:
+def _operation_entries(history: History) -> Iterator[TimelineEntry]:
     for operation in history.operations:
-        request = _asked(operation)
+        request = _describe_request(operation)
         if operation.complete_ns is None:
             yield operation.invoke_ns, f"{operation.client} asks to {request}; the run ends first"
             continue
         if operation.phase is Phase.FINAL and operation.outcome is Outcome.OK:
-            yield operation.complete_ns, f"final read: {operation.key} holds {_seen(operation)}"
+            yield (
+                operation.complete_ns,
+                f"final read: {operation.key} holds {_describe_read_result(operation)}",
+            )
             continue
         yield operation.invoke_ns, f"{operation.client} asks to {request}"
-        yield operation.complete_ns, f"{operation.client}: {_answered(operation)} ({request})"
+        yield (
+            operation.complete_ns,
+            f"{operation.client}: {_describe_response(operation)} ({request})",
+        )
 
 
-def _asked(operation: Operation) -> str:
+def _describe_request(operation: Operation) -> str:
     name = "" if operation.write_id is None else f" ({operation.write_id})"
     based = f", having read {', '.join(operation.based_on)}" if operation.based_on else ""
     match operation.kind:
@@ -104,15 +110,15 @@ def _asked(operation: Operation) -> str:
             return f"put {operation.key}{name}{based}"
 
 
-def _answered(operation: Operation) -> str:
+def _describe_response(operation: Operation) -> str:
     if operation.outcome is Outcome.OK:
-        result = "" if operation.kind.is_write else f": {_seen(operation)}"
+        result = "" if operation.kind.is_write else f": {_describe_read_result(operation)}"
         by = f", with the quorum {', '.join(operation.replicas)}" if operation.replicas else ""
         return f"ok from {operation.node}{by}{result}"
     return f"{operation.outcome.value} at {operation.node}: {operation.error}"
 
 
-def _seen(operation: Operation) -> str:
+def _describe_read_result(operation: Operation) -> str:
     if not operation.seen:
         return "nothing"
     return " and ".join(

@@ -1,4 +1,7 @@
-"""One-way delays of each leg of an operation, the input of PBS (``analysis.staleness``).
+"""Measures the one-way delay of each leg (stage) of a quorum operation.
+
+The delays are the input of the probabilistically bounded staleness model (PBS,
+``analysis.staleness``).
 
 Nodes send each other probes: small messages that only collect a timestamp at each stage. Both ends
 of a probe use one clock: the virtual clock of a simulation, or the machine's monotonic clock, which
@@ -23,8 +26,14 @@ Spans = Mapping[str, Sequence[tuple[int, int]]]  # leg -> (begin, end) of each d
 SAMPLES_MAX = 4_000  # per leg in a history
 
 
-def legs(probes: Iterable[peer_pb2.Probe], zero_ns: int = 0) -> dict[str, list[tuple[int, int]]]:
-    """Return (begin, end) of each leg of each probe, in nanoseconds after ``zero_ns``."""
+def probe_spans_by_leg(
+    probes: Iterable[peer_pb2.Probe], zero_ns: int = 0
+) -> dict[str, list[tuple[int, int]]]:
+    """Return the (begin, end) times that the probes measured, grouped by leg of an operation.
+
+    A leg is one stage of an operation, such as "write" or "acknowledgement". Times are in
+    nanoseconds after ``zero_ns``.
+    """
     spans: dict[str, list[tuple[int, int]]] = {}
     for probe in sorted(probes, key=lambda probe: probe.taken_ns):
         decided, left, sent, taken = probe.decided_ns, probe.left_ns, probe.sent_ns, probe.taken_ns
@@ -44,10 +53,11 @@ def legs(probes: Iterable[peer_pb2.Probe], zero_ns: int = 0) -> dict[str, list[t
 
 
 def fault_windows(history: History) -> list[tuple[int, int]]:
-    """Return (begin, end) of every fault; an unhealed one lasts to the end.
+    """Return the (begin, end) times of every injected fault, in nanoseconds.
 
-    The window of a link fault runs from the earliest moment at which a node may have applied it
-    until the last node reports its end. The interval used to assess the fault lies strictly inside.
+    A fault that was never healed lasts until ``history.heal_ns``. The window of a link fault runs
+    from the earliest moment at which a node may have applied the fault until the last node reports
+    its end. It is thus wider than the interval that is used to assess the fault.
     """
     injections = sorted(
         fault.injected_ns for fault in history.faults if fault.injected_ns is not None
@@ -65,10 +75,13 @@ def fault_windows(history: History) -> list[tuple[int, int]]:
     return windows
 
 
-def undisturbed(spans: Spans, windows: Sequence[tuple[float, float]]) -> dict[str, list[int]]:
-    """Return the delays by leg, without those that overlap ``windows``, evenly downsampled.
+def delays_outside_windows(
+    spans: Spans, windows: Sequence[tuple[float, float]]
+) -> dict[str, list[int]]:
+    """Return the durations of the spans that overlap none of ``windows``, in nanoseconds.
 
-    Legs without delays are omitted.
+    The result is keyed by leg (stage of an operation), and omits legs that have no span left. Long
+    lists are evenly downsampled to at most ``SAMPLES_MAX`` durations.
     """
     delays = {
         leg: [
@@ -85,6 +98,9 @@ def undisturbed(spans: Spans, windows: Sequence[tuple[float, float]]) -> dict[st
     }
 
 
-def quiet_times(history: History) -> list[tuple[float, float]]:
-    """Return the intervals to exclude from measurement: faults, and times outside the workload."""
+def excluded_windows(history: History) -> list[tuple[float, float]]:
+    """Return the time intervals in which message delays are not measured.
+
+    These are the faults, and the times before and after the workload.
+    """
     return [(-inf, history.load_start_ns), *fault_windows(history), (history.load_end_ns, inf)]

@@ -1,8 +1,8 @@
-"""The on-disk format of a history: two JSON Lines files in the folder of a side.
+"""The on-disk format of a history: two JSON Lines files in one folder per cluster.
 
-``history.jsonl`` has a header, then operations and faults in order of completion; ``events.jsonl``
-has the node events in time order, as plain values. Formats 1 (without guarantees) and 2 (without
-transactions) can be read as well.
+``history.jsonl`` has a header, then operations and faults in order of completion. ``events.jsonl``
+has the node events in time order, as plain values. The older formats 1 (without guarantees) and 2
+(without transactions) can be read as well.
 """
 
 import json
@@ -22,8 +22,8 @@ T = TypeVar("T")
 
 
 def write_history(history: History, folder: Path) -> None:
-    """Write ``history.jsonl`` and ``events.jsonl`` into ``folder``, which exists."""
-    _write_lines(folder / "history.jsonl", _records(history))
+    """Write ``history.jsonl`` and ``events.jsonl`` into the existing directory ``folder``."""
+    _write_lines(folder / "history.jsonl", _history_records(history))
     _write_lines(folder / "events.jsonl", history.events)
 
 
@@ -35,19 +35,19 @@ def _write_lines(path: Path, records: Iterable[object]) -> None:
             stream.write(text + "\n")
 
 
-def _records(history: History) -> Iterator[dict[str, Any]]:
+def _history_records(history: History) -> Iterator[dict[str, Any]]:
     header = {field.name: getattr(history, field.name) for field in fields(history)}
     for name in ("operations", "faults", "events"):
         del header[name]
     yield {"type": "header", "format": FORMAT, **header}
     for operation in history.operations:
-        yield {"type": "operation", **_compact(operation)}
+        yield {"type": "operation", **_without_defaults(operation)}
     for fault in history.faults:
         yield {"type": "fault", **msgspec.to_builtins(fault)}
 
 
-def _compact(operation: Operation) -> dict[str, Any]:
-    """Return an operation without the fields that are at their default."""
+def _without_defaults(operation: Operation) -> dict[str, Any]:
+    """Return an operation as a dict, omitting the fields that have their default value."""
     record = {}
     for field in fields(operation):
         value = getattr(operation, field.name)
@@ -71,17 +71,17 @@ def read_history(folder: Path) -> History:
     if header.get("type") != "header":
         raise ConfigError([f"{place}: expected the header of a history"])
     check_format(place, header.get("format"), FORMAT)
-    history = header_from(place, header)
+    history = parse_header(place, header)
     for place, record in lines:
         match record.get("type"):
             case "operation":
-                history.operations.append(operation_from(place, record))
+                history.operations.append(parse_operation(place, record))
             case "fault":
-                history.faults.append(_typed(place, record, FaultRecord))
+                history.faults.append(_convert_record(place, record, FaultRecord))
             case other:
                 raise ConfigError([f"{place}: type is {other!r}, expected operation or fault"])
     for place, record in _read_lines(folder / "events.jsonl"):
-        history.events.append(_typed(place, record, NodeEvent))
+        history.events.append(_convert_record(place, record, NodeEvent))
     return history
 
 
@@ -103,23 +103,30 @@ def _read_lines(path: Path) -> Iterator[tuple[str, dict[str, Any]]]:
         raise ConfigError([f"{path}: {error.strerror}"]) from None
 
 
-def _typed(place: str, record: dict[str, Any], kind: type[T]) -> T:
+def _convert_record(location: str, record: dict[str, Any], kind: type[T]) -> T:
     try:
         return msgspec.convert(record, kind)
     except msgspec.ValidationError as error:
-        raise ConfigError([f"{place}: {error}"]) from None
+        raise ConfigError([f"{location}: {error}"]) from None
 
 
-def header_from(place: str, record: dict[str, Any]) -> History:
-    """Return a history without operations, faults or events from its header record."""
+def parse_header(place: str, record: dict[str, Any]) -> History:
+    """Parse the header record of ``history.jsonl`` into a History.
+
+    The history has no operations, faults or events yet. ``place`` is the file and line to name in
+    error messages.
+    """
     if record.get("format") == 1:
         record["promises"] = msgspec.to_builtins(_promises_of_format_1(record))
-    return _typed(place, record, History)
+    return _convert_record(place, record, History)
 
 
-def operation_from(place: str, record: dict[str, Any]) -> Operation:
-    """Return the operation in one record of ``history.jsonl``."""
-    return _typed(place, {"complete_ns": None, **record}, Operation)
+def parse_operation(place: str, record: dict[str, Any]) -> Operation:
+    """Parse one operation record of ``history.jsonl``.
+
+    ``place`` is the file and line to name in error messages.
+    """
+    return _convert_record(place, {"complete_ns": None, **record}, Operation)
 
 
 def _promises_of_format_1(record: dict[str, Any]) -> Promises:

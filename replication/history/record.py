@@ -21,7 +21,7 @@ class OperationKind(StrEnum):
 
     @property
     def is_write(self) -> bool:
-        """Whether it can change the key."""
+        """Whether an operation of this kind can change the value of a key."""
         return self is not OperationKind.GET
 
 
@@ -93,18 +93,21 @@ class Operation:
 
     @property
     def is_preload(self) -> bool:
-        """Whether it belongs to the initial data load, which precedes ``load_start_ns``."""
+        """Whether this operation loads the initial data, before the workload starts."""
         return self.phase is Phase.WARMUP and self.client.startswith(PRELOAD_CLIENT_PREFIX)
 
     @property
     def live(self) -> list[SeenVersion]:
-        """The versions returned, without tombstones."""
+        """The versions that this read returned, excluding tombstones."""
         return [version for version in self.seen if not version.tombstone]
 
 
 @dataclass(slots=True)
 class NodeEvent:
-    """A state transition that a node reported; ``fields``: protos/replication/v1/event.proto."""
+    """An event that a node reported, such as a change of its role.
+
+    The keys of ``fields`` are defined in protos/replication/v1/event.proto.
+    """
 
     time_ns: int  # time of the event
     node: str  # node that reported the event
@@ -112,7 +115,7 @@ class NodeEvent:
     fields: dict[str, Any] = field(default_factory=dict)  # details, depending on the event type
 
     def number(self, name: str) -> int:
-        """Return an integer field; 0 if the node omitted it."""
+        """Return the event's field ``name`` as an integer, or 0 if the node omitted the field."""
         return int(self.fields.get(name) or 0)
 
 
@@ -169,7 +172,10 @@ class LinkTotals:
 
 @dataclass(slots=True)
 class LagSamples:
-    """Replication lags of acknowledged writes (``replication.runner.lag``); empty: not observed."""
+    """The replication lags of acknowledged writes, as measured by ``replication.runner.lag``.
+
+    Both lists are empty if the lag was not measured.
+    """
 
     complete_ns: list[int] = field(default_factory=list)  # lags of fully replicated writes
     censored_ns: list[int] = field(default_factory=list)  # other writes: time to the end of the run
@@ -205,7 +211,10 @@ WAITED_SHARE_MAX = 0.25
 
 @dataclass(slots=True)
 class MachineReport:
-    """CPU contention during the workload, as fractions of its duration; None: unknown."""
+    """How much the processes of a run had to compete for the CPU during the workload.
+
+    Each field is a fraction from 0 to 1, or None if it was not measured.
+    """
 
     nodes_waited_share: float | None = None  # mean CPU wait fraction of nodes; real databases: None
     driver_waited_share: float | None = None  # CPU wait fraction of the load driver and any proxy
@@ -213,7 +222,7 @@ class MachineReport:
 
     @property
     def too_busy(self) -> bool:
-        """Whether CPU contention makes the times, rates and percentages of this side invalid."""
+        """Whether CPU contention was so high that the measured times and rates are invalid."""
         waited = (self.nodes_waited_share or 0.0, self.driver_waited_share or 0.0)
         return max(waited) > WAITED_SHARE_MAX
 

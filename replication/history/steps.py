@@ -1,6 +1,7 @@
-"""The steps of a simulated run, recorded on demand, and the excerpt that a report shows.
+"""Data types for the recorded steps of a simulation, and for the traces that reports show.
 
-Texts may name a version by its write id between ``⟦`` and ``⟧``; reports show a coloured letter.
+A trace is a short excerpt of the steps. Its texts may refer to a version of a key by its write id
+between ``⟦`` and ``⟧``. Reports display such an id as a coloured letter.
 """
 
 from collections.abc import Sequence
@@ -18,7 +19,7 @@ class Message:
     left_ns: int
     body: Any
     arrivals: list[int] = field(default_factory=list)  # one time per delivery; empty: it was lost
-    told: bool = False  # whether it has left its sender
+    has_left: bool = False  # whether it has left its sender
     keys: Sequence[str] = ()  # of a client request
 
     @property
@@ -29,25 +30,31 @@ class Message:
 
 @dataclass(slots=True, eq=False)
 class Step:
-    """One call of a node's core."""
+    """One recorded call into a node's protocol state machine, with its input and outputs."""
 
     number: int
     at_ns: int
     node: str
-    took: Message | None = None
+    received: Message | None = None
     timers: tuple[str, ...] = ()  # timers that expired
-    starts: bool = False
+    is_startup: bool = False
     role: str = ""  # the node's new role: "leads term 2"
     sent: list[Message] = field(default_factory=list)  # to nodes
     answers: list[Message] = field(default_factory=list)  # to clients
-    holds: dict[tuple[str, str], tuple[str, ...]] = field(  # changes since the last sample
-        default_factory=dict  # (node, key) -> versions
+    version_changes: dict[tuple[str, str], tuple[str, ...]] = (
+        field(  # changes since the last sample
+            default_factory=dict  # (node, key) -> versions
+        )
     )
 
 
 @dataclass(slots=True)
 class Arrow:
-    """A message in a diagram. ``since`` and ``until`` are rows; None: earlier, or never."""
+    """A message, drawn as an arrow in a sequence diagram.
+
+    ``since`` is the row in which the message is sent, or None if that precedes the diagram.
+    ``until`` is the row in which it arrives, or None if it does not arrive in the diagram.
+    """
 
     sender: str
     receiver: str

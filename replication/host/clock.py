@@ -9,7 +9,7 @@ DRIFT_PPM_MAX = 200_000
 
 
 class NodeClock:
-    """A node's clocks. Use only on the event loop's thread."""
+    """A node's monotonic and wall clocks, with injected faults. Use on the event loop only."""
 
     __slots__ = ("_clock", "_is_accurate")
 
@@ -18,11 +18,11 @@ class NodeClock:
         self._is_accurate = True  # both clocks equal the machine's: the fast path
 
     def true_ns(self) -> int:
-        """Return the machine's monotonic time, which all nodes and the runner share."""
+        """Return the machine's monotonic time in ns, unaffected by injected clock faults."""
         return time.monotonic_ns()
 
     def now(self) -> Instant:
-        """Return the time as the core sees it."""
+        """Return the node's monotonic and wall-clock time, including injected clock faults."""
         if self._is_accurate:
             return Instant(time.monotonic_ns(), time.time_ns())
         true_ns = time.monotonic_ns()
@@ -30,24 +30,31 @@ class NodeClock:
         return Instant(shown.monotonic_ns, time.time_ns() + shown.wall_ns - true_ns)
 
     def wall_error_ns(self) -> int:
-        """Return how far the wall clock is ahead right now; negative if it is behind."""
+        """Return how many ns the node's wall clock is ahead of real time; negative if behind."""
         true_ns = time.monotonic_ns()
         return self._clock.instant(true_ns).wall_ns - true_ns
 
     def delay_ns(self, until_ns: int) -> int:
-        """Return the true time until the monotonic clock reads ``until_ns``; 0 if already past."""
-        return max(0, self._clock.when(until_ns) - time.monotonic_ns())
+        """Return how many real ns remain until the node's monotonic clock reads ``until_ns``.
 
-    def set(self, fault: ClockFault) -> None:
+        The clock may drift because of an injected fault. The result is 0 if that time has passed.
+        """
+        return max(0, self._clock.true_time_of(until_ns) - time.monotonic_ns())
+
+    def set_fault(self, fault: ClockFault) -> None:
         true_ns = time.monotonic_ns()
-        self._clock.set(true_ns, fault)
-        self._is_accurate = fault == ClockFault() and self._clock.local_ns(true_ns) == true_ns
+        self._clock.set_fault(true_ns, fault)
+        self._is_accurate = (
+            fault == ClockFault() and self._clock.monotonic_ns_at(true_ns) == true_ns
+        )
 
 
-def problems(fault: ClockFault) -> list[str]:
+def validate_clock_fault(fault: ClockFault) -> list[str]:
     errors = []
     if abs(fault.drift_ppm) > DRIFT_PPM_MAX:
-        errors.append(f"drift_ppm is {fault.drift_ppm}, expected at most {DRIFT_PPM_MAX}")
+        errors.append(
+            f"drift_ppm is {fault.drift_ppm}, expected -{DRIFT_PPM_MAX} to {DRIFT_PPM_MAX}"
+        )
     if fault.strobe_ns < 0:
-        errors.append("strobe must not be negative")
+        errors.append("the strobe interval of a clock fault must not be negative")
     return errors

@@ -7,7 +7,7 @@ How a launcher starts a node
     stdin   A pipe whose other end only the launcher holds. Its end of file stops the node, and on
             Linux so does the death of the *thread* that started the process (PR_SET_PDEATHSIG):
             start nodes from a thread that lives as long as they should.
-    stdout  One line once the node serves: ``READY n1 127.0.0.1:4001`` (see ``ready_line``).
+    stdout  One line once the node serves: ``READY n1 127.0.0.1:4001`` (see ``format_ready_line``).
             Nothing else is ever printed there.
     stderr  The node's log, one ``key=value`` line per transition. The launcher keeps it.
 
@@ -36,9 +36,12 @@ if TYPE_CHECKING:
 
 
 def build_settings(backend: "Backend", values: Mapping[str, Any], members: int) -> Any:
-    """Return a backend's frozen settings; raise ConfigError listing every problem."""
+    """Build and validate a backend's settings object for a cluster of ``members`` nodes.
+
+    Raises ConfigError that lists every problem.
+    """
     try:
-        settings = build(backend.settings_type, values, backend.name)
+        settings = build_dataclass(backend.settings_type, values, backend.name)
         problems = tuple(settings.problems(members))
     except ConfigError as error:
         problems = error.problems
@@ -47,26 +50,26 @@ def build_settings(backend: "Backend", values: Mapping[str, Any], members: int) 
     return settings
 
 
-def build(kind: Any, values: Mapping[str, Any], owner: str) -> Any:
+def build_dataclass(dataclass_type: Any, values: Mapping[str, Any], owner: str) -> Any:
     """Return a dataclass instance with these values; raise ConfigError listing every problem."""
-    hints = get_type_hints(kind)
-    known = {spec.name: spec for spec in fields(kind)}
+    hints = get_type_hints(dataclass_type)
+    known = {spec.name: spec for spec in fields(dataclass_type)}
     problems = [f"{name} is not a setting of {owner}" for name in sorted(values.keys() - known)]
     resolved: dict[str, Any] = {}
     for name, spec in known.items():
         if name in values:
             try:
-                resolved[name] = _resolve(hints[name], values[name])
+                resolved[name] = _coerce_value(hints[name], values[name])
             except ValueError as error:
                 problems.append(f"{name}: {error}")
         elif spec.default is MISSING and spec.default_factory is MISSING:
             problems.append(f"{name} is missing")
     if problems:
         raise ConfigError(problems)
-    return kind(**resolved)
+    return dataclass_type(**resolved)
 
 
-def _resolve(hint: Any, value: Any) -> Any:
+def _coerce_value(hint: Any, value: Any) -> Any:
     """Return ``value`` as the field's type; raise ValueError if it has another type."""
     hints = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
     kinds = [get_origin(member) or member for member in hints]
@@ -96,11 +99,11 @@ MESSAGE_BYTES_MAX = 32 * 1024 * 1024
 
 CONFIG_FILE = "config.json"
 STORE_FILE = "store.log"
-MADE_FILE = "store.made"  # marker next to the store: records that a store was created
+STORE_MARKER_FILE = "store.made"  # marker next to the store: records that a store was created
 EVENTS_FILE = "events.jsonl"
 PROGRESS_FILE = "progress.jsonl"
 
-ZYGOTE_MESSAGE_MAX = 256  # bytes of one message between a launcher and the fork server
+FORK_MESSAGE_BYTES_MAX = 256  # bytes of one message between a launcher and the fork server
 
 SYNC_ALWAYS = "always"  # a write is synced to disk before any dependent effect is performed
 SYNC_OFF = "off"  # it is only handed to the operating system: survives kill -9, not power loss
@@ -127,17 +130,17 @@ class NodeConfig:
 
     @property
     def members(self) -> tuple[str, ...]:
-        """Return the initial members, sorted by name."""
+        """The names of the cluster's initial members (all nodes except spares), sorted."""
         return tuple(sorted(name for name in self.addresses if name not in self.spares))
 
     @property
     def peer_address(self) -> tuple[str, int]:
         """Return host and port on which this node listens to its peers."""
-        return host_and_port(self.address)[0], host_and_port(self.addresses[self.node])[1]
+        return split_address(self.address)[0], split_address(self.addresses[self.node])[1]
 
     @property
     def peers(self) -> tuple[str, ...]:
-        """Return all other nodes, in order of name."""
+        """The names of all other nodes, including spares, sorted."""
         return tuple(sorted(name for name in self.addresses if name != self.node))
 
     def to_json(self) -> str:
@@ -151,8 +154,8 @@ class NodeConfig:
         except ValueError as error:
             raise ConfigError([f"invalid JSON: {error}"]) from None
         if not isinstance(values, dict):
-            raise ConfigError([f"expected an object, got {type(values).__name__}"])
-        config: NodeConfig = build(cls, values, "a node")
+            raise ConfigError([f"the file must contain a JSON object, got {type(values).__name__}"])
+        config: NodeConfig = build_dataclass(cls, values, "a node")
         problems = list(config.problems())
         if problems:
             raise ConfigError(problems)
@@ -170,22 +173,22 @@ class NodeConfig:
         if self.sync not in (SYNC_ALWAYS, SYNC_OFF):
             yield f"sync is {self.sync!r}, expected {SYNC_ALWAYS!r} or {SYNC_OFF!r}"
         if not self.secret:
-            yield "secret is empty"
+            yield "secret is empty, expected the cluster's shared secret"
         if ":" not in self.backend:
             yield f"backend is {self.backend!r}, expected package.module:attribute"
 
 
-def host_and_port(address: str) -> tuple[str, int]:
+def split_address(address: str) -> tuple[str, int]:
     host, _, port = address.rpartition(":")
     return host.strip("[]"), int(port)
 
 
-def ready_line(node: str, address: str) -> str:
+def format_ready_line(node: str, address: str) -> str:
     """Return the line, with its newline, that a node prints once it serves at ``address``."""
     return f"{_READY} {node} {address}\n"
 
 
 def parse_ready_line(line: str) -> tuple[str, str] | None:
-    """Return the node and the address of a readiness line; None when it is something else."""
+    """Parse a node's ``READY`` line into (node, address); return None for any other line."""
     parts = line.split()
     return (parts[1], parts[2]) if len(parts) == 3 and parts[0] == _READY else None

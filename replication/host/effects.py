@@ -20,87 +20,99 @@ from replication.protocol import Effect, Observe, Persist, Reply, Send
 if TYPE_CHECKING:
     from replication.host.node import HostNode
 
-InLine: TypeAlias = Send | Reply | Observe | Callable[[], None]
+QueuedEffect: TypeAlias = Send | Reply | Observe | Callable[[], None]
 
 
-class Performer:
-    """Performs the effects of one core, on the thread that owns the core."""
+class EffectExecutor:
+    """Sends a core's messages, replies and events once the preceding writes are durable.
 
-    def __init__(self, store: Store, outlet: "HostNode", syncer: "DiskThread | None") -> None:
-        """Released effects go to the node. Without a disk thread, writes count as durable."""
+    All methods run on the thread that owns the core.
+    """
+
+    def __init__(self, store: Store, node: "HostNode", disk_thread: "DiskThread | None") -> None:
+        """Create an executor that writes to ``store`` and passes other effects to ``node``.
+
+        If ``disk_thread`` is None, writes count as durable without waiting for a disk sync.
+        """
         self._store = store
-        self._outlet = outlet
-        self._syncer = syncer
-        self._appended = 0  # the last batch handed to the store
-        self._durable = 0  # the last batch that counts as durable
+        self._node = node
+        self._disk_thread = disk_thread
+        self._appended_batch = 0  # the last batch handed to the store
+        self._durable_batch = 0  # the last batch that counts as durable
         # Queued effects, each with the number of the batch it waits for.
-        self._waiting: deque[tuple[int, InLine]] = deque()
+        self._queued_effects: deque[tuple[int, QueuedEffect]] = deque()
         self._syncing = False
         self._sync_begin_ns = 0
         self.last_sync = (0, 0)  # when it began and ended, on the monotonic clock
         self.persists = 0
 
     def perform(self, effects: Sequence[Effect]) -> None:
-        """Perform the effects that need not wait and queue the rest; ``commit`` must follow."""
+        """Perform ``effects`` in order, queueing those that follow a write not yet durable.
+
+        The caller must call ``commit`` afterwards to start the disk sync.
+        """
         for effect in effects:
             if isinstance(effect, Persist):
-                self._appended = self._store.append(effect.writes)
+                self._appended_batch = self._store.append(effect.writes)
                 self.persists += 1
                 continue
             if isinstance(effect, Observe):
                 # Timestamp the core's decision, however long the event is then queued.
                 effect.event.monotonic_ns = monotonic_ns()
-            if self._appended > self._durable:
-                self._waiting.append((self._appended, effect))
+            if self._appended_batch > self._durable_batch:
+                self._queued_effects.append((self._appended_batch, effect))
             else:
-                self._leave(effect)
+                self._dispatch(effect)
 
-    def after_writes(self, call: Callable[[], None]) -> None:
-        """Run ``call`` once all writes appended so far are durable, in order with the effects."""
-        if self._appended > self._durable:
-            self._waiting.append((self._appended, call))
+    def call_when_durable(self, call: Callable[[], None]) -> None:
+        """Run ``call`` once all writes so far are durable, after the effects queued before it."""
+        if self._appended_batch > self._durable_batch:
+            self._queued_effects.append((self._appended_batch, call))
         else:
             call()
 
     def commit(self) -> None:
-        """Start a sync of the newly appended batches, unless one is already in flight."""
-        if self._appended == self._durable:
+        """Start a disk sync of the writes appended since the last one, unless one is running."""
+        if self._appended_batch == self._durable_batch:
             return
-        if self._syncer is None:
+        if self._disk_thread is None:
             self._sync_begin_ns = monotonic_ns()
-            self.synced(self._store.sync())
+            self.on_synced(self._store.sync())
         elif not self._syncing:
             self._syncing = True
             self._sync_begin_ns = monotonic_ns()
-            self._syncer.request()
+            self._disk_thread.request_sync()
 
-    def synced(self, sequence: int) -> None:
-        """Release the effects that waited for batches up to ``sequence``; sync newer batches."""
+    def on_synced(self, sequence: int) -> None:
+        """Perform the effects that waited for the completed sync, then start the next sync.
+
+        ``sequence`` is the number of the last write batch that is now durable.
+        """
         self._syncing = False
-        self._durable = sequence
+        self._durable_batch = sequence
         self.last_sync = self._sync_begin_ns, monotonic_ns()
-        waiting = self._waiting
+        waiting = self._queued_effects
         while waiting and waiting[0][0] <= sequence:
-            self._leave(waiting.popleft()[1])
+            self._dispatch(waiting.popleft()[1])
         self.commit()
 
     @property
-    def waiting(self) -> int:
-        """Return how many effects wait for a sync."""
-        return len(self._waiting)
+    def queued_count(self) -> int:
+        """The number of effects that are waiting for a disk sync."""
+        return len(self._queued_effects)
 
     @property
-    def idle(self) -> bool:
-        """Return whether everything is durable and nothing waits."""
-        return self._appended == self._durable and not self._waiting
+    def is_idle(self) -> bool:
+        """Whether all writes are durable and no effect is waiting for a disk sync."""
+        return self._appended_batch == self._durable_batch and not self._queued_effects
 
-    def _leave(self, effect: InLine) -> None:
+    def _dispatch(self, effect: QueuedEffect) -> None:
         if isinstance(effect, Reply):
-            self._outlet.reply(effect)
+            self._node.reply(effect)
         elif isinstance(effect, Send):
-            self._outlet.send(effect)
+            self._node.send(effect)
         elif isinstance(effect, Observe):
-            self._outlet.observe(effect)
+            self._node.observe(effect)
         else:
             effect()
 
@@ -111,32 +123,35 @@ _COMPACT = object()
 
 
 class DiskThread:
-    """The one thread that waits for the disk: syncs on request, compacts in between."""
+    """A background thread that syncs the store on request and compacts it between syncs."""
 
     def __init__(
         self,
         store: Store,
         loop: asyncio.AbstractEventLoop,
-        synced: Callable[[int], None],
-        failed: Callable[[BaseException], None],
+        on_synced: Callable[[int], None],
+        on_error: Callable[[BaseException], None],
     ) -> None:
         """Start the thread; both callbacks run on ``loop``."""
         self._store = store
         self._loop = loop
-        self._synced = synced
-        self._failed = failed
+        self._on_synced = on_synced
+        self._on_error = on_error
         self._requests: SimpleQueue[object] = SimpleQueue()
         self.syncs = 0
         self.compactions = 0
         self._thread = Thread(target=self._run, name="disk", daemon=True)
         self._thread.start()
 
-    def request(self) -> None:
-        """Sync everything appended so far, then run the callback. One request at a time."""
+    def request_sync(self) -> None:
+        """Ask the thread to sync all appended writes and then call ``on_synced``.
+
+        Only one request may be outstanding at a time.
+        """
         self._requests.put(_SYNC)
 
-    def compact(self) -> None:
-        """Finish the compaction that the store has begun; syncs take priority."""
+    def request_compaction(self) -> None:
+        """Ask the thread to finish the compaction that the store has begun. Syncs go first."""
         self._requests.put(_COMPACT)
 
     def stop(self) -> None:
@@ -161,6 +176,6 @@ class DiskThread:
                 else:
                     sequence = self._store.sync()
                     self.syncs += 1
-                    self._loop.call_soon_threadsafe(self._synced, sequence)
+                    self._loop.call_soon_threadsafe(self._on_synced, sequence)
         except Exception as error:
-            self._loop.call_soon_threadsafe(self._failed, error)
+            self._loop.call_soon_threadsafe(self._on_error, error)

@@ -28,7 +28,7 @@ import socket
 import sys
 from pathlib import Path
 
-from replication.host.config import CONFIG_FILE, EXIT_BUG, EXIT_OK, ZYGOTE_MESSAGE_MAX
+from replication.host.config import CONFIG_FILE, EXIT_BUG, EXIT_OK, FORK_MESSAGE_BYTES_MAX
 from replication.host.parent_watch import die_with_launcher
 from replication.host.pidfd import open_pidfd
 
@@ -36,10 +36,10 @@ _PR_SET_NAME = 15
 
 
 def main(descriptor: int, backend: str, folder: Path) -> None:
-    """Serve the launcher until it closes the socket."""
+    """Fork a node for each request on the socket ``descriptor``, until it is closed."""
     die_with_launcher()
     launcher = socket.socket(fileno=descriptor)
-    _import_all(backend)
+    _preload_modules(backend)
     nodes: dict[int, int] = {}  # pidfd -> process id
     events = select.poll()
     events.register(launcher, select.POLLIN)
@@ -47,18 +47,18 @@ def main(descriptor: int, backend: str, folder: Path) -> None:
         for ready, _ in events.poll():
             if ready != descriptor:
                 events.unregister(ready)
-                _tell(launcher, b"ended %d %d" % _reap(nodes, ready))
+                _send_to_launcher(launcher, b"ended %d %d" % _reap_node(nodes, ready))
                 continue
-            node, streams = _listen(launcher)
+            node, streams = _receive_request(launcher)
             if not node:
-                _end(nodes)
+                _kill_nodes(nodes)
                 return
-            if pidfd := _fork(launcher, nodes, folder / node / CONFIG_FILE, streams):
+            if pidfd := _fork_node(launcher, nodes, folder / node / CONFIG_FILE, streams):
                 events.register(pidfd, select.POLLIN)
 
 
-def _import_all(backend: str) -> None:
-    """Import everything that a node needs, and hide it from the garbage collector."""
+def _preload_modules(backend: str) -> None:
+    """Import a node's modules before forking, and exempt them from garbage collection."""
     from replication.backends.registry import load_backend
     from replication.host import main as _main  # noqa: F401
     from replication.host import process as _process  # noqa: F401
@@ -70,25 +70,27 @@ def _import_all(backend: str) -> None:
     gc.freeze()
 
 
-def _fork(launcher: socket.socket, nodes: dict[int, int], config: Path, streams: list[int]) -> int:
+def _fork_node(
+    launcher: socket.socket, nodes: dict[int, int], config: Path, streams: list[int]
+) -> int:
     """Fork a node, reply to the launcher, and return the node's pidfd; 0 on failure."""
     try:
         pid = os.fork()
         if pid == 0:
-            _be_node(launcher, nodes, config, streams)
+            _run_node_in_child(launcher, nodes, config, streams)
         pidfd = open_pidfd(pid)
     except OSError as error:
-        _tell(launcher, b"refused " + str(error).encode())
+        _send_to_launcher(launcher, b"refused " + str(error).encode())
         return 0
     finally:
         for stream in streams:
             os.close(stream)
     nodes[pidfd] = pid
-    _tell(launcher, b"forked %d" % pid, pidfd)
+    _send_to_launcher(launcher, b"forked %d" % pid, pidfd)
     return pidfd
 
 
-def _be_node(
+def _run_node_in_child(
     launcher: socket.socket, nodes: dict[int, int], config: Path, streams: list[int]
 ) -> None:
     """Run the node in the forked child; never returns."""
@@ -108,22 +110,25 @@ def _be_node(
         os._exit(EXIT_BUG)
 
 
-def _listen(launcher: socket.socket) -> tuple[str, list[int]]:
-    """Return the requested node's name and streams; the name is empty if the launcher is gone."""
+def _receive_request(launcher: socket.socket) -> tuple[str, list[int]]:
+    """Read the launcher's next request; return the node name and its stdio descriptors.
+
+    The name is empty if the launcher has closed the socket.
+    """
     try:
-        request, streams, _, _ = socket.recv_fds(launcher, ZYGOTE_MESSAGE_MAX, 3)
+        request, streams, _, _ = socket.recv_fds(launcher, FORK_MESSAGE_BYTES_MAX, 3)
     except OSError:
         return "", []
     return request.decode(), streams
 
 
-def _tell(launcher: socket.socket, words: bytes, *descriptors: int) -> None:
+def _send_to_launcher(launcher: socket.socket, message: bytes, *descriptors: int) -> None:
     # If the launcher has disconnected, the next poll detects it.
     with contextlib.suppress(OSError):
-        socket.send_fds(launcher, [words], descriptors)
+        socket.send_fds(launcher, [message], descriptors)
 
 
-def _reap(nodes: dict[int, int], pidfd: int) -> tuple[int, int]:
+def _reap_node(nodes: dict[int, int], pidfd: int) -> tuple[int, int]:
     """Reap a node that has ended; return its process id and exit code."""
     pid = nodes.pop(pidfd)
     os.close(pidfd)
@@ -131,11 +136,11 @@ def _reap(nodes: dict[int, int], pidfd: int) -> tuple[int, int]:
     return pid, os.waitstatus_to_exitcode(status)
 
 
-def _end(nodes: dict[int, int]) -> None:
+def _kill_nodes(nodes: dict[int, int]) -> None:
     for pid in nodes.values():
         os.kill(pid, signal.SIGKILL)
     for pidfd in list(nodes):
-        _reap(nodes, pidfd)
+        _reap_node(nodes, pidfd)
 
 
 if __name__ == "__main__":

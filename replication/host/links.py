@@ -1,4 +1,6 @@
-"""Peer connections: one frame is in flight, and messages queued meanwhile form the next.
+"""TCP links between nodes, which send messages in batches (frames).
+
+Each link has one frame in flight. Messages queued meanwhile form the next frame.
 
 ``protos/replication/v1/peer.proto`` defines the wire format.
 
@@ -21,9 +23,9 @@ from typing import TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from replication.host.config import MESSAGE_BYTES_MAX, host_and_port
-from replication.host.effects import Performer
-from replication.node.link_faults import Fault, Gate
+from replication.host.config import MESSAGE_BYTES_MAX, split_address
+from replication.host.effects import EffectExecutor
+from replication.node.link_faults import LinkFaultInjector, MessageFault
 from replication.v1 import control_pb2, peer_pb2
 
 log = logging.getLogger("replication.host")
@@ -37,23 +39,28 @@ PROBE_INTERVAL_S = 0.02  # mean interval between a node's probes
 RETRY_SECONDS = 0.08  # between attempts to connect
 CONNECT_TIMEOUT_SECONDS = 1.0
 STALL_SECONDS = 0.5  # without an answer for this long the peer counts as unreachable
-VANISHED_MS = 20_000  # TCP_USER_TIMEOUT: reconnect if the peer's machine is silent this long
+TCP_USER_TIMEOUT_MS = (
+    20_000  # TCP_USER_TIMEOUT: reconnect if the peer's machine is silent this long
+)
 
 _T = TypeVar("_T")
-Receive = Callable[[str, Message], None]  # called with the sender and its message
+MessageHandler = Callable[[str, Message], None]  # called with the sender and its message
 
 
-class _Connection(asyncio.Protocol):
+class _FramedConnection(asyncio.Protocol):
     """One end of a connection: splits the byte stream into length-prefixed frames."""
 
     transport: asyncio.Transport
 
-    def __init__(self, take: Callable[[bytes], None]) -> None:
-        """The callback gets each frame, and raises DecodeError or ConnectionError to disconnect."""
-        self.take = take
-        self.bytes_max = HELLO_BYTES_MAX  # of a frame
+    def __init__(self, on_frame: Callable[[bytes], None]) -> None:
+        """Create a connection that passes each received frame to ``on_frame``.
+
+        ``on_frame`` may raise DecodeError or ConnectionError to end the connection.
+        """
+        self.on_frame = on_frame
+        self.frame_bytes_max = HELLO_BYTES_MAX  # of a frame
         self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # the reason
-        self._data = bytearray()
+        self._buffer = bytearray()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = transport  # type: ignore[assignment]  # uvloop's is no asyncio subclass
@@ -62,18 +69,18 @@ class _Connection(asyncio.Protocol):
         self.end(str(error or "the peer closed the connection"))
 
     def data_received(self, data: bytes) -> None:
-        self._data += data
+        self._buffer += data
         try:
-            while len(self._data) >= 4 and not self.ended.done():
-                size = int.from_bytes(self._data[:4], "big")
-                if size > self.bytes_max:
-                    reason = f"frame of {size} bytes exceeds the limit of {self.bytes_max}"
+            while len(self._buffer) >= 4 and not self.ended.done():
+                size = int.from_bytes(self._buffer[:4], "big")
+                if size > self.frame_bytes_max:
+                    reason = f"frame of {size} bytes exceeds the limit of {self.frame_bytes_max}"
                     raise ConnectionError(reason)
-                if len(self._data) < 4 + size:
+                if len(self._buffer) < 4 + size:
                     break
-                frame = bytes(self._data[4 : 4 + size])
-                del self._data[: 4 + size]
-                self.take(frame)
+                frame = bytes(self._buffer[4 : 4 + size])
+                del self._buffer[: 4 + size]
+                self.on_frame(frame)
         except DecodeError:
             self.end("cannot decode the message for this backend")
         except ConnectionError as error:
@@ -88,37 +95,37 @@ class _Connection(asyncio.Protocol):
             self.ended.set_result(reason)
 
 
-class Incoming(_Connection):
-    """An inbound connection: checks the peer's secret, then passes its frames to its link."""
+class InboundConnection(_FramedConnection):
+    """A connection from a peer: checks the cluster secret, then delivers the peer's messages."""
 
     def __init__(self, links: Mapping[str, "Link"], secret: str) -> None:
-        super().__init__(self._take_hello)
+        super().__init__(self._on_hello)
         self._links = links
         self._secret = secret.encode()
         loop = asyncio.get_running_loop()
-        self._hurry = loop.call_later(HELLO_SECONDS, self.end, "handshake timed out")
+        self._hello_timer = loop.call_later(HELLO_SECONDS, self.end, "handshake timed out")
 
-    def _take_hello(self, frame: bytes) -> None:
+    def _on_hello(self, frame: bytes) -> None:
         hello = peer_pb2.Hello.FromString(frame)
         if not hmac.compare_digest(hello.secret.encode(), self._secret):
             raise ConnectionError("wrong cluster secret")
         if hello.sender not in self._links:
             raise ConnectionError(f"{hello.sender!r} is not a peer of this node")
         self._link = self._links[hello.sender]
-        self._hurry.cancel()
-        self._link.called(self)
-        self.take = self._take_batch
-        self.bytes_max = MESSAGE_BYTES_MAX
+        self._hello_timer.cancel()
+        self._link.set_inbound_connection(self)
+        self.on_frame = self._on_batch
+        self.frame_bytes_max = MESSAGE_BYTES_MAX
         self.write(b"")
 
-    def _take_batch(self, frame: bytes) -> None:
+    def _on_batch(self, frame: bytes) -> None:
         batch = peer_pb2.Batch.FromString(frame)
-        self._link.take(batch.messages, batch.probes)
+        self._link.deliver_inbound(batch.messages, batch.probes)
         self.write(b"")
 
     def end(self, reason: str) -> None:
         """Send the reason to the peer, if it is still connected, and close the connection."""
-        self._hurry.cancel()
+        self._hello_timer.cancel()
         super().end(reason)
         if not self.transport.is_closing():
             self.write(reason.encode())
@@ -137,26 +144,29 @@ class Link:
         rng: Random,
         parse: Callable[[bytes], Message],
     ) -> None:
-        """Make the link; ``start`` connects it. ``parse`` raises DecodeError."""
+        """Create the link from ``node`` to ``peer``; ``start`` connects it later.
+
+        ``parse`` decodes a received message, and raises DecodeError if it is malformed.
+        """
         self.peer = peer
         self.connected = False  # the peer accepts messages, as far as this node knows
         self._hello = peer_pb2.Hello(sender=node, secret=secret)
         self._address = address
         self._parse = parse
-        self._receive: Receive = lambda _sender, _message: None
+        self._receive: MessageHandler = lambda _sender, _message: None
         self.probes: deque[peer_pb2.Probe] = deque(maxlen=PROBES_MAX)  # the latest received
-        self.outbound = Gate(rng)
-        self.inbound = Gate(rng)
+        self.outbound = LinkFaultInjector(rng)
+        self.inbound = LinkFaultInjector(rng)
         self._queue: list[bytes] = []
         self._queued_bytes = 0
-        self._own_probes: list[peer_pb2.Probe] = []  # go with the next frame
-        self._wanted = asyncio.Event()  # set once there is something to send
-        self._incoming: Incoming | None = None
-        self._outgoing: _Connection | None = None
-        self._frame: list[bytes] = []  # sent and not yet acknowledged
-        self._free = False  # the peer has acknowledged every frame
-        self._patience: asyncio.TimerHandle | None = None  # acknowledgement timeout
-        self._planned = False  # the next frame is scheduled
+        self._queued_probes: list[peer_pb2.Probe] = []  # go with the next frame
+        self._has_output = asyncio.Event()  # set once there is something to send
+        self._incoming: InboundConnection | None = None
+        self._outgoing: _FramedConnection | None = None
+        self._unacked_frame: list[bytes] = []  # sent and not yet acknowledged
+        self._can_send = False  # the peer has acknowledged every frame
+        self._ack_timer: asyncio.TimerHandle | None = None  # acknowledgement timeout
+        self._is_frame_scheduled = False  # the next frame is scheduled
         self._unreachable = False  # messages are dropped at once
         self._task: asyncio.Task[None] | None = None
         self.messages_sent = 0
@@ -166,19 +176,26 @@ class Link:
         self.queue_dropped = 0
 
     def start(
-        self, receive: Receive, failed: Callable[[BaseException], None], *, at_once: bool = True
+        self,
+        receive: MessageHandler,
+        on_error: Callable[[BaseException], None],
+        *,
+        connect_now: bool = True,
     ) -> None:
-        """Connect now or on the first message, and stay connected until ``stop``.
+        """Start the task that connects to the peer and reconnects until ``stop`` is called.
 
-        ``receive`` gets the peer's messages; the other callback gets any unexpected error.
+        Unless ``connect_now`` is set, it connects only when the first message is sent. ``receive``
+        gets the peer's messages, and ``on_error`` gets any unexpected exception.
         """
         self._receive = receive
 
         def ended(task: asyncio.Task[None]) -> None:
             if not task.cancelled() and (error := task.exception()) is not None:
-                failed(error)
+                on_error(error)
 
-        self._task = asyncio.create_task(self._run(at_once), name=f"link to {self.peer}")
+        self._task = asyncio.create_task(
+            self._maintain_connection(connect_now), name=f"link to {self.peer}"
+        )
         self._task.add_done_callback(ended)
 
     async def stop(self) -> None:
@@ -189,44 +206,52 @@ class Link:
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
 
-    def called(self, incoming: Incoming) -> None:
+    def set_inbound_connection(self, incoming: InboundConnection) -> None:
         """Register the peer's new inbound connection and abort its previous one."""
         if self._incoming is not None:
             self._incoming.transport.abort()
         self._incoming = incoming
 
     def send(self, message: bytes) -> None:
-        """Queue a message for the next frame, or drop it. Never blocks."""
+        """Queue a message for the peer without blocking.
+
+        The message is dropped if the peer is unreachable, the queue is full, or a fault loses it.
+        """
         if self.outbound.fault is None:
             self._enqueue(message)
         else:
-            _pass(self.outbound, self._enqueue, message, len(message))
+            _apply_link_fault(self.outbound, self._enqueue, message, len(message))
 
     def send_probe(self, probe: peer_pb2.Probe) -> None:
-        """Send a probe with the next frame, after the link's fixed delay (between regions)."""
+        """Queue a latency probe for the peer, after the link's simulated delay, if any."""
         distance_ns = 0 if self.outbound.fault is None else self.outbound.fault.delay_ns
         if distance_ns:
             asyncio.get_running_loop().call_later(distance_ns / 1e9, self._enqueue_probe, probe)
         else:
             self._enqueue_probe(probe)
 
-    def take(self, messages: Iterable[bytes], probes: Iterable[peer_pb2.Probe] = ()) -> None:
-        """Deliver the peer's messages, subject to the inbound fault.
+    def deliver_inbound(
+        self, messages: Iterable[bytes], probes: Iterable[peer_pb2.Probe] = ()
+    ) -> None:
+        """Parse the peer's messages and deliver them to the node, applying any link fault.
 
-        Raises DecodeError on a message that is not this backend's; earlier ones stay delivered.
+        Raises DecodeError for a message that the backend cannot parse. The messages before it have
+        then been delivered already.
         """
         for probe in probes:
             # Timestamp the probe after the callbacks already queued on the event loop.
-            asyncio.get_running_loop().call_soon(self._probed, probe)
+            asyncio.get_running_loop().call_soon(self._record_probe, probe)
         for data in messages:
             message = self._parse(data)
             self.messages_received += 1
             if self.inbound.fault is None:
                 self._receive(self.peer, message)
             else:
-                _pass(self.inbound, partial(self._receive, self.peer), message, len(data))
+                _apply_link_fault(
+                    self.inbound, partial(self._receive, self.peer), message, len(data)
+                )
 
-    def set_faults(self, outbound: Fault | None, inbound: Fault | None) -> None:
+    def set_faults(self, outbound: MessageFault | None, inbound: MessageFault | None) -> None:
         """Replace the link's faults, from the next message on; None means no fault.
 
         A partition (total outbound loss) also drops the messages queued for the next frame.
@@ -236,7 +261,7 @@ class Link:
         self.inbound.fault = inbound
         if outbound is not None and outbound.loss >= 1:
             self.outbound.dropped += len(self._queue)
-            self._clear()
+            self._clear_queues()
 
     def status(self) -> control_pb2.LinkStatus:
         """Return the state of the link, and its counters since the node started."""
@@ -262,26 +287,26 @@ class Link:
             return
         self._queue.append(message)
         self._queued_bytes += len(message)
-        self._plan_frame()
+        self._schedule_frame()
 
     def _enqueue_probe(self, probe: peer_pb2.Probe) -> None:
         if not self._unreachable:
-            self._own_probes.append(probe)
-            self._plan_frame()
+            self._queued_probes.append(probe)
+            self._schedule_frame()
 
-    def _plan_frame(self) -> None:
-        """Send a frame after this turn, or when the previous frame is acknowledged."""
-        self._wanted.set()
-        if self._free and not self._planned:
-            self._planned = True
+    def _schedule_frame(self) -> None:
+        """Schedule sending the queued messages, once the previous frame is acknowledged."""
+        self._has_output.set()
+        if self._can_send and not self._is_frame_scheduled:
+            self._is_frame_scheduled = True
             asyncio.get_running_loop().call_soon(self._send_frame)
 
-    def _clear(self) -> None:
+    def _clear_queues(self) -> None:
         self._queue.clear()
-        self._own_probes.clear()
+        self._queued_probes.clear()
         self._queued_bytes = 0
 
-    def _next_frame(self) -> list[bytes]:
+    def _dequeue_frame(self) -> list[bytes]:
         """Dequeue the messages of the next frame; empty if the frame carries only probes."""
         if self._queued_bytes <= FRAME_BYTES:
             frame = self._queue
@@ -297,89 +322,95 @@ class Link:
             self._queued_bytes -= size
         return frame
 
-    async def _run(self, at_once: bool) -> None:
-        if not at_once:
-            await self._wanted.wait()
+    async def _maintain_connection(self, connect_now: bool) -> None:
+        if not connect_now:
+            await self._has_output.wait()
         loop = asyncio.get_running_loop()
         while True:
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
                     transport, self._outgoing = await loop.create_connection(
-                        partial(_Connection, self._take_answer), *host_and_port(self._address)
+                        partial(_FramedConnection, self._on_ack), *split_address(self._address)
                     )
                 transport.get_extra_info("socket").setsockopt(
-                    socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, VANISHED_MS
+                    socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, TCP_USER_TIMEOUT_MS
                 )
             except OSError as error:
-                self._lost(str(error) or "connection timed out")
+                self._on_connection_lost(str(error) or "connection timed out")
             else:
                 try:
                     # A connection alone proves nothing: the kernel accepts it for a process that is
                     # stopped.
-                    self._ask(self._hello)
-                    self._lost(await self._outgoing.ended)
+                    self._write_and_expect_ack(self._hello)
+                    self._on_connection_lost(await self._outgoing.ended)
                 finally:
                     transport.abort()
             await asyncio.sleep(RETRY_SECONDS)
 
-    def _ask(self, frame: Message) -> None:
+    def _write_and_expect_ack(self, frame: Message) -> None:
         assert self._outgoing is not None
-        self._free = False
+        self._can_send = False
         loop = asyncio.get_running_loop()
-        self._patience = loop.call_later(STALL_SECONDS, self._leave, "stalled", "no answer")
+        self._ack_timer = loop.call_later(
+            STALL_SECONDS, self._mark_unreachable, "stalled", "no answer"
+        )
         self._outgoing.write(frame.SerializeToString())
 
     def _send_frame(self) -> None:
-        self._planned = False
-        if self._free and (self._queue or self._own_probes):
-            self._frame = self._next_frame()
-            probes, self._own_probes = self._own_probes, []
+        self._is_frame_scheduled = False
+        if self._can_send and (self._queue or self._queued_probes):
+            self._unacked_frame = self._dequeue_frame()
+            probes, self._queued_probes = self._queued_probes, []
             for probe in probes:
                 probe.sent_ns = time.monotonic_ns()
-            self._ask(peer_pb2.Batch(messages=self._frame, probes=probes))
+            self._write_and_expect_ack(peer_pb2.Batch(messages=self._unacked_frame, probes=probes))
 
-    def _take_answer(self, refusal: bytes) -> None:
-        """Handle the peer's reply to the hello or the last frame: empty, or an error message."""
+    def _on_ack(self, refusal: bytes) -> None:
+        """Handle the peer's acknowledgement of the handshake or the last frame.
+
+        ``refusal`` is empty on success. Otherwise it is the peer's error message, and
+        ConnectionError is raised.
+        """
         if refusal:
             raise ConnectionError(refusal.decode(errors="replace"))
-        assert self._patience is not None
-        self._patience.cancel()
-        if self._frame:
+        assert self._ack_timer is not None
+        self._ack_timer.cancel()
+        if self._unacked_frame:
             self.frames_sent += 1
-            self.messages_sent += len(self._frame)
-            self.bytes_sent += sum(map(len, self._frame))
-            self._frame = []
+            self.messages_sent += len(self._unacked_frame)
+            self.bytes_sent += sum(map(len, self._unacked_frame))
+            self._unacked_frame = []
         if self._unreachable:
             log.info("link=up peer=%s", self.peer)
         self._unreachable = False
-        self.connected = self._free = True
+        self.connected = self._can_send = True
         self._send_frame()
 
-    def _probed(self, probe: peer_pb2.Probe) -> None:
+    def _record_probe(self, probe: peer_pb2.Probe) -> None:
         probe.taken_ns = time.monotonic_ns()
         self.probes.append(probe)
 
-    def _lost(self, reason: str) -> None:
-        if self._patience is not None:
-            self._patience.cancel()
-        self._free = False
-        self.queue_dropped += len(self._frame)
-        self._frame = []
-        self._leave("down", reason)
+    def _on_connection_lost(self, reason: str) -> None:
+        if self._ack_timer is not None:
+            self._ack_timer.cancel()
+        self._can_send = False
+        self.queue_dropped += len(self._unacked_frame)
+        self._unacked_frame = []
+        self._mark_unreachable("down", reason)
 
-    def _leave(self, state: str, reason: str) -> None:
-        """Drop messages from now on, until the peer answers."""
+    def _mark_unreachable(self, state: str, reason: str) -> None:
+        """Mark the peer as unreachable, and drop all messages to it until it answers again."""
         if not self._unreachable:
             log.info("link=%s peer=%s detail=%r", state, self.peer, reason)
         self._unreachable = True
         self.connected = False
         # Queued messages would be stale by then.
         self.queue_dropped += len(self._queue)
-        self._clear()
+        self._clear_queues()
 
 
-async def send_probes(performer: Performer, links: Sequence[Link]) -> None:
-    """Send probes to random peers until cancelled (see ``replication.history.delays``).
+async def send_probes(executor: EffectExecutor, links: Sequence[Link]) -> None:
+    """Send latency probes to random peers until cancelled (``replication.history.delays``).
 
     A probe waits wherever a core's message would: for unsynced writes, for its frame, on the
     connection, and for the receiver's event loop. So measuring these delays costs nothing per
@@ -388,31 +419,35 @@ async def send_probes(performer: Performer, links: Sequence[Link]) -> None:
     rng = Random()
     while links:
         await asyncio.sleep(rng.uniform(0, 2 * PROBE_INTERVAL_S))
-        begin_ns, end_ns = performer.last_sync
+        begin_ns, end_ns = executor.last_sync
         probe = peer_pb2.Probe(
             decided_ns=time.monotonic_ns(), sync_begin_ns=begin_ns, sync_end_ns=end_ns
         )
-        performer.after_writes(partial(_send, rng.choice(links), probe))
+        executor.call_when_durable(partial(_send_probe, rng.choice(links), probe))
 
 
-def _send(link: Link, probe: peer_pb2.Probe) -> None:
+def _send_probe(link: Link, probe: peer_pb2.Probe) -> None:
     probe.left_ns = time.monotonic_ns()
     link.send_probe(probe)
 
 
-def _pass(gate: Gate, accept: Callable[[_T], None], message: _T, size: int) -> None:
-    """Apply a link fault: deliver each surviving copy, now or at its due time."""
+def _apply_link_fault(
+    injector: LinkFaultInjector, deliver: Callable[[_T], None], message: _T, size: int
+) -> None:
+    """Pass ``message`` to ``deliver`` as the link's fault dictates: late, twice or never."""
     now_ns = time.monotonic_ns()  # the clock of the loop
-    for delay_ns in gate.delays_ns(size, now_ns):
+    for delay_ns in injector.delays_ns(size, now_ns):
         if delay_ns == 0:
-            accept(message)
+            deliver(message)
         else:
-            gate.in_flight += 1
+            injector.in_flight += 1
             # Reuse the same clock reading, so that throttled messages stay in order.
             due_s = (now_ns + delay_ns) / 1e9
-            asyncio.get_running_loop().call_at(due_s, _arrive, gate, accept, message)
+            asyncio.get_running_loop().call_at(due_s, _deliver_delayed, injector, deliver, message)
 
 
-def _arrive(gate: Gate, accept: Callable[[_T], None], message: _T) -> None:
-    gate.in_flight -= 1
-    accept(message)
+def _deliver_delayed(
+    injector: LinkFaultInjector, deliver: Callable[[_T], None], message: _T
+) -> None:
+    injector.in_flight -= 1
+    deliver(message)

@@ -19,7 +19,7 @@ from replication.host.config import (
     EXIT_OK,
     EXIT_SYSTEM,
     NodeConfig,
-    ready_line,
+    format_ready_line,
 )
 from replication.host.parent_watch import die_with_launcher, watch_stdin
 
@@ -27,7 +27,7 @@ log = logging.getLogger("replication.host")
 
 
 def main(config_path: str) -> int:
-    """Run the node that the file describes until it is stopped; return its exit code."""
+    """Run the node configured in ``config_path`` until it stops; return the exit code."""
     try:
         config = NodeConfig.from_json(Path(config_path).read_text())
     except (OSError, ConfigError) as error:
@@ -38,7 +38,7 @@ def main(config_path: str) -> int:
         die_with_launcher()
         return uvloop.run(_serve(config))
     except Exception as error:
-        return _log_end(error)
+        return _log_exit_reason(error)
 
 
 async def _serve(config: NodeConfig) -> int:
@@ -57,22 +57,22 @@ async def _serve(config: NodeConfig) -> int:
     watch_stdin(loop, lambda: request_stop("the launcher is gone"))
     process = HostProcess(config)
     await process.start()
-    _spare_the_collector()
+    _tune_garbage_collector()
     failed = process.node.failed
     if not failed.done():
-        sys.stdout.write(ready_line(config.node, config.address))
+        sys.stdout.write(format_ready_line(config.node, config.address))
         sys.stdout.flush()
     await asyncio.wait((stop_reason, failed), return_when=asyncio.FIRST_COMPLETED)
     if failed.done():
-        code = _log_end(failed.result())
+        code = _log_exit_reason(failed.result())
         await process.stop(f"failed: {failed.result()!r}")
         return code
     await process.stop(stop_reason.result())
     # Something may have gone wrong while stopping, the last sync for instance.
-    return _log_end(failed.result()) if failed.done() else EXIT_OK
+    return _log_exit_reason(failed.result()) if failed.done() else EXIT_OK
 
 
-def _spare_the_collector() -> None:
+def _tune_garbage_collector() -> None:
     """Keep the garbage collector from repeatedly scanning all of a node's data.
 
     A node's data is freed by reference counting; only library garbage has cycles, and it is
@@ -83,7 +83,7 @@ def _spare_the_collector() -> None:
     gc.set_threshold(2_000, 5, 1_000)
 
 
-def _log_end(error: BaseException) -> int:
+def _log_exit_reason(error: BaseException) -> int:
     """Log why the node exits, with a traceback if unexpected; return the exit code."""
     match error:
         case ConfigError():
@@ -116,7 +116,7 @@ def _log_to_stderr(node: str) -> None:
 
 
 def run_and_exit(config_path: str) -> None:
-    """Run the node and end the process at once."""
+    """Run the node until it stops, then exit the process without interpreter cleanup."""
     code = main(config_path)
     sys.stdout.flush()
     sys.stderr.flush()

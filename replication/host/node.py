@@ -1,4 +1,6 @@
-"""The event loop of a node: the only code that calls the core, one batch of inputs per turn.
+"""The event loop of a node process, which feeds inputs to the protocol core in batches.
+
+Processing one batch is called a turn. No other code calls the core.
 
 Inputs (peer messages, client operations) wait in a bounded inbox until the next turn, which
 processes all of them. Peers and clients have separate bounds, so that a flood of operations cannot
@@ -16,11 +18,11 @@ from google.protobuf.message import Message
 
 from replication.errors import OperationError, Overloaded
 from replication.host.clock import NodeClock
-from replication.host.effects import DiskThread, Performer
+from replication.host.effects import DiskThread, EffectExecutor
 from replication.host.links import Link
 from replication.host.progress import ProgressLog
 from replication.host.store import Store
-from replication.node.admission import refusal
+from replication.node.admission import check_admission
 from replication.node.events import event_record
 from replication.protocol import (
     Core,
@@ -42,10 +44,10 @@ REQUESTS_MAX = 8192  # accepted and not yet answered; bounds memory (admission b
 # Limit on peer messages waiting for the next turn plus effects waiting for the disk; beyond it
 # messages are dropped. Effects count because a stalled disk would otherwise exhaust memory.
 MESSAGES_MAX = 16384
-CHECK_SECONDS = 0.2  # between checks of the status and of the store's size
+STATUS_POLL_SECONDS = 0.2  # between checks of the status and of the store's size
 
 # State transitions of the node. Per-key events go to the history, not to the log.
-_LOGGED = frozenset(
+_LOGGED_EVENTS = frozenset(
     (
         *("node_started", "role_changed", "log_truncated", "peer_suspected", "peer_trusted"),
         *("link_faults_changed", "node_stopping"),
@@ -69,9 +71,9 @@ class EventLog:
         self._fd = os.open(path, flags, 0o644)
 
     def add(self, event: event_pb2.Event) -> tuple[str, dict[str, Any]]:
-        """Append an event that already has its timestamp; return its name and fields.
+        """Write a timestamped event to the log file; return the event's name and fields.
 
-        Once this returns, kill -9 does not lose it.
+        Once this method returns, the event survives even if the process is killed.
         """
         name, fields = event_record(event)
         record = {"t": event.monotonic_ns, "node": self._node, "event": name, **fields}
@@ -83,15 +85,18 @@ class EventLog:
         os.close(self._fd)
 
 
-class AnswerSink(Protocol):
+class ResultSink(Protocol):
     """Receives the result of an operation."""
 
     def complete(self, token: int, result: Response | OperationError) -> None:
-        """Handle the result; ``token`` is the value passed to ``submit``."""
+        """Receive an operation's result. ``token`` is the value given to ``HostNode.submit``."""
 
 
 class HostNode:
-    """Runs one core: inbox, turns, timer, effects. Everything happens on one event loop."""
+    """Drives one protocol core: queues its inputs, runs its timer and performs its effects.
+
+    Everything happens on one event loop.
+    """
 
     def __init__(
         self,
@@ -100,10 +105,10 @@ class HostNode:
         links: dict[NodeId, Link],
         events: EventLog,
         *,
-        synced: bool,
+        sync_writes: bool,
         progress: ProgressLog | None = None,
     ) -> None:
-        """Take a core that was not started yet; ``start`` must be called on a running loop."""
+        """Wrap a core that has not been started yet. Requires a running event loop."""
         self.core = core  # read-only for other classes
         self.store = store
         self.links = links
@@ -113,9 +118,9 @@ class HostNode:
         self._loop = asyncio.get_running_loop()
         self._messages: list[tuple[NodeId, Message]] = []
         self._submitted: list[tuple[RequestId, Request, int]] = []  # with the start of the wait
-        self._sinks: dict[RequestId, tuple[AnswerSink, int]] = {}
+        self._sinks: dict[RequestId, tuple[ResultSink, int]] = {}
         self._next_id: RequestId = 1
-        self._turn_due = False
+        self._is_turn_scheduled = False
         self._dropping = False  # messages were dropped since the disk was last idle
         self._halted = False
         self._timer: asyncio.TimerHandle | None = None
@@ -128,44 +133,46 @@ class HostNode:
         self.serving = False
         self.serving_changed = asyncio.Event()
         self.inbox_refused = 0
-        self.disk = DiskThread(store, self._loop, self._synced, self.fail)
-        self.performer = Performer(store, self, self.disk if synced else None)
+        self.disk = DiskThread(store, self._loop, self._on_synced, self.fail)
+        self.executor = EffectExecutor(store, self, self.disk if sync_writes else None)
 
     @property
     def inbox_length(self) -> int:
-        """Return how many inputs wait for the next turn."""
+        """The number of peer messages and client operations waiting to be passed to the core."""
         return len(self._messages) + len(self._submitted)
 
     @property
     def in_flight(self) -> int:
-        """Return how many operations are accepted and not yet answered."""
+        """The number of client operations that were accepted and are not answered yet."""
         return len(self._sinks)
 
     def start(self, started: event_pb2.Event) -> None:
         """Start the core from the stored state; ``started`` is this process's first event."""
         try:
-            self.performer.perform([Observe(started)])
-            self.performer.perform(self.core.start(self.clock.now(), self.store))
+            self.executor.perform([Observe(started)])
+            self.executor.perform(self.core.start(self.clock.now(), self.store))
             self._end_turn()
-            self._check_regularly()
+            self._poll_status_and_compaction()
         except Exception as error:
             self.fail(error)
 
     def now_ns(self) -> int:
-        """Return the monotonic time that deadlines are counted from."""
+        """Return the node's monotonic time in ns, the clock on which deadlines are given."""
         return self.clock.now().monotonic_ns
 
     def submit(
         self,
-        sink: AnswerSink,
+        sink: ResultSink,
         token: int,
         body: RequestBody,
         deadline_ns: int,
         since_ns: int | None = None,
     ) -> None:
-        """Queue a validated operation for the next turn; raise Overloaded if full or stopping.
+        """Queue a validated client operation for the core; ``sink`` gets its result later.
 
-        ``since_ns`` is the time the client sent it, if known; its queueing delay starts then.
+        Raises Overloaded if too many operations are in flight or the node is stopping. ``since_ns``
+        is the time at which the client sent the operation, if known. Its queueing delay counts from
+        then.
         """
         if len(self._sinks) >= REQUESTS_MAX or self._stopping:
             self.inbox_refused += 1
@@ -177,57 +184,60 @@ class HostNode:
         self._sinks[request_id] = (sink, token)
         since_ns = self.now_ns() if since_ns is None else since_ns
         self._submitted.append((request_id, Request(body, deadline_ns), since_ns))
-        if not self._turn_due:
-            self._turn_due = True
-            self._loop.call_soon(self._turn)
+        if not self._is_turn_scheduled:
+            self._is_turn_scheduled = True
+            self._loop.call_soon(self._run_turn)
 
     def receive(self, sender: NodeId, message: Message) -> None:
-        """Queue a peer's message for the next turn, or drop it if the inbox is full."""
-        if len(self._messages) + self.performer.waiting >= MESSAGES_MAX:
+        """Queue a peer's message for the core, or drop it if the inbox is full."""
+        if len(self._messages) + self.executor.queued_count >= MESSAGES_MAX:
             if not self._dropping:
                 self._dropping = True
-                log.warning("inbox=full waiting_for_disk=%d", self.performer.waiting)
+                log.warning("inbox=full waiting_for_disk=%d", self.executor.queued_count)
             return
         self._messages.append((sender, message))
-        if not self._turn_due:
-            self._turn_due = True
-            self._loop.call_soon(self._turn)
+        if not self._is_turn_scheduled:
+            self._is_turn_scheduled = True
+            self._loop.call_soon(self._run_turn)
 
     def perform(self, effects: list[Effect]) -> None:
-        """Perform effects of a hosted core, which acts outside of turns."""
+        """Perform effects that a core produced on its own, outside of a call from this node.
+
+        Only cores of hosted backends (``HostedCore``) do that.
+        """
         if self._halted:
             return
         try:
-            self.performer.perform(effects)
-            self.performer.commit()
+            self.executor.perform(effects)
+            self.executor.commit()
         except Exception as error:
             self.fail(error)
 
-    async def drained(self) -> None:
-        """Wait until every accepted operation is answered; ``stop_accepting`` comes first."""
+    async def wait_until_drained(self) -> None:
+        """Wait until all accepted operations are answered. Call ``stop_accepting`` first."""
         if self._sinks:
             await self._drained
 
-    def tell_stopping(self, reason: str) -> None:
-        """Record the last event. It waits for no sync: it says nothing about the data."""
+    def record_stopping_event(self, reason: str) -> None:
+        """Log the ``node_stopping`` event at once, without waiting for pending disk syncs."""
         stopping = event_pb2.NodeStopping(reason=reason)
         event = event_pb2.Event(monotonic_ns=self.clock.true_ns(), node_stopping=stopping)
         self.observe(Observe(event))
 
-    def clock_changed(self) -> None:
+    def on_clock_changed(self) -> None:
         """Re-arm the timer after a change of the clock's rate."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
         if not self._halted:
-            self._arm()
+            self._arm_timer()
 
     def stop_accepting(self) -> None:
-        """Refuse operations from now on; those in flight go on."""
+        """Refuse new operations from now on, but let those in flight finish."""
         self._stopping = True
 
     def fail(self, error: BaseException) -> None:
-        """Halt the node after an error; the owner of the process waits for ``failed``."""
+        """Halt the node because of ``error``, and report it through the ``failed`` future."""
         if not self.failed.done():
             self.failed.set_result(error)
         self.halt()
@@ -238,7 +248,7 @@ class HostNode:
         self.disk.stop()
 
     def halt(self) -> None:
-        """Stop at once, as if the power were gone."""
+        """Stop processing inputs, timers and completed syncs at once, as in a power loss."""
         self._stopping = True
         self._halted = True
         if self._timer is not None:
@@ -246,13 +256,13 @@ class HostNode:
 
     # ---- turns -----------------------------------------------------------------------------
 
-    def _turn(self) -> None:
-        """Pass all queued inputs to the core, then flush it, then commit."""
+    def _run_turn(self) -> None:
+        """Pass all queued messages and operations to the core, and perform its effects."""
         if self._halted:
             return
-        self._turn_due = False
-        self._dropping = self._dropping and self.performer.waiting > 0
-        core, perform, now = self.core, self.performer.perform, self.clock.now
+        self._is_turn_scheduled = False
+        self._dropping = self._dropping and self.executor.queued_count > 0
+        core, perform, now = self.core, self.executor.perform, self.clock.now
         messages, self._messages = self._messages, []
         submitted, self._submitted = self._submitted, []
         try:
@@ -260,7 +270,7 @@ class HostNode:
                 perform(core.receive(now(), sender, message))
             for request_id, request, since_ns in submitted:
                 instant = now()
-                refused = refusal(
+                refused = check_admission(
                     instant.monotonic_ns - since_ns, request.deadline_ns - instant.monotonic_ns
                 )
                 if refused is None:
@@ -272,7 +282,7 @@ class HostNode:
         except Exception as error:
             self.fail(error)
 
-    def _wake(self) -> None:
+    def _on_timer(self) -> None:
         self._timer = None
         if self._halted:
             return
@@ -280,22 +290,22 @@ class HostNode:
             now = self.clock.now()
             wake_at = self.core.wake_at()
             if wake_at is not None and wake_at <= now.monotonic_ns:
-                self.performer.perform(self.core.wake(now))
+                self.executor.perform(self.core.wake(now))
             self._end_turn()
         except Exception as error:
             self.fail(error)
 
     def _end_turn(self) -> None:
-        self.performer.perform(self.core.flush(self.clock.now()))
-        self.performer.commit()
+        self.executor.perform(self.core.flush(self.clock.now()))
+        self.executor.commit()
         if self._progress is not None:
-            self._progress.end_turn(self.performer)
-        self._arm()
+            self._progress.end_turn(self.executor)
+        self._arm_timer()
         if self._status_due:
             self._check_status()
 
-    def _arm(self) -> None:
-        """Make sure a timer fires by the core's wake-up time. An earlier timer stays armed."""
+    def _arm_timer(self) -> None:
+        """Set the timer to the core's next wake-up time, unless it already fires earlier."""
         wake_at = self.core.wake_at()
         if wake_at is None or (self._timer is not None and self._timer_ns <= wake_at):
             return
@@ -304,13 +314,13 @@ class HostNode:
         self._timer_ns = wake_at
         # Event loops round to whole milliseconds: round up, or the timer would spin until due.
         delay_ms = self.clock.delay_ns(wake_at) // 1_000_000 + 1
-        self._timer = self._loop.call_later(delay_ms / 1000, self._wake)
+        self._timer = self._loop.call_later(delay_ms / 1000, self._on_timer)
 
-    def _synced(self, sequence: int) -> None:
+    def _on_synced(self, sequence: int) -> None:
         if self._halted:
             return
         try:
-            self.performer.synced(sequence)
+            self.executor.on_synced(sequence)
             if self._status_due:
                 self._check_status()
         except Exception as error:
@@ -324,7 +334,7 @@ class HostNode:
             log.info("serving=%s", str(serving).lower())
             self.serving_changed.set()
 
-    def _check_regularly(self) -> None:
+    def _poll_status_and_compaction(self) -> None:
         if self._halted:
             return
         try:
@@ -332,15 +342,15 @@ class HostNode:
             self._check_status()
             if self.store.compaction_due:
                 self.store.begin_compaction()
-                self.disk.compact()
+                self.disk.request_compaction()
         except Exception as error:
             self.fail(error)
-        self._loop.call_later(CHECK_SECONDS, self._check_regularly)
+        self._loop.call_later(STATUS_POLL_SECONDS, self._poll_status_and_compaction)
 
     # ---- called by the effect executor -----------------------------------------------------
 
     def send(self, effect: Send) -> None:
-        """Hand a message to its link. The same message to several peers is serialised once.
+        """Send a core's message to a peer. A message for several peers is serialised once.
 
         A message to a member without a known address is dropped, as if the link were down.
         """
@@ -364,6 +374,6 @@ class HostNode:
     def observe(self, effect: Observe) -> None:
         name, fields = self._events.add(effect.event)
         self._status_due = True
-        if name in _LOGGED:
+        if name in _LOGGED_EVENTS:
             details = " ".join(f"{field}={value}" for field, value in fields.items())
             log.info("event=%s %s", name, details)

@@ -30,7 +30,7 @@ def die_with_launcher() -> None:
         os.kill(os.getpid(), signal.SIGKILL)
 
 
-def watch_stdin(loop: asyncio.AbstractEventLoop, ended: Callable[[], None]) -> None:
+def watch_stdin(loop: asyncio.AbstractEventLoop, on_eof: Callable[[], None]) -> None:
     """Run the callback once when stdin, a pipe from the launcher, reaches end of file.
 
     Raises ConfigError if stdin is not a pipe: the launcher's exit would go unnoticed.
@@ -43,6 +43,6 @@ def watch_stdin(loop: asyncio.AbstractEventLoop, ended: Callable[[], None]) -> N
     def readable() -> None:
         if not os.read(descriptor, 4096):
             loop.remove_reader(descriptor)
-            ended()
+            on_eof()
 
     loop.add_reader(descriptor, readable)

@@ -8,21 +8,21 @@ import ctypes
 import os
 
 # System call numbers, the same on all architectures that Python is built for.
-_SEND_SIGNAL = 424
-_OPEN = 434
+_SYS_PIDFD_SEND_SIGNAL = 424
+_SYS_PIDFD_OPEN = 434
 
 
 def open_pidfd(pid: int) -> int:
-    """Return a pidfd of a process; it becomes readable when the process has exited."""
-    return _call(_OPEN, pid, 0)
+    """Return a file descriptor for process ``pid`` that becomes readable when it exits."""
+    return _syscall(_SYS_PIDFD_OPEN, pid, 0)
 
 
 def send_signal(pidfd: int, number: int) -> None:
     """Send a signal to a process; raise ProcessLookupError if that has ended."""
-    _call(_SEND_SIGNAL, pidfd, number, 0, 0)
+    _syscall(_SYS_PIDFD_SEND_SIGNAL, pidfd, number, 0, 0)
 
 
-def _call(number: int, *arguments: int) -> int:
+def _syscall(number: int, *arguments: int) -> int:
     libc = ctypes.CDLL(None, use_errno=True)
     result = int(libc.syscall(*map(ctypes.c_long, (number, *arguments))))
     if result < 0:

@@ -23,23 +23,28 @@ from replication.host.config import (
     SYNC_ALWAYS,
     NodeConfig,
     build_settings,
-    host_and_port,
+    split_address,
 )
-from replication.host.links import Incoming, Link, send_probes
+from replication.host.links import InboundConnection, Link, send_probes
 from replication.host.node import EventLog, HostNode
 from replication.host.progress import ProgressLog
 from replication.host.server import LazyReflection, make_server
-from replication.host.services import Answer, ControlService, Edge, StorageService
+from replication.host.services import (
+    AuthAndErrorInterceptor,
+    ControlService,
+    StorageService,
+    UnaryResultSink,
+)
 from replication.host.store import Store
-from replication.node.progress import progress_of
-from replication.protocol import HostedCore, Membership, check
+from replication.node.progress import get_progress_reporter
+from replication.protocol import HostedCore, Membership, validate_request
 from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2_grpc
 
 log = logging.getLogger("replication.host")
 
 STOP_GRACE_SECONDS = 0.25  # for in-flight operations to finish at shutdown
-HAND_OVER_SECONDS = 0.1  # for a leader to transfer leadership at shutdown
-ANSWERS_LEAVE_SECONDS = 0.005  # for the last answers to be written to their connections
+LEADERSHIP_TRANSFER_SECONDS = 0.1  # for a leader to transfer leadership at shutdown
+RESPONSE_FLUSH_SECONDS = 0.005  # for the last answers to be written to their connections
 
 STORAGE_SERVICE = "replication.v1.StorageService"
 _SERVICES = (STORAGE_SERVICE, "replication.v1.ControlService", "grpc.health.v1.Health")
@@ -53,7 +58,7 @@ _SERVER_OPTIONS = (
 
 
 class HostProcess:
-    """Everything that one node process runs, on one event loop."""
+    """The parts of one node process: store, protocol core, peer links and gRPC server."""
 
     def __init__(self, config: NodeConfig) -> None:
         """Open the store and make the core, without starting anything.
@@ -69,7 +74,7 @@ class HostProcess:
         assert backend.message_type is not None, "the backend must declare its message type"
         settings = build_settings(backend, config.settings, len(config.members))
         promises = backend.promises(settings, len(config.members))
-        check_request = partial(check, backend, promises)
+        check_request = partial(validate_request, backend, promises)
         membership = Membership(config.node, config.members)
         core = backend.create(membership, settings, Random(f"{config.seed}/{config.node}"))
         folder = Path(config.folder)
@@ -83,16 +88,21 @@ class HostProcess:
             peer: Link(config.node, peer, config.addresses[peer], config.secret, fault_rng, parse)
             for peer in config.peers
         }
-        progress = progress_of(core) if config.progress else None
+        progress = get_progress_reporter(core) if config.progress else None
         self._progress = None if progress is None else ProgressLog(folder / PROGRESS_FILE, progress)
         self.node = HostNode(
-            core, self._store, self._links, self._events, synced=synced, progress=self._progress
+            core,
+            self._store,
+            self._links,
+            self._events,
+            sync_writes=synced,
+            progress=self._progress,
         )
         if backend.hosted:
             hosted: HostedCore = core  # type: ignore[assignment]
             hosted.attach(folder, self.node.perform)
         self._tasks: list[asyncio.Task[None]] = []  # background tasks, cancelled at shutdown
-        self._server = make_server([Edge(config.secret)], _SERVER_OPTIONS)
+        self._server = make_server([AuthAndErrorInterceptor(config.secret)], _SERVER_OPTIONS)
         storage_pb2_grpc.add_StorageServiceServicer_to_server(
             StorageService(self.node, check_request), self._server
         )
@@ -104,22 +114,27 @@ class HostProcess:
         self._server.add_generic_rpc_handlers((LazyReflection(_SERVICES),))
 
     async def start(self) -> None:
-        """Serve, then start the core. Raises ConfigError when an address is taken."""
+        """Open the node's ports, start the core and begin serving clients and peers.
+
+        Raises ConfigError if an address is already in use.
+        """
         address, peer_address = self._config.address, self._config.peer_address
-        for endpoint in (host_and_port(address), peer_address):
-            _refuse_taken(*endpoint)
+        for endpoint in (split_address(address), peer_address):
+            _ensure_address_free(*endpoint)
         try:
             self._server.add_insecure_port(address)
             self._listener = await asyncio.get_running_loop().create_server(
-                partial(Incoming, self._links, self._config.secret),
+                partial(InboundConnection, self._links, self._config.secret),
                 *peer_address,
                 reuse_port=True,
                 start_serving=False,
             )
         except (OSError, RuntimeError) as error:
-            raise ConfigError([f"cannot listen: {error}"]) from None
+            raise ConfigError(
+                [f"the node cannot listen on its client or peer address: {error}"]
+            ) from None
         await self._set_serving(False)
-        self._tasks.append(asyncio.create_task(self._keep_health()))
+        self._tasks.append(asyncio.create_task(self._update_health_status()))
         started = event_pb2.NodeStarted(
             pid=os.getpid(),
             recovered_records=self._store.recovered_records,
@@ -131,20 +146,20 @@ class HostProcess:
         for peer, link in self._links.items():
             # A spare node may start late or never, so its links connect on demand.
             at_once = self._config.node in members and peer in members
-            link.start(self.node.receive, self.node.fail, at_once=at_once)
+            link.start(self.node.receive, self.node.fail, connect_now=at_once)
         if self._config.probes:
-            probing = send_probes(self.node.performer, [*self._links.values()])
+            probing = send_probes(self.node.executor, [*self._links.values()])
             self._tasks.append(asyncio.create_task(probing))
         await self._listener.start_serving()
         await self._server.start()
 
     @property
     def connected(self) -> bool:
-        """Return whether this node's links to all members are connected."""
+        """Whether this node's links to all initial cluster members are connected."""
         members = self._config.members
         return all(link.connected for peer, link in self._links.items() if peer in members)
 
-    async def _keep_health(self) -> None:
+    async def _update_health_status(self) -> None:
         while True:
             await self.node.serving_changed.wait()
             self.node.serving_changed.clear()
@@ -154,38 +169,38 @@ class HostProcess:
         status = HealthCheckResponse.SERVING if serving else HealthCheckResponse.NOT_SERVING
         await self._health.set(STORAGE_SERVICE, status)
 
-    async def _hand_over(self) -> None:
+    async def _transfer_leadership(self) -> None:
         """Transfer leadership if this node leads, so its shutdown costs no election timeout.
 
         A core without leadership transfer, or without a successor, refuses; shutdown continues.
         """
         if self.node.core.status().role != event_pb2.ROLE_LEADER:
             return
-        answer = Answer()
+        answer = UnaryResultSink()
         request = control_pb2.CommandRequest(transfer_leadership=control_pb2.TransferLeadership())
-        deadline_ns = self.node.now_ns() + int(HAND_OVER_SECONDS * 1e9)
+        deadline_ns = self.node.now_ns() + int(LEADERSHIP_TRANSFER_SECONDS * 1e9)
         with contextlib.suppress(OperationError, TimeoutError):
-            async with asyncio.timeout(HAND_OVER_SECONDS):
+            async with asyncio.timeout(LEADERSHIP_TRANSFER_SECONDS):
                 self.node.submit(answer, 0, request, deadline_ns)
                 await answer.future
 
     async def stop(self, reason: str) -> None:
-        """Refuse new operations, give those in flight a moment, sync, close everything.
+        """Shut the node down: let running operations finish briefly, sync the store, and close.
 
         After a node failure nothing more is performed or synced: the state of the core and the
         store cannot be trusted.
         """
         failed = self.node.failed.done()
         if not failed:
-            await self._hand_over()
-        self.node.tell_stopping(reason)
+            await self._transfer_leadership()
+        self.node.record_stopping_event(reason)
         if not failed:
             self.node.stop_accepting()
             await self._health.enter_graceful_shutdown()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(STOP_GRACE_SECONDS):
-                    await self.node.drained()
-            await asyncio.sleep(ANSWERS_LEAVE_SECONDS)
+                    await self.node.wait_until_drained()
+            await asyncio.sleep(RESPONSE_FLUSH_SECONDS)
         # Only once. Of two calls that overlap in grpc.aio, one frees the server and the other may
         # still use it: the process then dies before its last sync.
         await self._server.stop(None)
@@ -204,7 +219,7 @@ class HostProcess:
             self._progress.close()
 
 
-def _refuse_taken(host: str, port: int) -> None:
+def _ensure_address_free(host: str, port: int) -> None:
     """Raise ConfigError when the address is in use: SO_REUSEPORT would share the port silently."""
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
         probe.settimeout(0.5)

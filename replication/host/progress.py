@@ -6,26 +6,29 @@ from functools import partial
 from pathlib import Path
 from time import monotonic_ns
 
-from replication.host.effects import Performer
+from replication.host.effects import EffectExecutor
 from replication.node.progress import Progress, ReportsProgress, encode_report
 
 
 class ProgressLog:
-    """Appends one line for each turn that stored writes; earlier lines stay across restarts."""
+    """Appends a node's replication progress to a file after each batch of stored writes.
+
+    Lines written before a restart are kept.
+    """
 
     def __init__(self, path: Path, progress: ReportsProgress) -> None:
         self._progress = progress
         self._persists: int | None = None  # the performer's count after the last turn
         self._fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
 
-    def end_turn(self, performer: Performer) -> None:
-        """Record the progress of this turn when its writes are durable."""
-        if performer.persists == self._persists:
+    def end_turn(self, executor: EffectExecutor) -> None:
+        """If the core has stored new writes, log its progress as soon as they are durable."""
+        if executor.persists == self._persists:
             return
         progress = self._progress(everything=self._persists is None)
-        self._persists = performer.persists
+        self._persists = executor.persists
         if progress:
-            performer.after_writes(partial(self._append, progress))
+            executor.call_when_durable(partial(self._append, progress))
 
     def _append(self, progress: Sequence[Progress]) -> None:
         # Unbuffered: a line lost to kill -9 would add the node's downtime to the lag of its writes.

@@ -27,16 +27,16 @@ class LazyReflection(grpc.GenericRpcHandler):
     """Server reflection (``grpcurl list``), imported on first use since few nodes need it."""
 
     def __init__(self, service_names: tuple[str, ...]) -> None:
-        """Expose the services with these full names, and the reflection service itself."""
+        """Offer reflection for the services in ``service_names`` and for reflection itself."""
         self._service_names = service_names
 
     def service(self, handler_call_details: grpc.HandlerCallDetails) -> Any:
         called = handler_call_details.method == _REFLECTION
-        return _make_handler(self._service_names) if called else None
+        return _make_reflection_handler(self._service_names) if called else None
 
 
 @cache
-def _make_handler(service_names: tuple[str, ...]) -> Any:
+def _make_reflection_handler(service_names: tuple[str, ...]) -> Any:
     from grpc_reflection.v1alpha import reflection
     from grpc_reflection.v1alpha._async import ReflectionServicer
     from grpc_reflection.v1alpha.reflection_pb2 import (
@@ -52,25 +52,25 @@ def _make_handler(service_names: tuple[str, ...]) -> Any:
     )
 
 
-class _CallsAhead(cygrpc.AioServer):  # type: ignore[misc]  # it has no known type
+class _PrefetchingServer(cygrpc.AioServer):  # type: ignore[misc]  # it has no known type
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self._asked: deque[asyncio.Task[Any]] = deque()
+        self._pending_calls: deque[asyncio.Task[Any]] = deque()
 
     async def _request_call(self) -> Any:
-        """Return the next call; grpc.aio asks for one after the other."""
-        while len(self._asked) < PREFETCHED_CALLS:
+        """Return the next incoming gRPC call, keeping ``PREFETCHED_CALLS`` accepts pending."""
+        while len(self._pending_calls) < PREFETCHED_CALLS:
             task = asyncio.create_task(super()._request_call())
             # At shutdown all these tasks fail, and most are never awaited.
             task.add_done_callback(lambda task: task.cancelled() or task.exception())
-            self._asked.append(task)
-        return await self._asked.popleft()
+            self._pending_calls.append(task)
+        return await self._pending_calls.popleft()
 
 
 class _Server(_server.Server):
     def __init__(self, interceptors: Sequence[Any], options: Sequence[Any]) -> None:
         self._loop = cygrpc.get_working_loop()
-        self._server = _CallsAhead(self._loop, None, (), interceptors, options, None)
+        self._server = _PrefetchingServer(self._loop, None, (), interceptors, options, None)
 
 
 def make_server(interceptors: Sequence[Any], options: Sequence[Any]) -> grpc.aio.Server:

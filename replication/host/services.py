@@ -1,6 +1,7 @@
 """The gRPC services of a node: storage for clients, control for the runner.
 
-``Edge`` authenticates calls, and is the only place where errors become gRPC statuses.
+``AuthAndErrorInterceptor`` authenticates calls, and is the only place where errors become gRPC
+statuses.
 
 ``Pipeline`` serves operations without a task, future or coroutine per operation. All results that
 complete during one event loop iteration, or while a response is being written, share the next
@@ -20,17 +21,17 @@ import grpc
 import grpc.aio
 
 from replication.errors import ERROR_DOMAIN, InvalidRequest, OperationError, Overloaded
-from replication.host.clock import problems as clock_problems
+from replication.host.clock import validate_clock_fault as clock_problems
 from replication.host.config import SECRET_METADATA
 from replication.host.node import HostNode
 from replication.node.clock import ClockFault
-from replication.node.link_faults import by_link
-from replication.node.link_faults import problems as link_problems
-from replication.node.messages import fill
-from replication.protocol import CheckRequest, Observe, RequestBody, Response
+from replication.node.link_faults import group_faults_by_link
+from replication.node.link_faults import validate_link_faults as link_problems
+from replication.node.messages import pack_result
+from replication.protocol import Observe, RequestBody, RequestValidator, Response
 from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2, storage_pb2_grpc
 
-_GUARDED = "/replication.v1.ControlService/"
+_AUTHENTICATED_PREFIX = "/replication.v1.ControlService/"
 _DETAILS_METADATA = "grpc-status-details-bin"
 
 # Quoted: generic in the type stubs alone.
@@ -38,7 +39,7 @@ _Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any] | None"
 _Continuation: TypeAlias = Callable[[grpc.HandlerCallDetails], Awaitable[_Handler]]
 
 
-class Edge(grpc.aio.ServerInterceptor):
+class AuthAndErrorInterceptor(grpc.aio.ServerInterceptor):
     """Requires the cluster secret for control calls; maps errors of unary calls to statuses."""
 
     def __init__(self, secret: str) -> None:
@@ -48,26 +49,28 @@ class Edge(grpc.aio.ServerInterceptor):
     async def intercept_service(
         self, continuation: _Continuation, details: grpc.HandlerCallDetails
     ) -> _Handler:
-        """Return the handler of the call; grpc calls this for each one."""
+        """Return the handler for an incoming call, or one that rejects it as unauthenticated."""
         method = details.method
         known = self._handlers.get(method)
         if known is not None:
             return known
-        guarded = method.startswith(_GUARDED)
-        if guarded and not self._knows_secret(details):
-            return _REFUSAL
-        handler = _mapped(await continuation(details))
+        guarded = method.startswith(_AUTHENTICATED_PREFIX)
+        if guarded and not self._has_valid_secret(details):
+            return _UNAUTHENTICATED_HANDLER
+        handler = _with_error_mapping(await continuation(details))
         if handler is not None and not guarded:
             self._handlers[method] = handler
         return handler
 
-    def _knows_secret(self, details: grpc.HandlerCallDetails) -> bool:
+    def _has_valid_secret(self, details: grpc.HandlerCallDetails) -> bool:
         presented = dict(details.invocation_metadata).get(SECRET_METADATA, "")
         presented_bytes = presented.encode() if isinstance(presented, str) else presented
         return hmac.compare_digest(presented_bytes, self._secret)
 
 
-async def _refuse(_requests: Any, context: grpc.aio.ServicerContext[Any, Any]) -> None:
+async def _abort_unauthenticated(
+    _requests: Any, context: grpc.aio.ServicerContext[Any, Any]
+) -> None:
     await context.abort(
         grpc.StatusCode.UNAUTHENTICATED,
         f"metadata {SECRET_METADATA} does not match the cluster secret",
@@ -76,10 +79,10 @@ async def _refuse(_requests: Any, context: grpc.aio.ServicerContext[Any, Any]) -
 
 # A streaming handler rejects any kind of call at once; a unary handler would wait for the request
 # first.
-_REFUSAL: _Handler = grpc.stream_stream_rpc_method_handler(_refuse)
+_UNAUTHENTICATED_HANDLER: _Handler = grpc.stream_stream_rpc_method_handler(_abort_unauthenticated)
 
 
-def _mapped(handler: _Handler) -> _Handler:
+def _with_error_mapping(handler: _Handler) -> _Handler:
     """Wrap a unary handler to turn OperationErrors into gRPC statuses; return others as is."""
     if handler is None or handler.unary_unary is None:
         return handler
@@ -89,7 +92,7 @@ def _mapped(handler: _Handler) -> _Handler:
         try:
             return await inner(request, context)
         except OperationError as error:
-            details = ((_DETAILS_METADATA, rich_details(error)),)
+            details = ((_DETAILS_METADATA, encode_error_details(error)),)
             await context.abort(grpc.StatusCode[error.grpc_status], error.message, details)
 
     return grpc.unary_unary_rpc_method_handler(
@@ -97,8 +100,11 @@ def _mapped(handler: _Handler) -> _Handler:
     )
 
 
-def rich_details(error: OperationError) -> bytes:
-    """Return an error as a serialised google.rpc.Status with ErrorInfo and, perhaps, RetryInfo."""
+def encode_error_details(error: OperationError) -> bytes:
+    """Serialise an error as a google.rpc.Status with ErrorInfo details.
+
+    RetryInfo is added if the error says when to retry.
+    """
     # Imported at the first failed operation, to keep start-up fast.
     from google.rpc import error_details_pb2, status_pb2
 
@@ -118,37 +124,40 @@ def rich_details(error: OperationError) -> bytes:
     return data
 
 
-OPERATION_LIMIT_NS = 10_000_000_000  # for operations without a deadline
+DEFAULT_TIMEOUT_NS = 10_000_000_000  # for operations without a deadline
 UNANSWERED_MAX = 4096  # operations of one stream whose results are not written yet
 RESPONSE_BYTES = 1024 * 1024  # of values; at this size a new response is started
 _StreamContext = grpc.aio.ServicerContext[storage_pb2.PipelineRequest, storage_pb2.PipelineResponse]
 
 
 class PipelineCall:
-    """One ``Pipeline`` stream. The node calls ``complete`` exactly once per operation."""
+    """The server side of one ``Pipeline`` gRPC stream of client operations and results.
 
-    def __init__(self, node: HostNode, check: CheckRequest, context: _StreamContext) -> None:
+    The node calls ``complete`` exactly once per operation.
+    """
+
+    def __init__(self, node: HostNode, check: RequestValidator, context: _StreamContext) -> None:
         self._node = node
         self._check = check
         self._context = context
         self._responses: list[storage_pb2.PipelineResponse] = []
         self._value_bytes = 0  # in the last response
         self._unanswered = 0
-        self._news = asyncio.Event()
-        self._room = asyncio.Event()
+        self._has_output = asyncio.Event()
+        self._has_capacity = asyncio.Event()
         self._no_more_requests = False
-        self._gone = False
+        self._is_closed = False
 
     async def run(self) -> None:
-        """Serve until the caller has half-closed and has all its answers."""
+        """Serve the stream until the client has stopped sending and has received all results."""
         try:
             async with asyncio.TaskGroup() as group:
-                group.create_task(self._write(), name="pipeline results")
-                await self._read()
+                group.create_task(self._write_responses(), name="pipeline results")
+                await self._read_requests()
         finally:
-            self._gone = True
+            self._is_closed = True
 
-    async def _read(self) -> None:
+    async def _read_requests(self) -> None:
         while True:
             request = await self._context.read()
             if not isinstance(request, storage_pb2.PipelineRequest):
@@ -159,10 +168,10 @@ class PipelineCall:
             for operation in request.operations:
                 self._submit(operation, since_ns)
             while self._unanswered >= UNANSWERED_MAX:
-                self._room.clear()
-                await self._room.wait()
+                self._has_capacity.clear()
+                await self._has_capacity.wait()
         self._no_more_requests = True
-        self._news.set()
+        self._has_output.set()
 
     def _submit(self, operation: storage_pb2.PipelineOperation, since_ns: int) -> None:
         self._unanswered += 1
@@ -177,36 +186,36 @@ class PipelineCall:
             self.complete(number, InvalidRequest(problem))
             return
         try:
-            timeout_ns = operation.timeout_ms * 1_000_000 or OPERATION_LIMIT_NS
+            timeout_ns = operation.timeout_ms * 1_000_000 or DEFAULT_TIMEOUT_NS
             self._node.submit(self, number, body, since_ns + timeout_ns, since_ns)
         except Overloaded as error:
             self.complete(number, error)
 
     def complete(self, token: int, result: Response | OperationError) -> None:
-        """Put a result into the next response."""
-        if self._gone:
+        """Add the result of operation number ``token`` to the next response to the client."""
+        if self._is_closed:
             return
         if not self._responses or self._value_bytes >= RESPONSE_BYTES:
             self._responses.append(storage_pb2.PipelineResponse(left_ns=time.monotonic_ns()))
             self._value_bytes = 0
-            self._news.set()
+            self._has_output.set()
         slot = self._responses[-1].results.add()
         slot.number = token
-        fill(slot, result)
+        pack_result(slot, result)
         if isinstance(result, storage_pb2.GetResponse):
             for version in result.versions:
                 self._value_bytes += len(version.value)
 
-    async def _write(self) -> None:
+    async def _write_responses(self) -> None:
         while self._unanswered or not self._no_more_requests:
-            await self._news.wait()
-            self._news.clear()
+            await self._has_output.wait()
+            self._has_output.clear()
             while self._responses:
                 # Pop first: results that complete during the write go into the next response.
                 response = self._responses.pop(0)
                 await self._context.write(response)
                 self._unanswered -= len(response.results)
-                self._room.set()
+                self._has_capacity.set()
 
 
 CONTENTS_CHUNK_KEYS = 500
@@ -215,38 +224,38 @@ _Context = grpc.aio.ServicerContext[Any, Any]
 
 
 class StorageService(storage_pb2_grpc.StorageServiceServicer):
-    """Passes operations to the core and results back."""
+    """The gRPC storage service: passes client operations to the core and returns results."""
 
-    def __init__(self, node: HostNode, check: CheckRequest) -> None:
+    def __init__(self, node: HostNode, check: RequestValidator) -> None:
         self._node = node
         self._check = check
 
-    async def _unary(self, request: Any, context: _Context) -> Any:
-        return await _perform(self._node, self._check, request, context)
+    async def _handle_unary(self, request: Any, context: _Context) -> Any:
+        return await _execute_request(self._node, self._check, request, context)
 
-    Get = Put = Delete = CompareAndSet = Transact = _unary
+    Get = Put = Delete = CompareAndSet = Transact = _handle_unary
 
     # The stubs only allow iterator handlers; grpc.aio also accepts the read/write style.
     async def Pipeline(  # type: ignore[override]
         self, _requests: Any, context: _Context
     ) -> None:
-        """Serve numbered operations until the caller half-closes."""
+        """Serve a stream of batched client operations until the client stops sending."""
         await PipelineCall(self._node, self._check, context).run()
 
 
-async def _perform(
-    node: HostNode, check: CheckRequest, request: RequestBody, context: _Context
+async def _execute_request(
+    node: HostNode, check: RequestValidator, request: RequestBody, context: _Context
 ) -> Response:
     problem = check(request)
     if problem is not None:
         raise InvalidRequest(problem)
-    answer = Answer()
-    node.submit(answer, 0, request, node.now_ns() + _timeout_ns(context))
+    answer = UnaryResultSink()
+    node.submit(answer, 0, request, node.now_ns() + _core_timeout_ns(context))
     return await answer.future
 
 
-class Answer:
-    """Waits for the result of one unary call."""
+class UnaryResultSink:
+    """Delivers the result of one unary gRPC call through an asyncio future."""
 
     __slots__ = ("future",)
 
@@ -262,7 +271,7 @@ class Answer:
             self.future.set_result(result)
 
 
-def _timeout_ns(context: _Context) -> int:
+def _core_timeout_ns(context: _Context) -> int:
     """Return how long the core may take for a unary call.
 
     This is a little less than the caller's timeout, so that an informative error such as
@@ -270,14 +279,14 @@ def _timeout_ns(context: _Context) -> int:
     """
     remaining_s = context.time_remaining()
     if remaining_s is None:
-        return OPERATION_LIMIT_NS
+        return DEFAULT_TIMEOUT_NS
     return max(0, int(max(remaining_s * 0.9, remaining_s - 0.1) * 1e9))
 
 
 class ControlService(control_pb2_grpc.ControlServiceServicer):
     """Inspects the node, injects faults and runs operator commands."""
 
-    def __init__(self, node: HostNode, check: CheckRequest, power_rng: Random) -> None:
+    def __init__(self, node: HostNode, check: RequestValidator, power_rng: Random) -> None:
         self._node = node
         self._check = check
         self._power_rng = power_rng
@@ -292,7 +301,7 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
             inbox_length=node.inbox_length,
             inbox_refused=node.inbox_refused,
             syncs=node.disk.syncs,
-            persists=node.performer.persists,
+            persists=node.executor.persists,
             store_bytes=node.store.stored_bytes,
             links=[link.status() for link in node.links.values()],
             cpu_seconds=time.process_time(),
@@ -302,18 +311,21 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
     async def SetLinkFaults(
         self, request: control_pb2.SetLinkFaultsRequest, _context: _Context
     ) -> control_pb2.SetLinkFaultsResponse:
-        """Replace all link faults. Faults of peers that are not nodes only appear in the event."""
+        """Replace the injected faults on all links of this node.
+
+        A fault whose peer is not a node has no link to apply to. It is only recorded in the event.
+        """
         problems = link_problems(request.faults)
         if problems:
             raise InvalidRequest("; ".join(problems))
-        faults = by_link(request.faults, "peer", "inbound")
+        faults = group_faults_by_link(request.faults, "peer", "inbound")
         for peer, link in self._node.links.items():
             link.set_faults(faults.get((peer, False)), faults.get((peer, True)))
         if list(request.faults) != self._faults:
             self._faults = list(request.faults)
             changed = event_pb2.LinkFaultsChanged(faults=request.faults)
             event = event_pb2.Event(link_faults_changed=changed)
-            self._node.performer.perform([Observe(event)])  # ordered with the core's events
+            self._node.executor.perform([Observe(event)])  # ordered with the core's events
         return control_pb2.SetLinkFaultsResponse()
 
     async def ListContents(
@@ -327,7 +339,7 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
             yield control_pb2.ListContentsResponse(keys=chunk)
 
     async def Command(self, request: control_pb2.CommandRequest, context: _Context) -> Any:
-        """Carry out an operator's command; answer when it is done.
+        """Run an operator's command, such as adding a member, and reply when it is done.
 
         A node without a known address may not join: a member that never answers can cost the
         cluster its majority.
@@ -340,7 +352,7 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
                 raise InvalidRequest(
                     f"{joins!r} cannot join: unknown node; known nodes are {', '.join(nodes)}"
                 )
-        return await _perform(self._node, self._check, request, context)
+        return await _execute_request(self._node, self._check, request, context)
 
     async def SetClockFault(
         self, request: control_pb2.SetClockFaultRequest, _context: _Context
@@ -350,8 +362,8 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
         if problems:
             raise InvalidRequest("; ".join(problems))
         before_ns = self._node.clock.wall_error_ns()
-        self._node.clock.set(fault)
-        self._node.clock_changed()
+        self._node.clock.set_fault(fault)
+        self._node.on_clock_changed()
         return control_pb2.SetClockFaultResponse(
             wall_error_before_ns=before_ns, wall_error_ns=self._node.clock.wall_error_ns()
         )
@@ -376,7 +388,7 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
     async def LosePower(
         self, request: control_pb2.LosePowerRequest, _context: _Context
     ) -> control_pb2.LosePowerResponse:
-        """Drop everything that was not synced, then halt until the process is killed."""
+        """Simulate power loss: discard unsynced writes, and halt until the process is killed."""
         self._node.halt()
         lost, kept = self._node.store.lose_power(self._power_rng if request.torn else None)
         return control_pb2.LosePowerResponse(lost_bytes=lost, kept_bytes=kept)

@@ -30,14 +30,14 @@ from threading import Condition, Lock
 from zlib import crc32
 
 from replication.errors import ConfigError, CorruptStore
-from replication.host.config import MADE_FILE, SYNC_ALWAYS
+from replication.host.config import STORE_MARKER_FILE, SYNC_ALWAYS
 from replication.protocol import Put, Write
 
 RECORD_OVERHEAD_BYTES = 10  # of one put in the log, in addition to its key and value
 
 
-class Space:
-    """One map of bytes to bytes, sorted on demand.
+class SortedMap:
+    """An in-memory map from byte keys to byte values, whose keys are sorted only on demand.
 
     Protocol logs are written in ascending order, so their order costs one comparison per put; other
     spaces pay for a sort at the first range erase after puts out of order.
@@ -66,36 +66,36 @@ class Space:
                 self._sorted = None
 
     def erase(self, start: bytes, end: bytes | None) -> None:
-        """Remove the keys in [start, end); None means to the last key."""
+        """Remove the keys in [start, end). If ``end`` is None, remove all from ``start`` on."""
         if end == start + b"\0" and self._sorted is None:
-            self._forget(start)
+            self._remove_key(start)
             return
-        keys = self._order()
+        keys = self._sorted_keys()
         first = bisect_left(keys, start)
         last = len(keys) if end is None else bisect_left(keys, end, first)
         for key in keys[first:last]:
-            self._forget(key)
+            self._remove_key(key)
         del keys[first:last]
 
     def scan(self) -> Iterator[tuple[bytes, bytes]]:
         """Yield the pairs in ascending order of their keys."""
         values = self.values
-        for key in self._order():
+        for key in self._sorted_keys():
             yield key, values[key]
 
-    def _forget(self, key: bytes) -> None:
+    def _remove_key(self, key: bytes) -> None:
         value = self.values.pop(key, None)
         if value is not None:
             self.live_bytes -= RECORD_OVERHEAD_BYTES + len(key) + len(value)
 
-    def _order(self) -> list[bytes]:
+    def _sorted_keys(self) -> list[bytes]:
         if self._sorted is None:
             self._sorted = sorted(self.values)
         return self._sorted
 
 
 class DiskFault:
-    """Slows or stalls syncs, or refuses writes as a full disk does; counts the affected syncs.
+    """An injected disk fault that slows or stalls syncs, or fails writes as a full disk does.
 
     The event loop's thread sets the fault; it takes effect on the disk thread.
     """
@@ -116,14 +116,14 @@ class DiskFault:
             self._changed.notify_all()
 
     def on_write(self) -> None:
-        """Raise OSError when the disk is full."""
+        """Raise OSError (ENOSPC) if a full disk is being simulated. Call it before each write."""
         with self._changed:  # locked, so the caller of set() learns whether a write failed
             if self.full:
                 self.refused_write = True
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), "injected disk fault")
 
     def on_sync(self) -> None:
-        """Block for as long as the fault delays a sync."""
+        """Block the calling thread for as long as the injected fault slows or stalls a sync."""
         if not (self.slow_ns or self.stalled):
             return
         with self._changed:
@@ -143,59 +143,70 @@ MARKER = b"\xf7fr\x01"
 SPACES_MAX = 256
 
 _FRAME = struct.Struct("<4sII")
-_SEED = struct.Struct("<8sQI")
+_CHECKSUM_PREFIX = struct.Struct("<8sQI")
 _RECORD = struct.Struct("<BBII")
 _PUT, _ERASE, _ERASE_TO_LAST, _DEFINE_SPACE = 1, 2, 3, 4
 
 assert _RECORD.size == RECORD_OVERHEAD_BYTES
 
 
-def file_header(salt: bytes) -> bytes:
-    """Return the first bytes of a log."""
+def encode_file_header(salt: bytes) -> bytes:
+    """Return the header of a store log file: magic bytes, ``salt`` and their checksum."""
     assert len(salt) == 8
     return MAGIC + salt + crc32(MAGIC + salt).to_bytes(4, "little")
 
 
-def frame(salt: bytes, offset: int, payload: bytes) -> bytes:
-    """Return the frame that carries ``payload`` at ``offset`` of the file."""
+def encode_frame(salt: bytes, offset: int, payload: bytes) -> bytes:
+    """Return ``payload`` with a length and checksum header, for writing at file ``offset``."""
     return _FRAME.pack(MARKER, len(payload), _checksum(salt, offset, payload)) + payload
 
 
-def put_head(space: int, key: bytes, value: bytes) -> bytes:
-    """Return the head of a record that stores a pair; key and value follow it."""
+def encode_put_header(space: int, key: bytes, value: bytes) -> bytes:
+    """Return the header of a log record that stores a key-value pair.
+
+    The caller appends the key and the value. ``space`` is the number of the map they belong to.
+    """
     return _RECORD.pack(_PUT, space, len(key), len(value))
 
 
-def erase_record(space: int, start: bytes, end: bytes | None) -> bytes:
-    """Return a record that removes [start, end)."""
+def encode_erase_record(space: int, start: bytes, end: bytes | None) -> bytes:
+    """Return a log record that deletes the keys in [start, end) from map number ``space``.
+
+    If ``end`` is None, the record deletes all keys from ``start`` on.
+    """
     if end is None:
         return _RECORD.pack(_ERASE_TO_LAST, space, len(start), 0) + start
     return _RECORD.pack(_ERASE, space, len(start), len(end)) + start + end
 
 
-def space_record(space: int, name: str) -> bytes:
-    """Return a record that assigns a space its number; it must precede the first use."""
+def encode_space_record(space: int, name: str) -> bytes:
+    """Return a log record that assigns the number ``space`` to the map called ``name``.
+
+    It must be written before the first record that uses the number.
+    """
     encoded = name.encode()
     return _RECORD.pack(_DEFINE_SPACE, space, len(encoded), 0) + encoded
 
 
 def _checksum(salt: bytes, offset: int, payload: bytes | memoryview) -> int:
-    return crc32(payload, crc32(_SEED.pack(salt, offset, len(payload))))
+    return crc32(payload, crc32(_CHECKSUM_PREFIX.pack(salt, offset, len(payload))))
 
 
 @dataclass(slots=True)
-class Recovered:
-    """The state recovered from a log."""
+class RecoveredLog:
+    """The key-value maps read back from a store log, and where its valid data ends."""
 
     salt: bytes = b""  # empty: the header is incomplete, start a new file
-    spaces: dict[str, Space] = field(default_factory=dict)
-    numbers: dict[str, int] = field(default_factory=dict)  # space name -> number used in records
-    end: int = 0  # offset after the last complete frame
-    torn_bytes: int = 0  # after ``end``: a commit that a crash interrupted
+    spaces: dict[str, SortedMap] = field(default_factory=dict)
+    space_numbers: dict[str, int] = field(
+        default_factory=dict
+    )  # space name -> number used in records
+    end_offset: int = 0  # offset after the last complete frame
+    torn_bytes: int = 0  # after ``end_offset``: a commit that a crash interrupted
 
 
-def recover(data: bytes) -> Recovered:
-    """Return the contents of a log.
+def recover_log(data: bytes) -> RecoveredLog:
+    """Parse the bytes of a store log file, and return the key-value maps that it holds.
 
     A commit is written only after the previous one was synced, so a crash can tear only the last
     frame: it is skipped and counted in ``torn_bytes``. A bad frame followed by a good one means
@@ -208,24 +219,27 @@ def recover(data: bytes) -> Recovered:
         # A crash while the file was being created, before anything was acknowledged.
         if data.count(0) < len(data) and not MAGIC.startswith(data[: len(MAGIC)]):
             raise CorruptStore("invalid header: the file is not a store log")
-        return Recovered(torn_bytes=len(data))
+        return RecoveredLog(torn_bytes=len(data))
     if data.startswith(MAGIC[:-1]) and data[len(MAGIC) - 1] > MAGIC[-1]:
-        raise CorruptStore(f"written by a later version, in format {data[len(MAGIC) - 1]}: upgrade")
-    if not data.startswith(file_header(salt)):
+        raise CorruptStore(
+            f"the store was written by a newer version in format {data[len(MAGIC) - 1]}: "
+            "upgrade this program to read it"
+        )
+    if not data.startswith(encode_file_header(salt)):
         raise CorruptStore("invalid header: the file is damaged or is not a store log")
-    recovered = Recovered(salt=salt, end=HEADER_BYTES)
+    recovered = RecoveredLog(salt=salt, end_offset=HEADER_BYTES)
     names: dict[int, str] = {}
-    while (payload := _payload_at(data, recovered.salt, recovered.end)) is not None:
-        _apply(payload, recovered, names)
-        recovered.end += _FRAME.size + len(payload)
-    recovered.torn_bytes = len(data) - recovered.end
+    while (payload := _payload_at(data, recovered.salt, recovered.end_offset)) is not None:
+        _apply_records(payload, recovered, names)
+        recovered.end_offset += _FRAME.size + len(payload)
+    recovered.torn_bytes = len(data) - recovered.end_offset
     if recovered.torn_bytes:
-        _refuse_damage(data, recovered)
+        _raise_if_valid_frame_follows_damage(data, recovered)
     return recovered
 
 
 def _payload_at(data: bytes, salt: bytes, offset: int) -> memoryview | None:
-    """Return the payload of the frame at ``offset`` when all of it is there and intact."""
+    """Return the payload of the frame at ``offset``, or None if it is truncated or corrupt."""
     if offset + _FRAME.size > len(data):
         return None
     marker, length, checksum = _FRAME.unpack_from(data, offset)
@@ -236,18 +250,22 @@ def _payload_at(data: bytes, salt: bytes, offset: int) -> memoryview | None:
     return payload if _checksum(salt, offset, payload) == checksum else None
 
 
-def _refuse_damage(data: bytes, found: Recovered) -> None:
-    candidate = data.find(MARKER, found.end + 1)
+def _raise_if_valid_frame_follows_damage(data: bytes, recovered: RecoveredLog) -> None:
+    candidate = data.find(MARKER, recovered.end_offset + 1)
     while candidate != -1:
-        if _payload_at(data, found.salt, candidate) is not None:
+        if _payload_at(data, recovered.salt, candidate) is not None:
             raise CorruptStore(
-                f"the frame at offset {found.end} is corrupt, but the one at {candidate} is valid"
+                f"the frame at offset {recovered.end_offset} is corrupt, but the one at "
+                f"{candidate} is valid, so data that was already synced is damaged"
             )
         candidate = data.find(MARKER, candidate + 1)
 
 
-def _apply(payload: memoryview, found: Recovered, names: dict[int, str]) -> None:
-    """Apply the records of one frame. Its checksum was valid, so it is well-formed."""
+def _apply_records(payload: memoryview, recovered: RecoveredLog, names: dict[int, str]) -> None:
+    """Replay the records of one log frame into ``recovered``.
+
+    The frame's checksum has been verified, so the records are assumed to be well-formed.
+    """
     offset, size = 0, len(payload)
     while offset < size:
         kind, number, a_size, b_size = _RECORD.unpack_from(payload, offset)
@@ -255,52 +273,56 @@ def _apply(payload: memoryview, found: Recovered, names: dict[int, str]) -> None
         a = bytes(payload[offset + _RECORD.size : middle])
         offset = middle + b_size
         if kind == _PUT:
-            found.spaces[names[number]].put(a, bytes(payload[middle:offset]))
+            recovered.spaces[names[number]].put(a, bytes(payload[middle:offset]))
         elif kind == _ERASE:
-            found.spaces[names[number]].erase(a, bytes(payload[middle:offset]))
+            recovered.spaces[names[number]].erase(a, bytes(payload[middle:offset]))
         elif kind == _ERASE_TO_LAST:
-            found.spaces[names[number]].erase(a, None)
+            recovered.spaces[names[number]].erase(a, None)
         elif kind == _DEFINE_SPACE:
             names[number] = a.decode()
-            found.spaces.setdefault(names[number], Space())
-            found.numbers[names[number]] = number
+            recovered.spaces.setdefault(names[number], SortedMap())
+            recovered.space_numbers[names[number]] = number
         else:
             raise CorruptStore(f"unknown record kind {kind}; was it written by a newer release?")
 
 
-STEP_BYTES = 256 * 1024  # written between two syncs of the log: under a millisecond of work
+COMPACTION_STEP_BYTES = (
+    256 * 1024
+)  # written between two syncs of the log: under a millisecond of work
 
 
-class Rewrite:
+class Compaction:
     """A compaction in progress: a new log next to the old one, filled step by step.
 
     Created on the thread that owns the store, where it snapshots the live pairs without copying the
     values; everything else runs on the thread that syncs.
     """
 
-    def __init__(self, path: Path, numbers: Mapping[str, int], spaces: Mapping[str, Space]) -> None:
+    def __init__(
+        self, path: Path, numbers: Mapping[str, int], spaces: Mapping[str, SortedMap]
+    ) -> None:
         self.path = path
         self.tail: list[bytes] = []  # payloads of the commits made since the snapshot
         self.salt = os.urandom(8)
         self.end = HEADER_BYTES
         self.synced_bytes = 0
         live = [(name, numbers[name], list(space.values.items())) for name, space in spaces.items()]
-        self._payloads = _payloads(live)
+        self._payloads = _chunk_live_pairs(live)
         self.fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o644)
-        os.pwrite(self.fd, file_header(self.salt), 0)
+        os.pwrite(self.fd, encode_file_header(self.salt), 0)
 
-    def copy_some(self) -> bool:
-        """Write the next live pairs; return False when there are no more."""
+    def copy_next_chunk(self) -> bool:
+        """Write the next chunk of live key-value pairs to the new log; False if none is left."""
         payload = next(self._payloads, None)
         if payload is None:
             return False
-        self._write(payload)
+        self._write_frame(payload)
         return True
 
-    def copy_tail(self) -> None:
-        """Write the commits made since the snapshot."""
+    def copy_commits_since_snapshot(self) -> None:
+        """Append the commits made since the compaction's snapshot to the new log."""
         for payload in self.tail:
-            self._write(payload)
+            self._write_frame(payload)
         self.tail.clear()
 
     def sync(self) -> None:
@@ -313,22 +335,25 @@ class Rewrite:
         os.close(self.fd)
         self.path.unlink(missing_ok=True)
 
-    def _write(self, payload: bytes) -> None:
-        framed = frame(self.salt, self.end, payload)
+    def _write_frame(self, payload: bytes) -> None:
+        framed = encode_frame(self.salt, self.end, payload)
         _write_all(self.fd, framed, self.end)
         self.end += len(framed)
 
 
-def _payloads(live: list[tuple[str, int, list[tuple[bytes, bytes]]]]) -> Iterator[bytes]:
-    """Yield the pairs as payloads of about ``STEP_BYTES``, every space defined before its use."""
+def _chunk_live_pairs(live: list[tuple[str, int, list[tuple[bytes, bytes]]]]) -> Iterator[bytes]:
+    """Encode the live key-value pairs as log payloads of about ``COMPACTION_STEP_BYTES``.
+
+    ``live`` has the name, number and pairs of each map. A map is defined before its pairs.
+    """
     parts: list[bytes] = []
     size = 0
     for name, number, pairs in live:
-        parts.append(space_record(number, name))
+        parts.append(encode_space_record(number, name))
         for key, value in pairs:
-            parts += (put_head(number, key, value), key, value)
+            parts += (encode_put_header(number, key, value), key, value)
             size += len(key) + len(value)
-            if size >= STEP_BYTES:
+            if size >= COMPACTION_STEP_BYTES:
                 yield b"".join(parts)
                 parts, size = [], 0
     if parts:
@@ -340,7 +365,9 @@ COMPACTION_GARBAGE_RATIO = 0.6  # of the file: rewriting then copies less than i
 
 
 class Store:
-    """Named ordered maps (spaces), durable once synced. Implements ``protocol.Saved``.
+    """A node's durable key-value storage, made of named ordered maps called spaces.
+
+    It implements ``protocol.Saved``. Writes are durable once ``sync`` has returned.
 
     ``append``, reads and ``begin_compaction`` run on the thread that owns the core; ``sync`` and
     ``compact_step`` on one other thread, or on the same one. An OSError from any of them makes the
@@ -361,12 +388,12 @@ class Store:
         self._pending: list[bytes] = []
         self._pending_lock = Lock()  # guards _pending and appended against the syncing thread
         self._file_lock = Lock()  # guards the file's end; held while writing, not while syncing
-        self._rewrite: Rewrite | None = None
-        self._powerless = False  # after a simulated power loss: nothing reaches the file
+        self._compaction: Compaction | None = None
+        self._has_lost_power = False  # after a simulated power loss: nothing reaches the file
         self.fault = DiskFault()  # the injected disk fault, normally inactive
         self.appended = 0  # batches, since the store was opened
-        self._folder_fd = _locked_folder(path.parent)
-        self._refuse_loss()
+        self._folder_fd = _lock_folder(path.parent)
+        self._check_log_not_lost()
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         try:
             self._recover()
@@ -374,13 +401,13 @@ class Store:
             self.abandon()
             raise
 
-    def _refuse_loss(self) -> None:
-        """Raise CorruptStore if there was a log and now there is none.
+    def _check_log_not_lost(self) -> None:
+        """Raise CorruptStore if the log is missing or empty although the node once had one.
 
         A node that silently restarted empty would have forgotten its votes and acknowledgements.
         """
         size = self._path.stat().st_size if self._path.exists() else 0
-        if size < HEADER_BYTES and self._path.with_name(MADE_FILE).exists():
+        if size < HEADER_BYTES and self._path.with_name(STORE_MARKER_FILE).exists():
             os.close(self._folder_fd)
             state = "is empty" if self._path.exists() else "is missing"
             raise CorruptStore(f"{self._path} {state}, but this node has stored data before")
@@ -389,80 +416,83 @@ class Store:
         self._path.with_suffix(".new").unlink(missing_ok=True)  # from an unfinished compaction
         data = self._path.read_bytes()
         try:
-            recovered = recover(data)
+            recovered = recover_log(data)
         except CorruptStore as error:
             raise CorruptStore(f"{self._path}: {error}") from None
         self.torn_bytes = recovered.torn_bytes
-        self._spaces, self._numbers = recovered.spaces, recovered.numbers
-        self._salt, self.stored_bytes = recovered.salt, recovered.end
+        self._spaces, self._space_numbers = recovered.spaces, recovered.space_numbers
+        self._salt, self.stored_bytes = recovered.salt, recovered.end_offset
         self.recovered_records = sum(len(space.values) for space in self._spaces.values())
         if recovered.torn_bytes:
-            os.ftruncate(self._fd, recovered.end)
+            os.ftruncate(self._fd, recovered.end_offset)
         if not recovered.salt:
             self._salt = os.urandom(8)
             self.stored_bytes = HEADER_BYTES
-            _write_all(self._fd, file_header(self._salt), 0)
+            _write_all(self._fd, encode_file_header(self._salt), 0)
         # The previous process's writes may not be on disk yet, and this one will rely on them.
         os.fsync(self._fd)
-        self._path.with_name(MADE_FILE).touch()
+        self._path.with_name(STORE_MARKER_FILE).touch()
         os.fsync(self._folder_fd)
         self.synced_bytes = self.stored_bytes  # the size that would survive a power loss
 
     def get(self, space: str, key: bytes) -> bytes | None:
-        """Return the value as last appended, or None."""
+        """Return the latest value of ``key``, even if not synced yet, or None if it is missing."""
         pairs = self._spaces.get(space)
         return None if pairs is None else pairs.values.get(key)
 
     def scan(self, space: str) -> Iterator[tuple[bytes, bytes]]:
-        """Yield the pairs in ascending order of their keys; append nothing meanwhile."""
+        """Yield the key-value pairs of ``space`` in key order. Do not append while iterating."""
         pairs = self._spaces.get(space)
         return iter(()) if pairs is None else pairs.scan()
 
     def append(self, writes: Sequence[Write]) -> int:
-        """Take one atomic batch and return its number, from 1. ``sync`` makes it durable."""
+        """Apply ``writes`` in memory as one atomic batch; return the batch's number (from 1).
+
+        The batch is not durable until ``sync`` is called.
+        """
         parts: list[bytes] = []
         for write in writes:
             space = self._spaces.get(write.space)
             if space is None:
-                space = self._define(write.space, parts)
-            number = self._numbers[write.space]
+                space = self._define_space(write.space, parts)
+            number = self._space_numbers[write.space]
             if isinstance(write, Put):
                 key, value = write.key, write.value
-                parts += (put_head(number, key, value), key, value)
+                parts += (encode_put_header(number, key, value), key, value)
                 space.put(key, value)
             else:
-                parts.append(erase_record(number, write.start, write.end))
+                parts.append(encode_erase_record(number, write.start, write.end))
                 space.erase(write.start, write.end)
         with self._pending_lock:
             self._pending += parts
             self.appended += 1
         return self.appended
 
-    def _define(self, name: str, parts: list[bytes]) -> Space:
-        number = len(self._numbers)
+    def _define_space(self, name: str, parts: list[bytes]) -> SortedMap:
+        number = len(self._space_numbers)
         assert number < SPACES_MAX, "too many spaces: use a few spaces with many keys"
-        parts.append(space_record(number, name))
-        self._numbers[name] = number
-        self._spaces[name] = Space()
+        parts.append(encode_space_record(number, name))
+        self._space_numbers[name] = number
+        self._spaces[name] = SortedMap()
         return self._spaces[name]
 
     def sync(self) -> int:
-        """Write everything appended so far as one commit, and sync it unless the mode is off.
+        """Write all appended batches to the log file, and return the last batch's number.
 
-        Returns the number of the last batch it covers.
+        The batches form one atomic commit. The file is synced unless the sync mode is "off".
         """
         with self._file_lock:
             with self._pending_lock:
                 parts, self._pending = self._pending, []
                 sequence = self.appended
-            if self._powerless:
+            if self._has_lost_power:
                 return sequence
             if parts:
                 self.fault.on_write()
                 payload = b"".join(parts)
                 self._append_frame(payload)
-                if self._rewrite is not None:
-                    self._rewrite.tail.append(payload)
+                if self._compaction is not None:
+                    self._compaction.tail.append(payload)
             end = self.stored_bytes
         if self._fsync and end > self.synced_bytes:
             self.fault.on_sync()
@@ -471,53 +501,59 @@ class Store:
         return sequence
 
     def _append_frame(self, payload: bytes) -> None:
-        framed = frame(self._salt, self.stored_bytes, payload)
+        framed = encode_frame(self._salt, self.stored_bytes, payload)
         _write_all(self._fd, framed, self.stored_bytes)
         self.stored_bytes += len(framed)
 
     @property
     def compaction_due(self) -> bool:
         """Return whether the log has enough garbage to be worth compacting."""
-        if self._rewrite is not None or self.stored_bytes < self._compaction_bytes_min:
+        if self._compaction is not None or self.stored_bytes < self._compaction_bytes_min:
             return False
         live_bytes = sum(space.live_bytes for space in self._spaces.values())
         return live_bytes < (1 - COMPACTION_GARBAGE_RATIO) * self.stored_bytes
 
     def begin_compaction(self) -> None:
-        """Snapshot the live pairs; ``compact_step`` does the rest while commits continue."""
-        assert self._rewrite is None, "one compaction at a time"
-        self._rewrite = Rewrite(self._path.with_suffix(".new"), self._numbers, self._spaces)
+        """Start compacting the log by taking a snapshot of the live key-value pairs.
+
+        ``compact_step`` writes them to a new log while commits continue.
+        """
+        assert self._compaction is None, "one compaction at a time"
+        self._compaction = Compaction(
+            self._path.with_suffix(".new"), self._space_numbers, self._spaces
+        )
 
     def compact_step(self) -> bool:
         """Do a few milliseconds of the compaction; return True when it is complete."""
-        rewrite = self._rewrite
+        rewrite = self._compaction
         assert rewrite is not None, "begin_compaction comes first"
-        if rewrite.copy_some():
+        if rewrite.copy_next_chunk():
             return False
         rewrite.sync()
         with self._file_lock:
-            if self._powerless:
+            if self._has_lost_power:
                 return True
             # Commits since the snapshot are in the old file; the new one needs them before it can
             # replace it. Replaying writes that the snapshot already holds is idempotent.
-            rewrite.copy_tail()
+            rewrite.copy_commits_since_snapshot()
             if self._fsync:
                 rewrite.sync()
             os.rename(rewrite.path, self._path)
             os.close(self._fd)
             self._fd, self._salt, self.stored_bytes = rewrite.fd, rewrite.salt, rewrite.end
             self.synced_bytes = rewrite.synced_bytes
-            self._rewrite = None
+            self._compaction = None
         os.fsync(self._folder_fd)
         return True
 
     def lose_power(self, torn: Random | None) -> tuple[int, int]:
-        """Simulate power loss: drop unsynced writes, stop writing. Return bytes (lost, kept).
+        """Simulate power loss: discard unsynced writes, and write nothing from now on.
 
-        With ``torn``, a random prefix of the unsynced bytes is kept; it may end inside a frame.
+        Returns how many unsynced bytes were lost and how many were kept. If ``torn`` is given, it
+        picks a random prefix of the unsynced bytes to keep, which may end inside a frame.
         """
         with self._file_lock:
-            self._powerless = True
+            self._has_lost_power = True
             with self._pending_lock:
                 unwritten = sum(map(len, self._pending))
             unsynced = self.stored_bytes - self.synced_bytes
@@ -536,14 +572,14 @@ class Store:
 
     def abandon(self) -> None:
         """Close the files as a crash would: writes appended and not synced are lost."""
-        if self._rewrite is not None:
-            self._rewrite.abandon()
-            self._rewrite = None
+        if self._compaction is not None:
+            self._compaction.abandon()
+            self._compaction = None
         os.close(self._fd)
         os.close(self._folder_fd)
 
 
-def _locked_folder(folder: Path) -> int:
+def _lock_folder(folder: Path) -> int:
     # Lock the folder, because compaction replaces the file. Process exit releases the lock.
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:

@@ -17,34 +17,37 @@ from replication.analysis.analyse import analyse, judge, known_checks
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.metrics.lookup import (
     NO_OUTAGE,
-    measure,
+    format_metric,
     measure_problem,
-    spelled,
-    written,
+    metric_value,
+    path_segment,
 )
 from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.catalogue import FORMAT, Question
-from replication.lab.legacy_answers import earlier_range
+from replication.lab.legacy_answers import metric_range_in_earlier_release
 from replication.plan.load import load_scenario
-from replication.plan.metrics import find_measure, is_fraction, measure_words, unit_ns
+from replication.plan.metrics import find_metric, is_fraction, metric_label, unit_ns
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
-from replication.plan.units import duration_ns, shown, toml_value
+from replication.plan.units import format_for_message, parse_duration_ns, toml_value
 from replication.protocol import Family
-from replication.simulation.execute import Simulated, simulate_both
+from replication.simulation.execute import SimulationResult, simulate_both
 
-_NO_OUTAGE = ("nooutage", "none", "0", "0.0", "0ms", "0s")  # as ``_bare`` returns them
+_NO_OUTAGE = ("nooutage", "none", "0", "0.0", "0ms", "0s")  # as ``_normalize_number`` returns them
 
 
-def wrong(
+def check_answer(
     question: Question,
     answers: Mapping[str, Any],
     folder: Path,
     seed: int,
     lock_format: int = FORMAT,
 ) -> str | None:
-    """Return what is wrong with the answer to a question, or None if the run confirms it.
+    """Check a student's answer to ``question``; return an error message, or None if correct.
+
+    The answer is compared with a simulated run on the student's ``seed``. ``lock_format`` is the
+    format version of the student's ``lab.lock``.
 
     ``folder`` is the lab's directory, which may have its own scenarios. Labs of format 1 ask for
     predictions, so an answer may also be a table with a range or a verdict. Before format 3, an
@@ -55,30 +58,35 @@ def wrong(
         question = msgspec.structs.replace(question, scenario=str(folder / question.scenario))
     answer = answers.get(question.name)
     if not answer and not isinstance(answer, int | float):
-        return f"{question.name} has no answer yet{_meant(question.name, answers)}"
+        return f"{question.name} has no answer yet{_typo_hint(question.name, answers)}"
     if question.needs:
-        return _wrong_choice(question, answer, seed)
+        return _check_chosen_side(question, answer, seed)
     if question.write:
-        return _wrong_proof(question, answer, seed, 1 if may_guess else 2)
+        return _check_violation_writes(question, answer, seed, 1 if may_guess else 2)
     if isinstance(answer, dict) and may_guess:
-        return _wrong_guess(question, answer, seed)
-    problem = _misread(question, answer, seed)
-    if problem and lock_format < FORMAT and _fits_earlier_run(question, answer, seed):
+        return _check_prediction(question, answer, seed)
+    problem = _check_measurement(question, answer, seed)
+    if problem and lock_format < FORMAT and _matches_earlier_release(question, answer, seed):
         return None
     return problem
 
 
-def _metric(question: Question) -> str:
+def _metric_name(question: Question) -> str:
     return question.measure or f"findings.{question.check}.violations"
 
 
-def _fits_earlier_run(question: Question, answer: object, seed: int) -> bool:
-    """Return whether an earlier release could have shown ``answer``."""
-    name, text = _metric(question), _bare(answer)
-    bounds = earlier_range(name, *observe(question.scenario, question.side, seed))
+def _matches_earlier_release(question: Question, answer: object, seed: int) -> bool:
+    """Return whether ``answer`` is a value that an earlier release could have reported.
+
+    A student who started the lab with that release got other numbers from the same seed.
+    """
+    name, text = _metric_name(question), _normalize_number(answer)
+    bounds = metric_range_in_earlier_release(
+        name, *analyse_side(question.scenario, question.side, seed)
+    )
     try:
         if unit := unit_ns(name):
-            value = duration_ns(answer) / unit
+            value = parse_duration_ns(answer) / unit
         elif is_fraction(name):
             value = float(text.removesuffix("%")) / 100
         else:
@@ -87,55 +95,65 @@ def _fits_earlier_run(question: Question, answer: object, seed: int) -> bool:
         return False
     if bounds is None or not isfinite(value):
         return False
-    return bounds[0] <= value <= bounds[1] or written(name, value) == written(name, bounds[0])
+    return bounds[0] <= value <= bounds[1] or format_metric(name, value) == format_metric(
+        name, bounds[0]
+    )
 
 
-def _misread(question: Question, answer: object, seed: int) -> str | None:
-    """Return an error message unless the answer matches the value that the run reports."""
-    name = _metric(question)
-    side, _ = observe(question.scenario, question.side, seed)
-    reported = written(name, measure(side, name))
-    if _bare(answer) == _bare(reported):
+def _check_measurement(question: Question, answer: object, seed: int) -> str | None:
+    """Compare a measured answer with the run; return an error message, or None if it matches."""
+    name = _metric_name(question)
+    side, _ = analyse_side(question.scenario, question.side, seed)
+    reported = format_metric(name, metric_value(side, name))
+    if _normalize_number(answer) == _normalize_number(reported):
         return None
-    metric = find_measure(name)
-    if metric is not None and metric.is_outage and _bare(answer) in _NO_OUTAGE:
+    metric = find_metric(name)
+    if metric is not None and metric.is_outage and _normalize_number(answer) in _NO_OUTAGE:
         if reported == NO_OUTAGE:
             return None
     elif unit := unit_ns(name):
         try:
-            if written(name, duration_ns(answer) / unit) == reported:
+            if format_metric(name, parse_duration_ns(answer) / unit) == reported:
                 return None
         except ValueError as error:
             return f"{question.name}: {error}"
     elif not isinstance(answer, int | float | str):
-        return f'{question.name} is {shown(answer)}, expected one value, such as "{reported}"'
-    row, variant = measure_words(name), question.scenario.partition(":")[2]
+        given = format_for_message(answer)
+        return f'{question.name} is {given}, expected one value, such as "{reported}"'
+    row, variant = metric_label(name), question.scenario.partition(":")[2]
     where = ", ".join(filter(None, (f'"{row[:1].upper()}{row[1:]}"', variant, side.title)))
     mismatch = f"Your run with seed {seed} shows another value: {where}"
-    return f"{question.name} is {shown(answer)}. {mismatch}"
+    return f"{question.name} is {format_for_message(answer)}. {mismatch}"
 
 
-def _bare(value: object) -> str:
+def _normalize_number(value: object) -> str:
     """Normalize a number for comparison: drop whitespace and digit separators, and fold case."""
     return re.sub(r"[\s,_]", "", str(value)).casefold()
 
 
-def _wrong_guess(question: Question, answer: Mapping[str, Any], seed: int) -> str | None:
-    """Return an error message unless the run confirms the predicted range or verdict."""
+def _check_prediction(question: Question, answer: Mapping[str, Any], seed: int) -> str | None:
+    """Compare a predicted range or verdict with the run; return an error, or None if it holds."""
     subject = {"measure": question.measure} if question.measure else {"check": question.check}
     try:
-        plan = _expecting(question.scenario, [{**answer, "side": question.side, **subject}])
+        plan = _plan_with_expectations(
+            question.scenario, [{**answer, "side": question.side, **subject}]
+        )
     except ConfigError as error:
         return f"{question.name}: {error.problems[0].partition(': ')[2]}"
     [expected] = plan.expectations
     low, high = expected.above or 0, expected.below or 0
     if question.spread and not 0 < low < high <= question.spread * low:
-        return f"{question.name}: give above and below, at most a factor of {question.spread} apart"
-    side, history = observe(question.scenario, question.side, seed)
+        return (
+            f"{question.name}: give a range with the bounds above and below, "
+            f"at most a factor of {question.spread} apart"
+        )
+    side, history = analyse_side(question.scenario, question.side, seed)
     [result] = judge(plan.expectations, {question.side: side})
     if result.verdict is Verdict.VALID:
         return None
-    if question.measure and (bounds := earlier_range(question.measure, side, history)):
+    if question.measure and (
+        bounds := metric_range_in_earlier_release(question.measure, side, history)
+    ):
         least, greatest = bounds
         if (
             (expected.above is None or expected.above < greatest)
@@ -146,13 +164,15 @@ def _wrong_guess(question: Question, answer: Mapping[str, Any], seed: int) -> st
     return f"{question.name}: you predicted that {result.words}; observed: {result.observed}"
 
 
-def _meant(name: str, answers: Mapping[str, Any]) -> str:
-    """Return a hint about an answer whose name nearly matches ``name``, or "" if there is none."""
-    similar = next((key for key in answers if spelled(key) == spelled(name) and key != name), "")
+def _typo_hint(name: str, answers: Mapping[str, Any]) -> str:
+    """Return a hint if a key in ``answers`` looks like a misspelling of ``name``, or else ""."""
+    similar = next(
+        (key for key in answers if path_segment(key) == path_segment(name) and key != name), ""
+    )
     return f'; is "{similar}" a typo?' if similar else ""
 
 
-def _expecting(scenario: str, expect: Sequence[Mapping[str, Any]]) -> Plan:
+def _plan_with_expectations(scenario: str, expect: Sequence[Mapping[str, Any]]) -> Plan:
     """Return the plan of a scenario with its expectations replaced by ``expect``."""
     return load_scenario(
         scenario,
@@ -162,13 +182,18 @@ def _expecting(scenario: str, expect: Sequence[Mapping[str, Any]]) -> Plan:
     ).plan
 
 
-def _wrong_choice(question: Question, answer: object, seed: int) -> str | None:
-    """Return an error message unless the answer names a side that meets all requirements."""
+def _check_chosen_side(question: Question, answer: object, seed: int) -> str | None:
+    """Check that the student chose a cluster that meets the question's requirements.
+
+    The answer is "leader" or "leaderless". Returns an error message, or None if it is correct.
+    """
     family = str(answer.get("side") if isinstance(answer, dict) else answer)
     if family not in [*Family]:
-        return f'{question.name} is {shown(family)}, expected "leader" or "leaderless"'
-    plan = _expecting(question.scenario, [{**need, "side": family} for need in question.needs])
-    side, _ = observe(question.scenario, family, seed)
+        return f'{question.name} is {format_for_message(family)}, expected "leader" or "leaderless"'
+    plan = _plan_with_expectations(
+        question.scenario, [{**need, "side": family} for need in question.needs]
+    )
+    side, _ = analyse_side(question.scenario, family, seed)
     for result in judge(plan.expectations, {family: side}):
         if result.verdict is not Verdict.VALID:
             requirement = f"the service requires that {result.words}"
@@ -176,13 +201,22 @@ def _wrong_choice(question: Question, answer: object, seed: int) -> str | None:
     return None
 
 
-def _wrong_proof(question: Question, answer: object, seed: int, least: int) -> str | None:
-    """Return an error message unless the named writes all belong to one violation of the check."""
+def _check_violation_writes(
+    question: Question, answer: object, seed: int, min_writes: int
+) -> str | None:
+    """Check that the write ids in ``answer`` all belong to one violation found in the run.
+
+    The answer must name at least ``min_writes`` writes. Returns an error message, or None if it is
+    correct.
+    """
     given = answer.get("write") if isinstance(answer, dict) else answer
     named = {str(write_id) for write_id in (given if isinstance(given, list) else [given])}
-    if len(named) < least:
-        return f"{question.name} is {shown(given)}, expected {least} writes of one violation"
-    side, history = observe(question.scenario, question.side, seed)
+    if len(named) < min_writes:
+        return (
+            f"{question.name} is {format_for_message(given)}, "
+            f"expected {min_writes} writes of one violation"
+        )
+    side, history = analyse_side(question.scenario, question.side, seed)
     by_index = {operation.index: operation.write_id for operation in history.operations}
     for witness in side.findings[question.check].witnesses:
         if named <= {by_index[index] for index in witness.operations}:
@@ -192,16 +226,19 @@ def _wrong_proof(question: Question, answer: object, seed: int, least: int) -> s
 
 
 @lru_cache(maxsize=32)
-def observe(scenario: str, side: str, seed: int) -> tuple[SideFindings, History]:
-    """Return one side's findings and history for a seed, as in the student's own run."""
+def analyse_side(scenario: str, side: str, seed: int) -> tuple[SideFindings, History]:
+    """Simulate ``scenario`` with ``seed``; return the findings and history of one cluster.
+
+    ``side`` is "leader" or "leaderless". The result is the same as in the student's own run.
+    """
     plan = make_plan(load_scenario(scenario), seed)
     # A fault on the leader targets the same node on the leaderless side, so both sides must run.
     both = any("leader" in fault.targets.values() for fault in plan.faults)
-    history = _run(scenario, seed, "" if both else side)[Family(side)].history
+    history = _simulate_cached(scenario, seed, "" if both else side)[Family(side)].history
     return analyse(history), history
 
 
 @lru_cache(maxsize=4)
-def _run(scenario: str, seed: int, side: str) -> dict[Family, Simulated]:
+def _simulate_cached(scenario: str, seed: int, side: str) -> dict[Family, SimulationResult]:
     plan = make_plan(load_scenario(scenario), seed)
     return simulate_both(plan, families=[Family(side)] if side else tuple(Family))

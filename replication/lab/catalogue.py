@@ -13,7 +13,7 @@ T = TypeVar("T")
 COURSE = Path(__file__).parent / "course"
 LOCK = "lab.lock"
 ANSWERS = "answers.toml"
-WHOSE = "whose"  # copy of the lock inside the answers file, which may be submitted alone
+LOCK_COPY_KEY = "whose"  # copy of the lock inside the answers file, which may be submitted alone
 # Format 1 asks for predictions. Runs of formats 1 and 2 gave other numbers (``legacy_answers``).
 FORMAT = 3
 
@@ -49,9 +49,10 @@ class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Twist(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An extra requirement, chosen per course or, in an experiment, per student.
+    """An extra requirement that varies a lab, so that solutions cannot be copied.
 
-    It prevents the reuse of last year's solution or of another student's answers.
+    A coding lab picks one per course, which makes last year's solutions fail. An experiment picks
+    one per student, which makes another student's answers wrong.
     """
 
     name: str
@@ -95,13 +96,16 @@ class Lab(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def files(self) -> dict[str, Path]:
-        """The files to submit, each with the path of its starter file."""
+        """The names of the files that a student submits, each mapped to its starter file's path."""
         asks = any(part.question for part in self.part)
         return {self.file: self.starter} | ({ANSWERS: self.folder / ANSWERS} if asks else {})
 
 
 class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A student's assignment, stored in ``lab.lock`` next to their file; it sets the seeds."""
+    """A student's assignment: the lab, the student and the course.
+
+    It is stored in ``lab.lock`` in the student's folder, and determines the student's seeds.
+    """
 
     lab: str
     student: str = ""
@@ -109,40 +113,48 @@ class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     format: int = FORMAT
 
     @property
-    def may_guess(self) -> bool:
-        """Whether predictions are accepted as answers, which holds for lock format 1."""
+    def accepts_predictions(self) -> bool:
+        """Whether the student may answer with predictions, as labs of lock format 1 allowed."""
         return self.format == 1
 
-    def of_course(self, course: str | None) -> "Task":
-        """Return the task with the grader's course code instead of the student's, unless None."""
+    def with_course(self, course: str | None) -> "Task":
+        """Return a copy with the course code ``course``, or this task if ``course`` is None.
+
+        A grader uses this to override the course code that the student entered.
+        """
         return self if course is None else msgspec.structs.replace(self, course=course)
 
     def twist(self, lab: Lab) -> Twist | None:
-        """Return the extra requirement of this assignment, if any."""
+        """Return the extra requirement that this student must meet in ``lab``, or None if none."""
         chosen_by = (self.course, self.student) if lab.is_experiment else (self.course,)
         if not lab.twist or not (self.course or lab.is_experiment):
             return None
-        return lab.twist[_drawn(*chosen_by, lab.name) % len(lab.twist)]
+        return lab.twist[_hash_to_seed(*chosen_by, lab.name) % len(lab.twist)]
 
     def parts(self, lab: Lab) -> list[Part]:
-        """Return the parts to check, including that of the twist."""
+        """Return the graded parts of ``lab``, plus the part for the extra requirement, if any."""
         twist = self.twist(lab)
         return [*lab.part] if twist is None else [*lab.part, twist.part]
 
     @property
-    def own_seed(self) -> int:
+    def experiment_seed(self) -> int:
         """The seed of a student's experiment."""
-        return _drawn(self.course, self.student, self.lab)
+        return _hash_to_seed(self.course, self.student, self.lab)
 
     def seeds(self, number: int, part: Part, key: str | None = None) -> list[int]:
-        """Return the seeds of a part; with the ``key`` of a grader the hidden ones too."""
+        """Return this student's simulation seeds for ``part``, which is part ``number`` of the lab.
+
+        If the grader's secret ``key`` is given, the hidden seeds follow the visible ones.
+        """
         identity = (self.course, self.student, self.lab, str(number))
-        visible = [_drawn(*identity, str(index)) for index in range(part.seeds)]
+        visible = [_hash_to_seed(*identity, str(index)) for index in range(part.seeds)]
         hidden = [] if key is None else range(part.hidden)
-        return visible + [_drawn(*identity, "hidden", key or "", str(index)) for index in hidden]
+        return visible + [
+            _hash_to_seed(*identity, "hidden", key or "", str(index)) for index in hidden
+        ]
 
 
-def _drawn(*words: str) -> int:
+def _hash_to_seed(*words: str) -> int:
     digest = hashlib.sha256("\0".join(words).encode()).digest()
     return int.from_bytes(digest[:4], "big") % 1_000_000
 
@@ -152,19 +164,19 @@ def all_labs() -> list[Lab]:
     return [read_lab(path.parent) for path in sorted(COURSE.glob("*/lab.toml"))]
 
 
-def find_lab(wanted: str) -> Lab:
+def find_lab(name_or_number: str) -> Lab:
     """Return a lab by its number or name; raise ConfigError listing the available labs."""
     labs = all_labs()
     for lab in labs:
-        if wanted in (lab.name, str(lab.number), lab.name.partition("-")[2]):
+        if name_or_number in (lab.name, str(lab.number), lab.name.partition("-")[2]):
             return lab
     names = ", ".join(lab.name for lab in labs)
-    raise ConfigError([f"unknown lab {wanted!r}, expected one of {names}"])
+    raise ConfigError([f"unknown lab {name_or_number!r}, expected one of {names}"])
 
 
 def read_lab(folder: Path) -> Lab:
     """Return the lab in a directory; raise ConfigError if its lab.toml is invalid."""
-    lab = _read(folder / "lab.toml", Lab)
+    lab = _read_struct(folder / "lab.toml", Lab)
     return msgspec.structs.replace(lab, folder=folder)
 
 
@@ -177,30 +189,33 @@ def read_task(folder: Path) -> Task:
 
 
 def find_task(folder: Path) -> Task | None:
-    """Return the assignment from a directory's lock or answers file, or None if it has none."""
+    """Read the student's assignment from ``folder``; return None if the folder has none.
+
+    The assignment is in ``lab.lock`` or, if that is missing, in ``answers.toml``.
+    """
     path = next((folder / name for name in (LOCK, ANSWERS) if (folder / name).is_file()), None)
     if path is None:
         return None
     tables = read_toml(path)
-    table = tables if path.name == LOCK else tables.get(WHOSE)
+    table = tables if path.name == LOCK else tables.get(LOCK_COPY_KEY)
     if not isinstance(table, dict):
         return None
     check_format(path, table.setdefault("format", 1), FORMAT)
-    return _converted(path, table, Task)
+    return _convert_struct(path, table, Task)
 
 
-def _read(path: Path, kind: type[T]) -> T:
-    return _converted(path, read_toml(path), kind)
+def _read_struct(path: Path, kind: type[T]) -> T:
+    return _convert_struct(path, read_toml(path), kind)
 
 
-def _converted(path: Path, found: object, kind: type[T]) -> T:
+def _convert_struct(path: Path, table: object, kind: type[T]) -> T:
     try:
-        return msgspec.convert(found, kind)
+        return msgspec.convert(table, kind)
     except msgspec.ValidationError as error:
         raise ConfigError([f"{path}: {error}"]) from None
 
 
-def guide() -> str:
+def render_guide() -> str:
     """Return the lecturer's guide as Markdown."""
     from jinja2 import Template
 

@@ -1,4 +1,4 @@
-"""Checking of one submission, part by part."""
+"""Checks a student's lab submission against each graded part of the lab."""
 
 import ast
 import json
@@ -20,12 +20,12 @@ from replication.errors import ConfigError
 from replication.fuzz.seeds import draw_scenario
 from replication.history import History, Phase
 from replication.lab import submission
-from replication.lab.answers import wrong
+from replication.lab.answers import check_answer
 from replication.lab.catalogue import ANSWERS, Lab, Part, Task
-from replication.lab.diagnosis import Miss, judge
-from replication.lab.sandbox import Failed, Sandbox, sandbox
+from replication.lab.diagnosis import PartFailure, diagnose_history
+from replication.lab.sandbox import Sandbox, SubmissionError, sandbox
 from replication.lab.scripted import MEMBERS, ScriptedNode
-from replication.lab.submission import OUT_OF_TIME, Ran, Source
+from replication.lab.submission import OUT_OF_TIME, SeedResult, Source
 from replication.plan.files import read_text
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
@@ -33,30 +33,30 @@ from replication.protocol import Backend
 
 RESULTS = "results.json"
 _LINE_OF_CODE = re.compile(r"\.py, line \d+")  # hints are about protocols, and not about Python
-IMPORTS = {
+ALLOWED_IMPORTS = {
     *("replication.promises", "replication.replica"),
     *("abc", "bisect", "collections", "copy", "dataclasses", "enum", "functools", "hashlib"),
     *("heapq", "itertools", "math", "operator", "string", "typing"),
 }
 
 
-class Result(msgspec.Struct):
-    """The result of one part."""
+class PartResult(msgspec.Struct):
+    """The score and any failure of one graded part of a lab submission."""
 
     number: int
     part: Part
     score: int = 0
     seed: int | None = None  # the first that failed; None for a script
-    miss: Miss | None = None
+    failure: PartFailure | None = None
     ran: bool = False
-    untested: str = ""  # why this part cannot check an external program
+    skip_reason: str = ""  # why this part cannot check an external program
 
 
-Keep = Callable[[Sequence[Result]], None]
-Case = Callable[[ScriptedNode, ModuleType], None]
+ResultsCallback = Callable[[Sequence[PartResult]], None]
+ScriptCase = Callable[[ScriptedNode, ModuleType], None]
 
 
-def check(
+def check_lab(
     lab: Lab,
     task: Task,
     folder: Path,
@@ -64,16 +64,19 @@ def check(
     key: str | None = None,
     only: int | None = None,
     seed: int | None = None,
-    keep: Keep = lambda results: None,
-) -> list[Result]:
-    """Check the submission in ``folder``; with a grader's ``key``, on the hidden seeds too.
+    on_results: ResultsCallback = lambda results: None,
+) -> list[PartResult]:
+    """Check the student's submission in ``folder``, and return a result for each lab part.
 
-    ``keep`` receives all results before anything runs, with 0 points, and again after each part, so
-    an interrupted check keeps its partial results. A part stops at its first failing seed. If a
-    protocol fails its first part, the other parts are skipped because they build on it.
+    If the grader's secret ``key`` is given, the hidden seeds are run too. ``only`` selects one part
+    by its number, and ``seed`` replaces the student's seeds.
+
+    ``on_results`` receives all results before anything runs, with 0 points, and again after each
+    part, so an interrupted check keeps its partial results. A part stops at its first failing seed.
+    If a protocol fails its first part, the other parts are skipped because they build on it.
     """
-    results = [Result(number, part) for number, part in enumerate(task.parts(lab), 1)]
-    keep(results)
+    results = [PartResult(number, part) for number, part in enumerate(task.parts(lab), 1)]
+    on_results(results)
     sources = {name: read_source(folder / name) for name in lab.files}
     first = next((result for result in results if not result.part.question), None)
     for result in results:
@@ -82,20 +85,25 @@ def check(
         result.ran = True
         source, errors = sources[ANSWERS if result.part.question else lab.file]
         if errors:
-            result.miss = Miss(errors[0], errors[1:])
+            result.failure = PartFailure(errors[0], errors[1:])
         elif result.part.question:
-            _check_answers(lab, result, source, task, task.own_seed if seed is None else seed)
+            _check_answers(
+                lab, result, source, task, task.experiment_seed if seed is None else seed
+            )
         else:
             seeds = task.seeds(result.number, result.part, key) if seed is None else [seed]
             _check_part(lab, result, source, seeds)
-        keep(results)
-        if result.miss is not None and result is first:
+        on_results(results)
+        if result.failure is not None and result is first:
             break
     return results
 
 
 def read_source(path: Path) -> tuple[Source, list[str]]:
-    """Return a submitted file and its errors: unreadable, invalid syntax, or forbidden code."""
+    """Read a submitted file; return its source and a list of error messages.
+
+    The errors report a missing or unreadable file, invalid syntax, or forbidden code.
+    """
     if not path.is_file():
         return Source(path.name, ""), [f"{path.name} is missing"]
     try:
@@ -114,10 +122,12 @@ def read_source(path: Path) -> tuple[Source, list[str]]:
     except (SyntaxError, ValueError) as error:
         line = getattr(error, "lineno", None)
         return source, [f"{path.name}, line {line}: {getattr(error, 'msg', error)}"]
-    return source, [f"{path.name}, line {line}: {message}" for line, message in _foreign(tree)]
+    return source, [
+        f"{path.name}, line {line}: {message}" for line, message in _find_forbidden_code(tree)
+    ]
 
 
-def _foreign(tree: ast.AST) -> Iterator[tuple[int, str]]:
+def _find_forbidden_code(tree: ast.AST) -> Iterator[tuple[int, str]]:
     """Yield (line, message) for code that could access other replicas or the host machine."""
     imported = set()
     for node in ast.walk(tree):
@@ -130,7 +140,7 @@ def _foreign(tree: ast.AST) -> Iterator[tuple[int, str]]:
                 continue
         imported |= {(alias.asname or alias.name).partition(".")[0] for alias in names}
         for module in modules:
-            if module not in IMPORTS and module.partition(".")[0] not in IMPORTS:
+            if module not in ALLOWED_IMPORTS and module.partition(".")[0] not in ALLOWED_IMPORTS:
                 explanation = "use self for time, randomness, messages and disk"
                 yield node.lineno, f"import {module} is not allowed: {explanation}"
     for node in ast.walk(tree):
@@ -143,67 +153,75 @@ def _foreign(tree: ast.AST) -> Iterator[tuple[int, str]]:
                 yield node.lineno, f"{ast.unparse(node)} = ... is not allowed: {explanation}"
 
 
-def _check_answers(lab: Lab, result: Result, source: Source, task: Task, seed: int) -> None:
+def _check_answers(lab: Lab, result: PartResult, source: Source, task: Task, seed: int) -> None:
     answers, result.seed = tomllib.loads(source.text), seed
     errors = [
         error
         for question in result.part.question
         if question.since <= task.format
-        and (error := wrong(question, answers, lab.folder, seed, task.format))
+        and (error := check_answer(question, answers, lab.folder, seed, task.format))
     ]
     if errors:
-        result.miss = Miss(errors[0], errors[1:])
+        result.failure = PartFailure(errors[0], errors[1:])
     else:
         result.score = result.part.points
 
 
-def _check_part(lab: Lab, result: Result, source: Source, seeds: Sequence[int]) -> None:
+def _check_part(lab: Lab, result: PartResult, source: Source, seeds: Sequence[int]) -> None:
     part = result.part
     for seed in seeds if part.scenario or part.swarm else ():
-        result.miss = _simulate(lab, part, source, seed)
-        if result.miss is not None:
+        result.failure = _simulate(lab, part, source, seed)
+        if result.failure is not None:
             result.seed = seed
             break
     # A run that timed out does not show the root cause. A short script may reveal it.
-    if part.script and (result.miss is None or result.miss.message == OUT_OF_TIME):
-        miss = _play(lab, part, source)
-        if miss is not None and (result.miss is None or miss.message != OUT_OF_TIME):
-            result.miss, result.seed = miss, None
-    if result.miss is None:
+    if part.script and (result.failure is None or result.failure.message == OUT_OF_TIME):
+        miss = _run_script(lab, part, source)
+        if miss is not None and (result.failure is None or miss.message != OUT_OF_TIME):
+            result.failure, result.seed = miss, None
+    if result.failure is None:
         result.score = part.points
 
 
-def _simulate(lab: Lab, part: Part, source: Source, seed: int) -> Miss | None:
+def _simulate(lab: Lab, part: Part, source: Source, seed: int) -> PartFailure | None:
     tables = scenario_tables(lab, part, source.module, seed)
-    starter = starter_of(lab)
+    starter = starter_backend(lab)
     plan = read_plan(tables, part, source, starter)
     with sandbox(submission.run_seed, source, lab.side, tables, seed) as process:
         try:
-            ran = process.hear(Ran)
-        except Failed as error:
-            return Miss(str(error))
+            ran = process.receive(SeedResult)
+        except SubmissionError as error:
+            return PartFailure(str(error))
     if ran.history is None:
-        return Miss(ran.error, printed=ran.printed)
+        return PartFailure(ran.error, printed=ran.printed)
     # The lab defines the guarantees to check, whatever the submission declares.
     choice = plan.backends[starter.family]
     ran.history.promises = starter.promises(choice.settings, len(plan.nodes))
-    if ran.history.operations and not _is_of(plan, ran.history):
+    if ran.history.operations and not _history_matches_plan(plan, ran.history):
         message = "the history does not match its seed: the submission tampered with the run"
-        return Miss(message, forged=ran.history)
-    rules = functions(lab.folder / part.rule) if part.rule else []
-    miss = judge(plan, part, lab.side, ran.history, rules)
+        return PartFailure(message, tampered_history=ran.history)
+    rules = load_check_functions(lab.folder / part.rule) if part.rule else []
+    miss = diagnose_history(plan, part, lab.side, ran.history, rules)
     if miss is None:
         return None
-    if ran.shared:
+    if ran.shared_state_error:
         causes = [miss.message, *miss.causes]
         miss = msgspec.structs.replace(
-            miss, message=ran.shared, causes=causes, hint="", witness_hint="", is_shared_state=True
+            miss,
+            message=ran.shared_state_error,
+            causes=causes,
+            hint="",
+            witness_hint="",
+            is_shared_state=True,
         )
     return msgspec.structs.replace(miss, printed=ran.printed)
 
 
 def scenario_tables(lab: Lab, part: Part, module: str, seed: int) -> dict[str, Any]:
-    """Return the scenario of a part for one seed, with the student's backend in it."""
+    """Return the TOML tables of the scenario that a lab part runs with ``seed``.
+
+    The cluster under test uses the backend of the student's ``module``.
+    """
     tables = tomllib.loads((lab.folder / (part.scenario or part.swarm)).read_text(encoding="utf-8"))
     cluster = {**tables.get("cluster", {}), lab.side: f"{module}:backend"}
     tables |= {"cluster": cluster, "run": {**tables.get("run", {}), "seed": seed, "side": lab.side}}
@@ -214,7 +232,10 @@ def scenario_tables(lab: Lab, part: Part, module: str, seed: int) -> dict[str, A
 
 
 def read_plan(tables: Mapping[str, Any], part: Part, source: Source, starter: Backend) -> Plan:
-    """Return the plan that the student's backend runs, without importing the submission."""
+    """Build the plan for the scenario in ``tables`` without importing the student's code.
+
+    The lab's ``starter`` backend is used in place of the student's backend.
+    """
 
     def find(name: str) -> Backend:
         return starter if name == f"{source.module}:backend" else load_backend(name)
@@ -223,8 +244,8 @@ def read_plan(tables: Mapping[str, Any], part: Part, source: Source, starter: Ba
     return read_scenario(tables, name, part.scenario or part.swarm, find=find).plan
 
 
-def _is_of(plan: Plan, history: History) -> bool:
-    """Return whether the clients of a history did what the plan says, and nothing else.
+def _history_matches_plan(plan: Plan, history: History) -> bool:
+    """Return whether the operations in ``history`` match ``plan``, to detect forged histories.
 
     A client may skip more than half of its operations only if it was still waiting for a response
     when the load ended, or the run had problems. Written values may depend on earlier reads, so
@@ -245,77 +266,82 @@ def _is_of(plan: Plan, history: History) -> bool:
     return not by_client
 
 
-def _play(lab: Lab, part: Part, source: Source) -> Miss | None:
-    starter = load_file(lab.starter)
-    with sandbox(submission.play, source, MEMBERS) as process:
+def _run_script(lab: Lab, part: Part, source: Source) -> PartFailure | None:
+    starter = import_course_file(lab.starter)
+    with sandbox(submission.serve_script_steps, source, MEMBERS) as process:
         misses = (
-            _play_case(process, case, starter) for case in functions(lab.folder / part.script)
+            _run_script_case(process, case, starter)
+            for case in load_check_functions(lab.folder / part.script)
         )
         return next(filter(None, misses), None)
 
 
-def _play_case(there: Sandbox, case: Case, starter: ModuleType) -> Miss | None:
-    node = ScriptedNode(there, starter)
+def _run_script_case(process: Sandbox, case: ScriptCase, starter: ModuleType) -> PartFailure | None:
+    node = ScriptedNode(process, starter)
     try:
         node.reset()
         case(node, starter)
-    except (AssertionError, Failed) as error:
+    except (AssertionError, SubmissionError) as error:
         hint = " ".join((case.__doc__ or "").split())
-        return Miss(str(error), hint=hint, printed=node.printed, played=node.applied_steps)
+        return PartFailure(
+            str(error), hint=hint, printed=node.printed, script_steps=node.applied_steps
+        )
     except (LookupError, ValueError, AttributeError, StopIteration):
         # The test case depends on a message that the replica did not send.
         title = case.__name__.replace("_", " ")
         message = f"{title}: n1 did not send the message that this check needs"
-        return Miss(message, played=node.applied_steps)
+        return PartFailure(message, script_steps=node.applied_steps)
     return None
 
 
-def functions(path: Path) -> list[Callable[..., None]]:
-    """Return the functions of a rule or a script, in order."""
-    module = load_file(path)
+def load_check_functions(path: Path) -> list[Callable[..., None]]:
+    """Import a lab's rule or script file, and return its public functions in source order."""
+    module = import_course_file(path)
     public = [value for name, value in vars(module).items() if not name.startswith("_")]
     return [value for value in public if isfunction(value) and value.__module__ == module.__name__]
 
 
-def starter_of(lab: Lab) -> Backend:
+def starter_backend(lab: Lab) -> Backend:
     """Return the backend of the lab's starter code."""
-    backend = load_file(lab.starter).backend
+    backend = import_course_file(lab.starter).backend
     assert isinstance(backend, Backend), f"{lab.starter} has no backend"
     return backend
 
 
-def load_file(path: Path) -> ModuleType:
+def import_course_file(path: Path) -> ModuleType:
     """Import a trusted file of the course by its path."""
     spec = spec_from_file_location(f"{path.parent.name}/{path.stem}", path)
-    assert spec is not None, f"{path} is a Python file"
-    assert spec.loader is not None, f"{path} is a Python file"
+    assert spec is not None, f"{path} must be a Python file"
+    assert spec.loader is not None, f"{path} must be a Python file"
     module = sys.modules[spec.name] = module_from_spec(spec)
     spec.loader.exec_module(module)
     return module
 
 
-def points(results: Sequence[Result]) -> tuple[int, int]:
+def total_points(results: Sequence[PartResult]) -> tuple[int, int]:
     """Return the points scored and the maximum points."""
     return sum(result.score for result in results), sum(result.part.points for result in results)
 
 
-def reason(result: Result) -> Iterator[str]:
-    """Yield the reasons why a part scored no points, and a hint."""
-    if result.miss is None:
+def failure_reasons(result: PartResult) -> Iterator[str]:
+    """Yield lines that tell the student why a lab part scored no points, then any hint."""
+    if result.failure is None:
         if not result.ran:
-            yield result.untested or "not run yet"
+            yield result.skip_reason or "not run yet"
         return
-    yield result.miss.message
-    yield from result.miss.causes
-    uses_part_hint = result.part.question or result.miss.played
+    yield result.failure.message
+    yield from result.failure.causes
+    uses_part_hint = result.part.question or result.failure.script_steps
     hint = (
-        result.miss.witness_hint or result.miss.hint or (result.part.hint if uses_part_hint else "")
+        result.failure.witness_hint
+        or result.failure.hint
+        or (result.part.hint if uses_part_hint else "")
     )
-    if hint and not _LINE_OF_CODE.search(result.miss.message):
+    if hint and not _LINE_OF_CODE.search(result.failure.message):
         yield f"Hint: {hint}"
 
 
-def write_results(path: Path, results: Sequence[Result]) -> None:
+def write_results(path: Path, results: Sequence[PartResult]) -> None:
     """Atomically write the results in Gradescope's format."""
     tests = [
         {
@@ -324,11 +350,11 @@ def write_results(path: Path, results: Sequence[Result]) -> None:
             "score": result.score,
             "max_score": result.part.points,
             "status": "passed" if result.score else "failed",
-            "output": "\n".join(reason(result)),
+            "output": "\n".join(failure_reasons(result)),
         }
         for result in results
     ]
-    record = {"score": points(results)[0], "tests": tests, "stdout_visibility": "hidden"}
+    record = {"score": total_points(results)[0], "tests": tests, "stdout_visibility": "hidden"}
     temporary = path.with_suffix(".new")
     temporary.write_text(json.dumps(record, indent=2) + "\n", encoding="utf-8")
     temporary.replace(path)

@@ -14,13 +14,15 @@ from replication.analysis.findings import (
 )
 from replication.history import History, Outcome, Phase
 from replication.lab.catalogue import Part
-from replication.plan.metrics import measure_path
+from replication.plan.metrics import metric_path
 from replication.plan.plan import Plan
-from replication.trace.focus import proof_of
+from replication.trace.focus import witness_operations
 
 Rule = Callable[[History], None]
-SERVING = "The leader must send heartbeats, and each follower must pass its leader to self.become."
-ELECTED = (
+HEARTBEAT_HINT = (
+    "The leader must send heartbeats, and each follower must pass its leader to self.become."
+)
+ELECTION_HINT = (
     "No leader was elected. Does a follower become a candidate when its election timer fires? "
     "Who wins if all do so at the same moment?"
 )
@@ -31,19 +33,21 @@ HINTS = {  # for safety guarantees, even if a part does not list them as expecta
     "freshness": "Did the read quorum include a replica that had the write?",
     "conflicts": "Had the client read the value that its write replaced?",
 }
-ANOTHER_KEY = (
+WRONG_KEY_HINT = (
     "Which request does this response belong to? A new leader may have replaced the log entry "
     "that a pending request waits for."
 )
-REFUSED = "self.refuse means that the request had no effect. Could this write still take effect?"
-LACKED = (
+REFUSED_WRITE_HINT = (
+    "self.refuse means that the request had no effect. Could this write still take effect?"
+)
+MISSING_WRITE_HINT = (
     "A later leader lacks a write that an earlier one exposed. Which replicas had it then, and "
     "what must a new leader do first?"
 )
 
 
-class Miss(msgspec.Struct, frozen=True):
-    """Why a seed did not pass."""
+class PartFailure(msgspec.Struct, frozen=True):
+    """Why a submission failed a lab part, with hints and the evidence from the failed run."""
 
     message: str
     causes: Sequence[str] = ()
@@ -51,19 +55,22 @@ class Miss(msgspec.Struct, frozen=True):
     findings: RunFindings | None = None
     history: History | None = None
     printed: str = ""  # output of the submission
-    forged: History | None = None  # a history that the submission tampered with
+    tampered_history: History | None = None  # a history that the submission tampered with
     at_ns: int | None = None  # time of the incorrect response, if it was determined
-    about: str = ""  # the check or metric that failed; RULE: a rule of the part
+    failed_check: str = ""  # the check or metric that failed; RULE: a rule of the part
     is_shared_state: bool = False  # the message is about state shared between replicas
-    played: Sequence[Sequence[object]] = ()  # the steps that a script applied to n1
+    script_steps: Sequence[Sequence[object]] = ()  # the steps that a script applied to n1
     witness_hint: str = ""  # derived from the incorrect response; takes precedence over ``hint``
 
 
-def judge(
+def diagnose_history(
     plan: Plan, part: Part, side: str, history: History, rules: Sequence[Rule]
-) -> Miss | None:
-    """Return why the history of one seed fails, or None if it meets every expectation and rule."""
-    broken = breaks(rules, history)
+) -> PartFailure | None:
+    """Check a run of a student's code; return why it failed, or None if it passed.
+
+    A run passes if it meets all expectations of ``plan`` and all ``rules``.
+    """
+    broken = first_rule_violation(rules, history)
     if not (broken or plan.expectations or history.problems):
         return None
     header = RunHeader(
@@ -79,28 +86,31 @@ def judge(
     )
     findings = analyse_run(header, {side: history})
     if broken:
-        return Miss(broken, (), part.hint, findings, history, about=RULE)
+        return PartFailure(broken, (), part.hint, findings, history, failed_check=RULE)
     if history.problems:
-        return Miss(history.problems[0], (), _unserved(history), findings, history)
+        return PartFailure(history.problems[0], (), _unavailable_hint(history), findings, history)
     missed = [result for result in findings.expectations if result.verdict is not Verdict.VALID]
     if not missed:
         return None
     return msgspec.structs.replace(
-        _reason(plan, part, findings.sides[side], missed, history),
+        _worst_failure(plan, part, findings.sides[side], missed, history),
         findings=findings,
         history=history,
     )
 
 
-def _unserved(history: History) -> str:
-    """Return the hint for a cluster that does not serve, "" for any other problem."""
+def _unavailable_hint(history: History) -> str:
+    """Return a hint for the student if the run failed because the cluster never became ready.
+
+    Returns "" if the run failed for another reason.
+    """
     if "does not serve" not in history.problems[0]:
         return ""
     roles = {event.node: event.fields["role"] for event in history.events if "role" in event.fields}
-    return SERVING if "leader" in roles.values() else ELECTED
+    return HEARTBEAT_HINT if "leader" in roles.values() else ELECTION_HINT
 
 
-def breaks(rules: Sequence[Rule], history: History) -> str:
+def first_rule_violation(rules: Sequence[Rule], history: History) -> str:
     """Return the message of the first rule that a history violates, or "" if there is none."""
     for rule in rules:
         try:
@@ -110,17 +120,18 @@ def breaks(rules: Sequence[Rule], history: History) -> str:
     return ""
 
 
-def _reason(
+def _worst_failure(
     plan: Plan,
     part: Part,
     side: SideFindings,
     missed: Sequence[ExpectationResult],
     history: History,
-) -> Miss:
-    """Return the worst failure: a violated guarantee, then a metric, then an unknown verdict.
+) -> PartFailure:
+    """Return the most important failure of a run that missed the expectations in ``missed``.
 
-    A violated guarantee counts even if the part does not list it, because it explains more than the
-    metric that it affected.
+    A violated guarantee comes first, then a metric outside its expected range, then an unknown
+    verdict. A violated guarantee counts even if the lab part does not list it, because it explains
+    more than the metric that it affected.
     """
     subjects = {
         expected.place: expected.check or expected.measure or "" for expected in plan.expectations
@@ -136,40 +147,51 @@ def _reason(
     ]
     if broken:
         witness = side.findings[broken[0]].witnesses[0]
-        return Miss(
+        return PartFailure(
             witness.words,
             witness.causes[:2],
-            _hint(part, plan, broken[0]),
-            about=broken[0],
-            witness_hint=proved(history, witness),
+            _find_hint(part, plan, broken[0]),
+            failed_check=broken[0],
+            witness_hint=hint_from_witness(history, witness),
         )
     first = min(missed, key=lambda result: result.verdict is Verdict.UNKNOWN)
     message = f"expected: {first.words}; observed: {first.observed}"
     name = subjects[first.place]
-    return Miss(message, (), _hint(part, plan, name), about=name)
+    return PartFailure(message, (), _find_hint(part, plan, name), failed_check=name)
 
 
-def proved(history: History, witness: Witness) -> str:
-    """Return the hint that follows from an incorrect read alone, or "" if there is none."""
-    proof = proof_of(history, witness)
+def hint_from_witness(history: History, witness: Witness) -> str:
+    """Return a hint about the likely bug, based on the incorrect read in ``witness``.
+
+    Returns "" if the witness does not end in a read, or if the read suggests no particular bug.
+    """
+    proof = witness_operations(history, witness)
     if not proof or proof[-1].kind.is_write:
         return ""
     *before, read = proof
     returned = {version.write_id for version in read.live}
     for write in (op for op in before if op.write_id in returned):
         if write.key != read.key:
-            return ANOTHER_KEY
+            return WRONG_KEY_HINT
         if write.outcome is Outcome.FAIL:
-            return REFUSED
+            return REFUSED_WRITE_HINT
     newer = [op for op in before if not returned & {op.write_id, *(v.write_id for v in op.live)}]
     if read.phase is Phase.FINAL:  # a lost write: the part's hint covers acknowledgements
         return ""
     terms = [op.term for op in newer if op.term is not None]
-    return LACKED if read.term is not None and min(terms, default=read.term) < read.term else ""
+    return (
+        MISSING_WRITE_HINT
+        if read.term is not None and min(terms, default=read.term) < read.term
+        else ""
+    )
 
 
-def _hint(part: Part, plan: Plan, name: str) -> str:
-    """Return the hint for a check or metric; ``part.hint`` covers only the part's expectations."""
-    own = {measure_path(key): text for key, text in part.hints.items()}
+def _find_hint(part: Part, plan: Plan, name: str) -> str:
+    """Return the hint to show a student when the check or metric ``name`` fails.
+
+    The part's hint for ``name`` takes precedence. Otherwise the result is the part's default hint
+    if the plan has an expectation on ``name``, and the general hint from ``HINTS`` (or "") if not.
+    """
+    own = {metric_path(key): text for key, text in part.hints.items()}
     asked = {expected.check or expected.measure for expected in plan.expectations}
-    return own.get(measure_path(name)) or (part.hint if name in asked else HINTS.get(name, ""))
+    return own.get(metric_path(name)) or (part.hint if name in asked else HINTS.get(name, ""))

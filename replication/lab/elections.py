@@ -2,37 +2,44 @@
 
 from collections.abc import Callable, Sequence
 
+from replication.compat import with_old_keywords
 from replication.lab.scripted import (
-    RESTARTS,
+    RESTART_STEP,
     ScriptedNode,
     Step,
     StepResult,
-    orders,
-    passes,
-    tells,
+    message_step,
+    step_sequences,
+    wait_step,
 )
 from replication.replica import Record
 
-STANDS = passes(601)  # exceeds the longest election timeout in these labs
+ELECTION_TIMEOUT_STEP = wait_step(601)  # exceeds the longest election timeout in these labs
 
 
+@with_old_keywords
 def one_vote_in_each_term(
     node: ScriptedNode, request_vote: Callable[[int], Record], heartbeat: Callable[[int], Record]
 ) -> None:
-    """Raise AssertionError with the shortest trace in which n1 votes twice or in a stale term."""
+    """Test that replica n1 never votes twice in a term, or in a stale term.
+
+    Tries every sequence of up to three vote requests, heartbeats, restarts and timeouts. Raises
+    AssertionError with the shortest sequence that fails. ``request_vote`` and ``heartbeat`` build
+    the lab's messages for a given term.
+    """
     steps: Sequence[Step] = (
-        tells("n2", request_vote(1)),
-        tells("n3", request_vote(1)),
-        tells("n3", request_vote(2)),
-        tells("n4", heartbeat(2)),
-        RESTARTS,
-        STANDS,
+        message_step("n2", request_vote(1)),
+        message_step("n3", request_vote(1)),
+        message_step("n3", request_vote(2)),
+        message_step("n4", heartbeat(2)),
+        RESTART_STEP,
+        ELECTION_TIMEOUT_STEP,
     )
-    for moves in node.run_sequences(orders(steps, 3)):
-        _votes(moves)
+    for moves in node.run_sequences(step_sequences(steps, 3)):
+        _check_votes(moves)
 
 
-def _votes(moves: Sequence[StepResult]) -> None:
+def _check_votes(moves: Sequence[StepResult]) -> None:
     voted: dict[int, str] = {}
     latest = 0  # the highest term that n1 has seen
     for move in moves:
@@ -44,20 +51,22 @@ def _votes(moves: Sequence[StepResult]) -> None:
             candidate = "n1" if kind == "Ask" else to
             first = voted.setdefault(term, candidate)
             assert first == candidate, (
-                f"n1 voted for {_name(first)} and for {_name(candidate)} in term {term}. "
+                f"n1 voted for {_candidate_name(first)} and for {_candidate_name(candidate)} in "
+                f"term {term}. "
                 f"{move.trace}"
             )
             assert term >= latest, (
-                f"n1 was in term {latest} and voted for {_name(candidate)} in term {term}. "
+                f"n1 was in term {latest} and voted for {_candidate_name(candidate)} in term "
+                f"{term}. "
                 f"{move.trace}"
             )
             latest = term
-        latest = max(latest, _term(move.step))
+        latest = max(latest, _message_term(move.step))
 
 
-def _name(node: str) -> str:
+def _candidate_name(node: str) -> str:
     return "itself" if node == "n1" else node
 
 
-def _term(step: Step) -> int:
+def _message_term(step: Step) -> int:
     return getattr(step.message, "term", 0)

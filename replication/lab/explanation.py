@@ -15,108 +15,139 @@ import msgspec
 from replication.history.files import write_history
 from replication.history.steps import Trace
 from replication.lab.catalogue import Lab
-from replication.lab.checker import Result, functions, scenario_tables
-from replication.lab.diagnosis import RULE, Miss, breaks, proved
-from replication.lab.replay import replay
-from replication.lab.sandbox import Failed, sandbox
+from replication.lab.checker import PartResult, load_check_functions, scenario_tables
+from replication.lab.diagnosis import RULE, PartFailure, first_rule_violation, hint_from_witness
+from replication.lab.replay import replay_script
+from replication.lab.sandbox import SubmissionError, sandbox
 from replication.lab.scripted import MEMBERS
-from replication.lab.submission import OUT_OF_TIME, Hosted, Source, limited, load
+from replication.lab.submission import (
+    OUT_OF_TIME,
+    ReplicaHost,
+    Source,
+    load_submission,
+    run_with_limits,
+)
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import Family
 from replication.report import page, run_directory
 from replication.simulation.execute import simulate
 from replication.simulation.recording import Recorder
-from replication.trace.focus import focuses, ruled
-from replication.trace.replay import retell
-from replication.trace.selection import Focus
+from replication.trace.focus import candidate_focuses, focus_on_rule_violation
+from replication.trace.replay import replay_and_trace
+from replication.trace.selection import TraceFocus
 
 STEPS_MAX = 30_000  # recorded for a run that does not terminate
 ENDLESS_NS = 1 << 60
 CPU_S = 30  # for two runs, both instrumented
 
 
-class Told(msgspec.Struct, frozen=True):
-    """A trace, and the index of the focus that it explains."""
+class TraceResult(msgspec.Struct, frozen=True):
+    """The trace that explains a failure, or None in ``trace`` if none could be recorded.
 
-    place: int = 0
+    ``focus_index`` is the index of the candidate violation that the trace explains.
+    """
+
+    focus_index: int = 0
     trace: Trace | None = None
 
 
-def run_again(
+def rerun_seed(
     connection: Connection,
     source: Source,
     family: str,
     tables: Mapping[str, Any],
     seed: int,
-    found: Sequence[Focus],
-    acknowledge: int,
+    candidates: Sequence[TraceFocus],
+    write_quorum: int,
 ) -> None:
-    """Simulate a seed with a recorder, and send the trace that explains one of the focuses."""
+    """Rerun a student's failed seed with recording, and send a trace over ``connection``.
+
+    The trace explains one of the violations in ``candidates``.
+    """
 
     def run() -> None:
-        load(source)
+        load_submission(source)
         plan = make_plan(read_scenario(tables, source.module, source.name), seed)
 
         def simulated(recorder: Recorder) -> bool:
             simulate(plan, Family(family), recorder=recorder)
             return True
 
-        steps_max = STEPS_MAX if found[0].endless else None
-        explanation = retell(simulated, found, acknowledge, steps_max)
-        connection.send_bytes(msgspec.msgpack.encode(Told(*explanation) if explanation else Told()))
+        steps_max = STEPS_MAX if candidates[0].endless else None
+        explanation = replay_and_trace(simulated, candidates, write_quorum, steps_max)
+        connection.send_bytes(
+            msgspec.msgpack.encode(TraceResult(*explanation) if explanation else TraceResult())
+        )
 
-    limited(run, partial(_give_up, connection), CPU_S)
+    run_with_limits(run, partial(_send_empty_result, connection), CPU_S)
 
 
-def play_again(
+def rerun_script(
     connection: Connection,
     source: Source,
     members: Sequence[str],
-    played: Sequence[Sequence[Any]],
-    said: str,
+    steps: Sequence[Sequence[Any]],
+    message: str,
 ) -> None:
-    """Replay the steps of a script on a replica, and send their trace."""
+    """Replay a failed script's steps on the student's replica; send the trace to the parent."""
 
     def run() -> None:
-        trace = replay(Hosted(load(source).backend, tuple(members)), played, said)
-        connection.send_bytes(msgspec.msgpack.encode(Told(0, trace)))
+        trace = replay_script(
+            ReplicaHost(load_submission(source).backend, tuple(members)), steps, message
+        )
+        connection.send_bytes(msgspec.msgpack.encode(TraceResult(0, trace)))
 
-    limited(run, partial(_give_up, connection), CPU_S)
-
-
-def _give_up(connection: Connection, words: str) -> None:
-    connection.send_bytes(msgspec.msgpack.encode(Told()))
+    run_with_limits(run, partial(_send_empty_result, connection), CPU_S)
 
 
-def _told(work: Callable[..., None], *arguments: Any) -> Told:
-    """Run ``work`` in a sandbox and return its result, which is empty if the submission fails."""
+def _send_empty_result(connection: Connection, message: str) -> None:
+    connection.send_bytes(msgspec.msgpack.encode(TraceResult()))
+
+
+def _trace_in_sandbox(work: Callable[..., None], *arguments: Any) -> TraceResult:
+    """Run ``work`` in a sandbox process, and return the trace that it sends.
+
+    The result has no trace if the student's code crashes or hangs.
+    """
     with sandbox(work, *arguments) as process:
         try:
-            return process.hear(Told)
-        except Failed:
-            return Told()
+            return process.receive(TraceResult)
+        except SubmissionError:
+            return TraceResult()
 
 
-def explained(lab: Lab, result: Result, source: Source) -> tuple[Miss, Trace | None]:
-    """Return why a part failed, using the witness with the shortest trace, and that trace."""
-    miss, trace = _explained(lab, result, source)
+def explain_failure(
+    lab: Lab, result: PartResult, source: Source
+) -> tuple[PartFailure, Trace | None]:
+    """Rerun a failed lab part to explain it; return the failure and a step-by-step trace.
+
+    If the run has several violations, the one with the shortest trace is reported. The trace is
+    None if none could be recorded.
+    """
+    miss, trace = _explain_failure(lab, result, source)
     if trace is not None:
         seed = [] if result.seed is None else [f"seed {result.seed}"]
         trace.title = " · ".join([lab.title, result.part.name, *seed])
     return miss, trace
 
 
-def _explained(lab: Lab, result: Result, source: Source) -> tuple[Miss, Trace | None]:
-    miss, trace = result.miss, None
-    assert miss is not None, "the part failed"
-    if miss.played:
-        return miss, _told(play_again, source, MEMBERS, miss.played, miss.message).trace
-    candidates, history = to_explain(lab, result), miss.history
+def _explain_failure(
+    lab: Lab, result: PartResult, source: Source
+) -> tuple[PartFailure, Trace | None]:
+    miss, trace = result.failure, None
+    assert miss is not None, "only a failed part can be explained"
+    if miss.script_steps:
+        return miss, _trace_in_sandbox(
+            rerun_script, source, MEMBERS, miss.script_steps, miss.message
+        ).trace
+    candidates, history = failure_focuses(lab, result), miss.history
     if not candidates or result.seed is None:
         return miss, None
     tables = scenario_tables(lab, result.part, source.module, result.seed)
     write_quorum = history.promises.w if history else 0
-    explanation = _told(run_again, source, lab.side, tables, result.seed, candidates, write_quorum)
+    explanation = _trace_in_sandbox(
+        rerun_seed, source, lab.side, tables, result.seed, candidates, write_quorum
+    )
     trace = explanation.trace
     if trace is not None:
         trace.origin_ns = history.load_start_ns if history else 0
@@ -125,35 +156,52 @@ def _explained(lab: Lab, result: Result, source: Source) -> tuple[Miss, Trace | 
             trace.headline, trace.words = miss.message, trace.headline
         else:
             miss = msgspec.structs.replace(miss, message=trace.words, causes=trace.causes)
-            finding = miss.findings and miss.findings.sides[lab.side].findings.get(miss.about)
+            finding = miss.findings and miss.findings.sides[lab.side].findings.get(
+                miss.failed_check
+            )
             if finding and finding.witnesses and history:
-                hint = proved(history, finding.witnesses[explanation.place])
+                hint = hint_from_witness(history, finding.witnesses[explanation.focus_index])
                 miss = msgspec.structs.replace(miss, witness_hint=hint)
     return miss, trace
 
 
-def to_explain(lab: Lab, result: Result) -> list[Focus]:
-    """Return the focuses that each explain a failed part; empty if it was not simulated."""
-    miss = result.miss
+def failure_focuses(lab: Lab, result: PartResult) -> list[TraceFocus]:
+    """Return the violations of a failed lab part that a trace could explain.
+
+    The list is empty if the failure did not come from a simulated run.
+    """
+    miss = result.failure
     if miss is not None and miss.message == OUT_OF_TIME:
-        return [Focus(miss.message, miss.message, [], ENDLESS_NS, unserved=True, endless=True)]
+        return [TraceFocus(miss.message, miss.message, [], ENDLESS_NS, unserved=True, endless=True)]
     if miss is None or miss.findings is None or miss.history is None:
         return []
-    if miss.about == RULE:
-        rules = functions(lab.folder / result.part.rule)
-        return [ruled(miss.history, partial(breaks, rules), miss.message)]
+    if miss.failed_check == RULE:
+        rules = load_check_functions(lab.folder / result.part.rule)
+        return [
+            focus_on_rule_violation(
+                miss.history, partial(first_rule_violation, rules), miss.message
+            )
+        ]
     side = miss.findings.sides[lab.side]
-    return focuses(side, miss.history, miss.about, miss.message, miss.causes)
+    return candidate_focuses(side, miss.history, miss.failed_check, miss.message, miss.causes)
 
 
-def write_page(runs: Path, number: int, miss: Miss, trace: Trace | None) -> Path | None:
-    """Write the HTML report of a failure, starting with its trace; None if nothing ran."""
+def write_failure_report(
+    runs: Path, number: int, miss: PartFailure, trace: Trace | None
+) -> Path | None:
+    """Write an HTML report on the failure of lab part ``number``, and return its path.
+
+    The report is written below ``runs``. Returns None, and writes nothing, if there is neither a
+    simulated run nor a trace to show.
+    """
     if miss.findings is None or miss.history is None:
         if trace is None:
             return None
         runs.mkdir(parents=True, exist_ok=True)
         written = runs / f"part-{number}.html"
-        written.write_text(page.traced(trace), encoding="utf-8", errors="backslashreplace")
+        written.write_text(
+            page.render_trace_page(trace), encoding="utf-8", errors="backslashreplace"
+        )
         return written
     miss.findings.started_unix_ns = now_ns = time.time_ns()
     folder = run_directory.create(runs, miss.findings.name, miss.findings.seed, now_ns)

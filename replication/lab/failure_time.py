@@ -1,6 +1,7 @@
-"""The time of the incorrect response in a failed part, for inspection with other tools.
+"""Finds the time of the incorrect response in a failed lab part, for use with other tools.
 
-Once ``replication.lab.explanation`` has explained the part, the time is that of the same witness.
+If ``replication.lab.explanation`` has already explained the failure, the time is that of the
+violation which the explanation shows.
 """
 
 from pathlib import Path
@@ -9,11 +10,11 @@ from typing import Any
 import msgspec
 
 from replication.lab.catalogue import Lab
-from replication.lab.checker import Result, scenario_tables
-from replication.lab.explanation import to_explain
+from replication.lab.checker import PartResult, scenario_tables
+from replication.lab.explanation import failure_focuses
 
 
-class Moment(msgspec.Struct, frozen=True):
+class FailurePoint(msgspec.Struct, frozen=True):
     """The scenario, seed and time at which a part failed."""
 
     scenario: dict[str, Any]  # with the student's backend in it, as ``read_scenario`` takes it
@@ -21,11 +22,14 @@ class Moment(msgspec.Struct, frozen=True):
     at_ns: int  # after the load began
 
 
-def moment_of(lab: Lab, result: Result) -> Moment | None:
-    """Return when a failed part went wrong; None if nothing was simulated."""
-    focuses, miss = to_explain(lab, result), result.miss
+def find_failure_point(lab: Lab, result: PartResult) -> FailurePoint | None:
+    """Return the scenario, seed and time at which a lab part failed.
+
+    Returns None if the failure did not come from a simulated run.
+    """
+    focuses, miss = failure_focuses(lab, result), result.failure
     if not focuses or miss is None or miss.history is None or result.seed is None:
         return None
     tables = scenario_tables(lab, result.part, Path(lab.file).stem, result.seed)
     at_ns = focuses[0].until_ns if miss.at_ns is None else miss.at_ns
-    return Moment(tables, result.seed, max(0, at_ns - miss.history.load_start_ns))
+    return FailurePoint(tables, result.seed, max(0, at_ns - miss.history.load_start_ns))

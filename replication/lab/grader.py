@@ -1,4 +1,4 @@
-"""Packaging and grading of the submissions of a class."""
+"""Packages students' lab submissions, and grades the submissions of a whole course."""
 
 import csv
 import hashlib
@@ -13,12 +13,12 @@ from pathlib import Path
 
 import msgspec
 
-from replication.batch.workers import in_order, open_workers
+from replication.batch.workers import open_workers, submit_in_order
 from replication.errors import ConfigError
 from replication.history.files import write_history
 from replication.lab.catalogue import LOCK, Lab, Task, find_lab, read_task
-from replication.lab.checker import RESULTS, check, reason, write_results
-from replication.lab.unpacking import names, same_lock, task_of, unpack
+from replication.lab.checker import RESULTS, check_lab, failure_reasons, write_results
+from replication.lab.unpacking import find_shared_locks, infer_task, submission_names, unpack
 
 GRADES = "grades.csv"
 GRADE = "grade.json"  # of one submission
@@ -26,7 +26,7 @@ KEY = "seeds.key"  # the hidden seeds are derived from it
 
 
 class Grade(msgspec.Struct, frozen=True):
-    """The grade of one submission. ``points`` has an entry for each part."""
+    """The grade of one submission. ``points`` holds the score of each lab part."""
 
     name: str
     student: str = ""
@@ -39,7 +39,7 @@ class Grade(msgspec.Struct, frozen=True):
 
 
 def submit(folder: Path) -> tuple[Path, list[str]]:
-    """Zip the files to submit into the lab's directory; return the zip and the names in it."""
+    """Zip a student's lab files into ``folder``; return the zip's path and the file names in it."""
     task = read_task(folder)
     names = [LOCK, *find_lab(task.lab).files]
     missing = [name for name in names if not (folder / name).is_file()]
@@ -60,27 +60,27 @@ def grade(
     ``out`` caches finished grades for the next call and stores the key of the hidden seeds. A bad
     submission does not affect the grading of the others.
     """
-    entries = names(submissions)
+    entries = submission_names(submissions)
     if not entries:
         raise ConfigError([f"{submissions} has no submissions, expected zips or folders"])
     errors = {name: unpack(path, out / name) for path, name in entries.items()}
     folders = [out / name for name, message in errors.items() if not message]
-    key = _key(out / KEY)
-    borrowed, duplicates = same_lock(folders)
+    key = _load_or_create_key(out / KEY)
+    borrowed, duplicates = find_shared_locks(folders)
     waiting, notes = [], {}
     for name, message in errors.items():
-        task, note = (message, "") if message else task_of(out / name)
+        task, note = (message, "") if message else infer_task(out / name)
         notes[name] = "; ".join(filter(None, (note, duplicates.get(name))))
         task = borrowed.get(name, task)
         if isinstance(task, str):
             yield Grade(name, words=task)
-        elif (cached := _done(out / name, key)) is not None:
+        elif (cached := _cached_grade(out / name, key)) is not None:
             yield msgspec.structs.replace(cached, note=notes[name])
         else:
-            waiting.append((out / name, task.of_course(course)))
+            waiting.append((out / name, task.with_course(course)))
     with open_workers(workers, len(waiting)) as graders:
-        work = partial(_grade_one, key=key)
-        for (folder, task), result in in_order(graders, work, waiting):
+        work = partial(_grade_submission_job, key=key)
+        for (folder, task), result in submit_in_order(graders, work, waiting):
             try:
                 yield msgspec.structs.replace(result.result(), note=notes[folder.name])
             except Exception as error:
@@ -89,28 +89,35 @@ def grade(
                 yield Grade(folder.name, task.student, task.lab, words=message, broke=True)
 
 
-def _key(path: Path) -> str:
+def _load_or_create_key(path: Path) -> str:
     if not path.is_file():
         path.write_text(secrets.token_hex(), encoding="utf-8")
     return path.read_text(encoding="utf-8")
 
 
-def _grade_one(submission: tuple[Path, Task], key: str) -> Grade:
+def _grade_submission_job(submission: tuple[Path, Task], key: str) -> Grade:
     return grade_one(*submission, key)
 
 
 def grade_one(folder: Path, task: Task, key: str) -> Grade:
-    """Check one submission on all its seeds."""
+    """Grade the submission in ``folder`` on its visible and hidden seeds, and save the grade.
+
+    The hidden seeds are derived from the secret ``key``.
+    """
     lab = find_lab(task.lab)
-    results = check(lab, task, folder, key=key, keep=partial(write_results, folder / RESULTS))
+    results = check_lab(
+        lab, task, folder, key=key, on_results=partial(write_results, folder / RESULTS)
+    )
     for result in results:
-        if result.miss is not None and result.miss.forged is not None:
+        if result.failure is not None and result.failure.tampered_history is not None:
             evidence = folder / f"forged-{result.number}-{result.seed}"
             evidence.mkdir(exist_ok=True)
-            write_history(result.miss.forged, evidence)
-    first_error = next((line for result in results for line in reason(result)), "")
+            write_history(result.failure.tampered_history, evidence)
+    first_error = next((line for result in results for line in failure_reasons(result)), "")
     points = tuple(result.score for result in results)
-    record = Grade(folder.name, task.student, lab.name, points, first_error, _digest(folder, key))
+    record = Grade(
+        folder.name, task.student, lab.name, points, first_error, _submission_digest(folder, key)
+    )
     temporary = folder / f"{GRADE}.new"
     temporary.write_bytes(msgspec.json.encode(record))
     temporary.replace(folder / GRADE)
@@ -118,15 +125,15 @@ def grade_one(folder: Path, task: Task, key: str) -> Grade:
 
 
 # Text that a spreadsheet would evaluate as a formula, or reformat as a number or a date.
-_NO_TEXT = re.compile(
+_SPREADSHEET_NON_TEXT = re.compile(
     r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20].*|0\d+|\d{16,}|\d+e\d+|\d+([-/.:]\d+)+",
     re.IGNORECASE | re.DOTALL,
 )
 
 
-def _as_text(name: str) -> str:
+def _escape_spreadsheet_cell(name: str) -> str:
     """Prefix an apostrophe where needed, so that spreadsheets treat the cell as text."""
-    return f"'{name}" if _NO_TEXT.fullmatch(name) else name
+    return f"'{name}" if _SPREADSHEET_NON_TEXT.fullmatch(name) else name
 
 
 def write_grades(out: Path, grades: Sequence[Grade]) -> Path:
@@ -142,13 +149,13 @@ def write_grades(out: Path, grades: Sequence[Grade]) -> Path:
         table.writerow(["submission", "student", "lab", "points", *numbers, "why", "note"])
         for record in grades:
             padded = [*record.points, *[""] * (parts - len(record.points))]
-            identity = map(_as_text, (record.name, record.student, record.lab))
-            remarks = map(_as_text, (record.words, record.note))
+            identity = map(_escape_spreadsheet_cell, (record.name, record.student, record.lab))
+            remarks = map(_escape_spreadsheet_cell, (record.words, record.note))
             table.writerow([*identity, sum(record.points), *padded, *remarks])
     return path
 
 
-def _digest(folder: Path, key: str) -> str:
+def _submission_digest(folder: Path, key: str) -> str:
     """Return a hash of the submission and ``key``, to detect changes since it was graded."""
     digest = hashlib.sha256(key.encode())
     for path in sorted(folder.iterdir()):
@@ -157,17 +164,17 @@ def _digest(folder: Path, key: str) -> str:
     return digest.hexdigest()
 
 
-def _done(folder: Path, key: str) -> Grade | None:
+def _cached_grade(folder: Path, key: str) -> Grade | None:
     path = folder / GRADE
     if not path.is_file():
         return None
     cached = msgspec.json.decode(path.read_bytes(), type=Grade)
-    return cached if cached.of == _digest(folder, key) else None
+    return cached if cached.of == _submission_digest(folder, key) else None
 
 
 ROOT = Path(__file__).resolve().parents[2]
-PARTS = ("replication", "leader", "leaderless", "scenarios")  # wheel: replication/scenarios
-SETUP = """\
+PACKAGED_DIRS = ("replication", "leader", "leaderless", "scenarios")  # wheel: replication/scenarios
+SETUP_SCRIPT = """\
 #!/usr/bin/env bash
 set -e
 apt-get update && apt-get install -y python3-pip
@@ -176,7 +183,7 @@ export UV_PYTHON_INSTALL_DIR=/opt/python
 uv venv --python 3.12 /opt/lab
 uv pip install --python /opt/lab/bin/python -r /autograder/source/requirements.txt
 """
-RUN = """\
+RUN_SCRIPT = """\
 #!/usr/bin/env bash
 # The verdict is in results.json: a failed part is not a failure of the grader.
 cd /autograder/source
@@ -186,18 +193,21 @@ cd /autograder/source
 
 
 def pack_autograder(path: Path, lab: Lab, course: str) -> None:
-    """Write the zip for Gradescope: this package, as it is installed here, and two scripts."""
+    """Write a Gradescope autograder zip for ``lab`` to ``path``.
+
+    The zip contains the installed ``replication`` code, a setup script and a run script.
+    """
     package = distribution("replication")
     needed = [
         requirement for requirement in package.requires or [] if "extra ==" not in requirement
     ]
     options = shlex.join(["--lab", lab.name, "--key", "key", "--course", course])
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
-        _script(archive, "setup.sh", SETUP)
-        _script(archive, "run_autograder", RUN.format(options=options))
+        _add_script(archive, "setup.sh", SETUP_SCRIPT)
+        _add_script(archive, "run_autograder", RUN_SCRIPT.format(options=options))
         archive.writestr("key", secrets.token_hex())
         archive.writestr("requirements.txt", "\n".join(needed) + "\n")
-        for part in PARTS:
+        for part in PACKAGED_DIRS:
             for file in sorted((ROOT / part).rglob("*")):
                 if file.is_file() and "__pycache__" not in file.parts:
                     archive.write(file, file.relative_to(ROOT))
@@ -207,7 +217,7 @@ def pack_autograder(path: Path, lab: Lab, course: str) -> None:
             archive.writestr(f"{folder}/{name}", package.read_text(name) or "")
 
 
-def _script(archive: zipfile.ZipFile, name: str, text: str) -> None:
+def _add_script(archive: zipfile.ZipFile, name: str, text: str) -> None:
     entry = zipfile.ZipInfo(name)
     entry.external_attr = 0o755 << 16
     archive.writestr(entry, text)

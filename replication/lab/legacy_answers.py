@@ -1,7 +1,7 @@
-"""Grading of answers that were copied from the run of an earlier release (lock formats 1 and 2).
+"""Grades answers that a student copied from a run of an earlier release (lock formats 1 and 2).
 
-Since then the definition of an outage, Dynamo's coordinator and its clients have changed, so the
-same seed gives other numbers. Runs with a leader have the same history as then.
+The definition of an outage, Dynamo's coordinator and Dynamo's clients differ from those releases,
+so the same seed gives different numbers. Leader-based runs still have the same history.
 """
 
 from math import sqrt
@@ -9,10 +9,10 @@ from math import sqrt
 import numpy as np
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.view import View
 from replication.history import History
-from replication.plan.metrics import find_measure, is_fraction, unit_ns
+from replication.plan.metrics import find_metric, is_fraction, unit_ns
 from replication.protocol import Family
 
 # Tolerances for the leaderless side; guide.md states them.
@@ -22,9 +22,14 @@ LATENCY_TOLERANCE = 0.1  # relative
 COUNT_DEVIATIONS = 5  # standard deviations of a Poisson count
 
 
-def earlier_range(name: str, side: SideFindings, history: History) -> tuple[float, float] | None:
-    """Return the least and greatest value of a metric that an earlier release could have shown."""
-    value, metric = measure(side, name), find_measure(name)
+def metric_range_in_earlier_release(
+    name: str, side: SideFindings, history: History
+) -> tuple[float, float] | None:
+    """Return the (min, max) that an earlier release could have reported for the metric ``name``.
+
+    Returns None if the run has no value for the metric.
+    """
+    value, metric = metric_value(side, name), find_metric(name)
     if value is None:
         return None
     exact = side.family == Family.LEADER
@@ -42,7 +47,10 @@ def earlier_range(name: str, side: SideFindings, history: History) -> tuple[floa
 
 
 def _longest_write_gap_ns(history: History) -> int:
-    """Return the write outage as it was defined: from a due write to the next acknowledgement."""
+    """Return the write outage as earlier releases defined it.
+
+    That is the longest time from the scheduled start of a write to the next acknowledged write.
+    """
     requests = View(history).columns
     writes = requests.measured & requests.write
     end_ns = min(history.load_end_ns, int(requests.complete[writes].max()))

@@ -1,4 +1,7 @@
-"""Checking of programs in other languages, with the lab parts that run a whole cluster."""
+"""Checks lab solutions that are external programs, written in any language.
+
+Only the lab parts that run a whole cluster can check such a program.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -12,14 +15,16 @@ from replication.backends.registry import PROGRAM
 from replication.errors import ConfigError
 from replication.history import MachineReport
 from replication.lab.catalogue import Lab, Part, Task
-from replication.lab.checker import Result, scenario_tables, starter_of
-from replication.lab.diagnosis import Miss, judge
+from replication.lab.checker import PartResult, scenario_tables, starter_backend
+from replication.lab.diagnosis import PartFailure, diagnose_history
 from replication.lab.submission import PRINTED_MAX
-from replication.maelstrom.simulate import execute_beside
+from replication.maelstrom.simulate import execute_sides
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 
-BUSY = "The machine was overloaded, and external programs run in real time. Run the check again."
+OVERLOAD_HINT = (
+    "The machine was overloaded, and external programs run in real time. Run the check again."
+)
 
 
 def check_program(
@@ -29,25 +34,27 @@ def check_program(
     *,
     only: int | None = None,
     seed: int | None = None,
-    tell: Callable[[str], None] = lambda words: None,
-) -> list[Result]:
-    """Check a program as ``replication.lab.checker.check`` does a protocol in Python.
+    on_progress: Callable[[str], None] = lambda words: None,
+) -> list[PartResult]:
+    """Check an external program against a lab, and return a result for each lab part.
 
-    A part that cannot check a program awards no points, and its result gives the reason.
+    This is the counterpart of ``replication.lab.checker.check_lab`` for solutions in other
+    languages. A part that works only with Python code is skipped: it awards no points, and its
+    result gives the reason.
     """
     if lab.is_experiment:
         raise ConfigError([f"{lab.name} asks for measurements, not code: omit --node"])
-    results = [Result(number, part) for number, part in enumerate(task.parts(lab), 1)]
+    results = [PartResult(number, part) for number, part in enumerate(task.parts(lab), 1)]
     for result in results:
-        result.untested = _unfit(lab, result.part)
-        if result.untested or only not in (None, result.number):
+        result.skip_reason = _skip_reason(lab, result.part)
+        if result.skip_reason or only not in (None, result.number):
             continue
         result.ran = True
         seeds = task.seeds(result.number, result.part) if seed is None else [seed]
         for part_seed in seeds:
-            tell(f"{result.part.name}: seed {part_seed}, in real time")
-            result.miss = _run(lab, result.part, program, part_seed)
-            if result.miss is not None:
+            on_progress(f"{result.part.name}: seed {part_seed}, in real time")
+            result.failure = _run_program(lab, result.part, program, part_seed)
+            if result.failure is not None:
                 result.seed = part_seed
                 break
         else:
@@ -55,8 +62,8 @@ def check_program(
     return results
 
 
-def _unfit(lab: Lab, part: Part) -> str:
-    """Return why a part can't be checked with a program, "" if it can."""
+def _skip_reason(lab: Lab, part: Part) -> str:
+    """Return why a lab part cannot check an external program, or "" if it can."""
     if part.question:
         return "Not checked with --node: this part asks for measurements, not code."
     if part.script and not part.scenario:
@@ -67,14 +74,14 @@ def _unfit(lab: Lab, part: Part) -> str:
     return ""
 
 
-def _run(lab: Lab, part: Part, program: Path, seed: int) -> Miss | None:
+def _run_program(lab: Lab, part: Part, program: Path, seed: int) -> PartFailure | None:
     tables = scenario_tables(lab, part, "", seed)
     tables["cluster"][lab.side] = f"{PROGRAM}{program}"
     plan = read_scenario(tables, Path(part.scenario).stem, part.scenario).plan
-    side, starter = Family(lab.side), starter_of(lab)
+    side, starter = Family(lab.side), starter_backend(lab)
     with TemporaryDirectory() as folder:
-        history = execute_beside(plan, [side], Path(folder))[side]
-        printed = "\n".join(_printed(Path(folder) / side, plan.nodes))
+        history = execute_sides(plan, [side], Path(folder))[side]
+        printed = "\n".join(_stderr_tails(Path(folder) / side, plan.nodes))
     if history.interrupted:
         raise KeyboardInterrupt
     # The lab defines the guarantees to check. A program may forward requests.
@@ -82,15 +89,15 @@ def _run(lab: Lab, part: Part, program: Path, seed: int) -> Miss | None:
     history.promises = replace(promises, forwards=True)
     # Ignore machine load: a program that is fast enough on a busy machine is so on an idle one.
     busy, history.machine = history.machine.too_busy, MachineReport()
-    miss = judge(plan, part, lab.side, history, ())
+    miss = diagnose_history(plan, part, lab.side, history, ())
     if miss is None:
         return None
-    if busy and miss.about not in known_checks():
-        miss = msgspec.structs.replace(miss, hint=BUSY)
+    if busy and miss.failed_check not in known_checks():
+        miss = msgspec.structs.replace(miss, hint=OVERLOAD_HINT)
     return msgspec.structs.replace(miss, printed=printed)
 
 
-def _printed(folder: Path, nodes: Sequence[str]) -> Iterator[str]:
+def _stderr_tails(folder: Path, nodes: Sequence[str]) -> Iterator[str]:
     """Yield the tail of each replica's standard error."""
     for node in nodes:
         log = folder / node / "node.log"

@@ -18,39 +18,44 @@ BACKENDS = ("leader.raft", "leaderless.dynamo")  # every scenario loads its othe
 T = TypeVar("T")
 
 
-class Failed(ReplicationError):
-    """The submission gave no valid response; the message is addressed to the student."""
+class SubmissionError(ReplicationError):
+    """The student's code crashed, hung or sent an invalid result.
+
+    The error message is written for the student.
+    """
 
 
 class Sandbox:
-    """The connection to one sandbox process."""
+    """A connection to the subprocess that runs a student's untrusted code."""
 
     def __init__(self, connection: Connection, pid: int) -> None:
         self._connection = connection
         self._stat = Path(f"/proc/{pid}/stat")
 
-    def tell(self, message: object) -> None:
+    def send(self, message: object) -> None:
         """Send a message to the process."""
         self._connection.send_bytes(msgspec.msgpack.encode(message))
 
-    def hear(self, kind: type[T]) -> T:
-        """Return the process's next response; raise Failed if none arrives.
+    def receive(self, kind: type[T]) -> T:
+        """Wait for the subprocess's next response, and decode it as the type ``kind``.
 
-        Its CPU time is limited. Wall-clock time is not, because the machine may be busy.
+        Raises SubmissionError if the subprocess exits, blocks or sends invalid data. There is no
+        wall-clock timeout while it uses the CPU, because the machine may be busy; its CPU time is
+        limited instead.
         """
         cpu_time = None
         while not self._connection.poll(IDLE_S):
-            before, cpu_time = cpu_time, self._worked()
+            before, cpu_time = cpu_time, self._cpu_ticks()
             if cpu_time == before:
-                raise Failed("your code is blocked: it neither responds nor uses the CPU")
+                raise SubmissionError("your code is blocked: it neither responds nor uses the CPU")
         try:
             return msgspec.msgpack.decode(self._connection.recv_bytes(ANSWER_BYTES_MAX), type=kind)
         except (EOFError, OSError):
-            raise Failed("your code terminated its own process") from None
+            raise SubmissionError("your code terminated its own process") from None
         except (msgspec.MsgspecError, ValueError):
-            raise Failed("your code sent the grader an invalid result") from None
+            raise SubmissionError("your code sent the grader an invalid result") from None
 
-    def _worked(self) -> list[str]:
+    def _cpu_ticks(self) -> list[str]:
         """Return the process's user and system CPU time, in clock ticks."""
         try:
             return self._stat.read_text().rpartition(")")[2].split()[11:13]
@@ -60,10 +65,10 @@ class Sandbox:
 
 @contextmanager
 def sandbox(work: Callable[..., None], *arguments: Any) -> Iterator[Sandbox]:
-    """Run ``work(connection, *arguments)`` in a process of its own, which ends with the block.
+    """Run ``work(connection, *arguments)`` in a subprocess for the length of a ``with`` block.
 
-    The process is forked from a fork server that has imported ``work`` and holds no grading state.
-    A fork of this process would have the hidden seeds in its memory.
+    The subprocess is forked from a fork server that has imported ``work`` and holds no grading
+    state. A fork of the grader itself would have the hidden seeds in its memory.
     """
     if sys.platform == "linux":
         context = get_context("forkserver")
@@ -75,7 +80,7 @@ def sandbox(work: Callable[..., None], *arguments: Any) -> Iterator[Sandbox]:
     process.start()
     theirs.close()
     try:
-        assert process.pid is not None, "the process has started"
+        assert process.pid is not None, "a started process must have a pid"
         yield Sandbox(ours, process.pid)
     finally:
         ours.close()

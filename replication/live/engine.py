@@ -15,76 +15,84 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.live.library import Library
-from replication.live.observations import thing
-from replication.live.simulation import Moment, Refused, Show, staged
+from replication.live.observations import key_label
+from replication.live.simulation import (
+    InvalidCommand,
+    SimulatedSession,
+    TimedCommand,
+    adapt_for_viewing,
+)
 from replication.protocol import MILLISECOND_NS, Family
 
 if TYPE_CHECKING:
     from replication.live.failure_replay import Failure
-    from replication.live.real import RealShow
+    from replication.live.real import RealClusterSession
 
 RUN_MS_MAX = 2_000
 KEYS_MAX = 4  # keys that the page offers to show
 
 
 # A pair of running clusters, simulated or real.
-Stage: TypeAlias = "Show | RealShow"
+AnySession: TypeAlias = "SimulatedSession | RealClusterSession"
 
 
 class Engine:
-    """The show of one page: real clusters if ``real`` is given, otherwise simulated ones."""
+    """Handles the requests of one browser page, and owns the clusters that the page shows.
+
+    The clusters are real if the session factory ``real`` is given, and simulated otherwise.
+    """
 
     def __init__(
         self,
         library: Library,
-        real: Callable[[], Stage] | None = None,
+        real: Callable[[], AnySession] | None = None,
         failure: "Failure | None" = None,
     ) -> None:
-        """With a ``failure``, the engine replays that run in detail."""
+        """Create an engine. If ``failure`` is given, it replays that failed run in detail."""
         self._library = library
         self._failure = failure
         self._real = real
-        self._show: Stage | None = None
+        self._session: AnySession | None = None
 
     def close(self) -> None:
         """Stop the running clusters, if any."""
-        if self._show is not None:
-            self._show.close()
-            self._show = None
+        if self._session is not None:
+            self._session.close()
+            self._session = None
 
-    def answer(self, question: Any) -> dict[str, Any]:
+    def answer(self, request: Any) -> dict[str, Any]:
         """Handle a request of the page; an invalid request returns an error instead of raising."""
         try:
-            match question:
+            match request:
                 case {"open": dict(options)}:
                     return self._open(options)
-                case {"run": int(ms) | float(ms)} if self._show and 0 <= ms <= RUN_MS_MAX:
-                    self._show.run_until(self._show.now_ns + int(ms * MILLISECOND_NS))
-                case {"do": [*command]} if self._show:
-                    self._show.do(command)
+                case {"run": int(ms) | float(ms)} if self._session and 0 <= ms <= RUN_MS_MAX:
+                    self._session.run_until(self._session.now_ns + int(ms * MILLISECOND_NS))
+                case {"do": [*command]} if self._session:
+                    self._session.do(command)
                 case _:
-                    return {"error": "invalid request: expected open, or run or do after open"}
-            return self._told(self._show)
+                    return {"error": 'invalid request: send "open" first, then "run" or "do"'}
+            return self._build_response(self._session)
         except ConfigError as error:
             return {"error": "\n".join(error.problems)}
-        except Refused as error:
+        except InvalidCommand as error:
             return {"error": str(error)}
 
-    def _open(self, what: Mapping[Any, Any]) -> dict[str, Any]:
-        name = str(what.get("scenario", ""))
+    def _open(self, options: Mapping[Any, Any]) -> dict[str, Any]:
+        name = str(options.get("scenario", ""))
         if self._real is not None:
             self.close()
             show = self._real()
         elif self._failure is not None:
             self.close()
-            show = self._failure.show(_log(what), int(what.get("until", 0)))
+            show = self._failure.replay(_command_log(options), int(options.get("until", 0)))
         else:
-            settings = [str(setting) for setting in what.get("set", ())]
-            plan = staged(self._library.plan(name, settings, what.get("seed")))
-            show = Show(plan, _log(what), int(what.get("until", 0)))
+            settings = [str(setting) for setting in options.get("set", ())]
+            plan = adapt_for_viewing(self._library.plan(name, settings, options.get("seed")))
+            show = SimulatedSession(plan, _command_log(options), int(options.get("until", 0)))
             self.close()
-        self._show, plan = show, show.plan
-        response = self._told(show)
+        self._session, plan = show, show.plan
+        response = self._build_response(show)
         families = tuple(Family) if self._failure is None else (self._failure.family,)
         choice = plan.backends[Family.LEADER]
         leader_backend = load_backend(choice.path)
@@ -97,7 +105,7 @@ class Engine:
             "question": plan.question,
             "nodes": plan.nodes,
             "clients": plan.homes,
-            "keys": [thing(key) for key in plan.keys()[:KEYS_MAX]],
+            "keys": [key_label(key) for key in plan.keys()[:KEYS_MAX]],
             "systems": {
                 family.value: load_backend(plan.backends[family].path).title for family in families
             },
@@ -105,12 +113,16 @@ class Engine:
             "moments": plan.moments,
             "offered": self._library.systems,
             "scenarios": [*self._library.questions.items()],
-            **({} if self._failure is None else self._failure.about(response["sides"], _log(what))),
+            **(
+                {}
+                if self._failure is None
+                else self._failure.playback_fields(response["sides"], _command_log(options))
+            ),
         }
 
-    def _told(self, show: Stage) -> dict[str, Any]:
-        return {"now": show.now_ns, "sides": show.facts(), "problem": show.problem}
+    def _build_response(self, session: AnySession) -> dict[str, Any]:
+        return {"now": session.now_ns, "sides": session.facts(), "problem": session.problem}
 
 
-def _log(what: Mapping[Any, Any]) -> list[Moment]:
-    return [(int(at_ns), command) for at_ns, command in what.get("log", ())]
+def _command_log(options: Mapping[Any, Any]) -> list[TimedCommand]:
+    return [(int(at_ns), command) for at_ns, command in options.get("log", ())]

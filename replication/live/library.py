@@ -10,21 +10,21 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
 
-from replication.backends.models import models
+from replication.backends.models import load_models
 from replication.backends.registry import LIKE, load_backend
 from replication.errors import ConfigError
 from replication.plan.model import BackendChoice
 from replication.plan.plan import Plan
 from replication.protocol import Family
-from replication.simulation.execute import refuse
+from replication.simulation.execute import require_simulatable
 
-HANDS_ON = "steady"  # has no faults: the user injects them
-HANDS_ON_SETTINGS = ("leaderless.dynamo.quorum=sloppy",)
+FREE_PLAY_SCENARIO = "steady"  # has no faults: the user injects them
+FREE_PLAY_SETTINGS = ("leaderless.dynamo.quorum=sloppy",)
 LEADERLESS = "cluster.leaderless="
 
 Systems: TypeAlias = Mapping[str, Mapping[str, Sequence[str]]]  # settings, by family and title
 
-OWN = ("raft", "sharded", "multi_leader", "primary_backup", "dynamo")
+BUILT_IN_BACKENDS = ("raft", "sharded", "multi_leader", "primary_backup", "dynamo")
 # Gives each key on the page its own range.
 RANGES = "leader.sharded.split_at=k0002,k0003,k0004"
 VARIANTS = (  # of primary_backup
@@ -33,24 +33,28 @@ VARIANTS = (  # of primary_backup
 )
 
 
-class Installed:
+class InstalledScenarios:
     """Loads plans from the installed scenario files, with any setting overrides."""
 
     def plan(self, name: str, settings: Sequence[str], seed: int | None = None) -> Plan:
-        """Return the plan of a scenario, or of its first variant."""
+        """Return the plan of the scenario ``name`` with the overrides ``settings`` applied.
+
+        If the scenario has variants, the first is used. An empty name selects a scenario without
+        faults.
+        """
         from replication.plan.load import load_scenario
         from replication.plan.scenario import make_plan
 
         if not name:
             chosen = [setting for setting in settings if setting.startswith(LEADERLESS)]
             defaults = (
-                HANDS_ON_SETTINGS if not chosen or chosen[-1] == f"{LEADERLESS}dynamo" else ()
+                FREE_PLAY_SETTINGS if not chosen or chosen[-1] == f"{LEADERLESS}dynamo" else ()
             )
-            name, settings = HANDS_ON, (*defaults, *settings)
+            name, settings = FREE_PLAY_SCENARIO, (*defaults, *settings)
         scenario = load_scenario(name, settings)
         if scenario.variants:
             scenario = load_scenario(f"{name}:{scenario.variants[0]}", settings)
-        refuse(scenario.plan, tuple(Family))
+        require_simulatable(scenario.plan, tuple(Family))
         return make_plan(scenario, seed)
 
     @property
@@ -62,9 +66,9 @@ class Installed:
 
     @property
     def systems(self) -> Systems:
-        """Every system that can be simulated, with the settings that choose it."""
+        """The overrides that select each system that can be simulated, by family and title."""
         systems: dict[str, dict[str, list[str]]] = {family.value: {} for family in Family}
-        for name in (*OWN, *(f"{LIKE}{model}" for model in models())):
+        for name in (*BUILT_IN_BACKENDS, *(f"{LIKE}{model}" for model in load_models())):
             backend = load_backend(name)
             chosen = f"cluster.{backend.family.value}={name}"
             systems[backend.family.value][backend.title] = [
@@ -87,7 +91,10 @@ class Packed:
 
     @classmethod
     def read(cls, raw: bytes) -> "Packed":
-        """Invert ``__bytes__``. The data is trusted: it is served from the page's own folder."""
+        """Deserialize packed plans from the output of ``bytes(packed)``.
+
+        The pickle is trusted because it is served from the page's own folder.
+        """
         packed = pickle.loads(raw)
         assert isinstance(packed, cls), "the plans were packed by the same version"
         return packed
@@ -96,12 +103,15 @@ class Packed:
         return pickle.dumps(self)
 
     def plan(self, name: str, settings: Sequence[str], seed: int | None = None) -> Plan:
-        """Return a plan with overrides applied; each value is a number, a word, true or false."""
+        """Return the packed plan of the scenario ``name`` with the overrides ``settings`` applied.
+
+        The value of each override must be a number, a word, true or false.
+        """
         if name not in self.plans:
             raise ConfigError([f'this page does not include the scenario "{name}"'])
         plan = self.plans[name]
         for override in settings:
-            plan = self._changed(plan, override)
+            plan = self._apply_override(plan, override)
         problems = [
             problem
             for choice in plan.backends.values()
@@ -111,7 +121,7 @@ class Packed:
             raise ConfigError(problems)
         return plan if seed is None else replace(plan, seed=seed)
 
-    def _changed(self, plan: Plan, override: str) -> Plan:
+    def _apply_override(self, plan: Plan, override: str) -> Plan:
         path, _, text = override.partition("=")
         if override.removeprefix("cluster.") in self.choices:
             choice = self.choices[override.removeprefix("cluster.")]
@@ -121,34 +131,38 @@ class Packed:
         for family, choice in plan.backends.items():
             before = getattr(choice.settings, name, None)
             if section in ("", f"{family.value}.{choice.name}") and before is not None:
-                settings = replace(choice.settings, **{name: _like(before, text)})
+                settings = replace(choice.settings, **{name: _parse_as_type_of(before, text)})
                 changed = replace(choice, settings=settings)
                 return replace(plan, backends={**plan.backends, family: changed})
         raise ConfigError([f"{override}: an exported page cannot set this; run `replication live`"])
 
 
-Library: TypeAlias = Installed | Packed
+Library: TypeAlias = InstalledScenarios | Packed
 
 
-def _like(before: Any, text: str) -> Any:
-    """Return ``text`` as a value of the same type."""
+def _parse_as_type_of(example: Any, text: str) -> Any:
+    """Parse ``text`` as a value of the same type as ``example``; raise ConfigError if invalid."""
     try:
-        return text == "true" if isinstance(before, bool) else type(before)(text)
+        return text == "true" if isinstance(example, bool) else type(example)(text)
     except ValueError:
-        raise ConfigError([f"invalid value {text}, expected one like {before}"]) from None
+        raise ConfigError(
+            [f"invalid setting value {text}, expected a value such as {example}"]
+        ) from None
 
 
-def pack(library: Library, lesson: Plan | None = None, called: str = "") -> Packed:
+def pack_scenario_plans(
+    library: Library, lesson: Plan | None = None, lesson_name: str = ""
+) -> Packed:
     """Pack every scenario that can be simulated, for a page that has no scenario files.
 
-    ``lesson`` replaces the plan of the scenario named ``called``.
+    ``lesson`` replaces the plan of the scenario named ``lesson_name``.
     """
     plans, choices = {"": library.plan("", ())}, {}
     for name in library.questions:
         with suppress(ConfigError):
             plans[name] = library.plan(name, ())
     if lesson is not None:
-        plans[called] = lesson
+        plans[lesson_name] = lesson
     systems = library.systems
     for family in Family:
         for chosen, *_ in systems[family.value].values():

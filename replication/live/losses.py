@@ -21,23 +21,26 @@ from replication.history import NodeEvent, Operation, OperationKind, Outcome
 from replication.promises import Promises
 from replication.protocol import NodeId
 
-OPEN_MAX = 300  # writes per key that are watched for loss; older ones are assumed safe
+WATCHED_WRITES_MAX = 300  # writes per key that are watched for loss; older ones are assumed safe
 
 
 @dataclass(slots=True)
-class _Key:
+class _KeyState:
     writes: dict[str, Operation] = field(default_factory=dict)  # that have ended, by id
     seen_ns: dict[str, int] = field(default_factory=dict)  # by write: the end of its first read
-    open: dict[str, Operation] = field(default_factory=dict)  # acknowledged, and may get lost
+    watched: dict[str, Operation] = field(default_factory=dict)  # acknowledged, and may get lost
     # Recent acknowledged writes: a slow read may miss one that is replaced before the read ends.
-    latest: deque[Operation] = field(default_factory=lambda: deque(maxlen=OPEN_MAX))
+    latest: deque[Operation] = field(default_factory=lambda: deque(maxlen=WATCHED_WRITES_MAX))
     missing: dict[str, int] = field(default_factory=dict)  # open write: when it went missing
-    held: dict[NodeId, tuple[str, ...]] = field(default_factory=dict)  # ids of versions
+    stored: dict[NodeId, tuple[str, ...]] = field(default_factory=dict)  # ids of versions
     answered: list[Operation] = field(default_factory=list)  # successful since the last check
     changed: bool = True
 
     def effective_end_ns(self, write_id: str) -> int | None:
-        """Return when a write had taken effect at the latest, None if that is not known yet."""
+        """Return the time by which a write had certainly taken effect, or None if not yet known.
+
+        That is when the write was acknowledged or first returned by a read, whichever came first.
+        """
         write, seen_ns = self.writes.get(write_id), self.seen_ns.get(write_id)
         if write is None or write.outcome is not Outcome.OK or write.complete_ns is None:
             return seen_ns
@@ -50,46 +53,51 @@ class _Key:
                 yield write
 
 
-class Losses:
+class LossDetector:
     """Detects lost writes and stale reads in one cluster while it runs."""
 
     def __init__(self, promises: Promises, *, updates: bool) -> None:
-        """``updates`` is True if the workload is read-modify-write."""
+        """Create a detector. Set ``updates`` if the workload's writes are read-modify-write."""
         self._one_leader = promises.has_leader
         # If set, a write is replaced only by one that had read it.
-        self._by_reading = promises.keeps_siblings or (updates and not promises.one_order)
-        self._by_timestamp = not (promises.one_order or promises.keeps_siblings)
-        self._outranked: set[str] = set()  # writes that a node dropped for a higher timestamp
-        self._keys: dict[str, _Key] = {}
+        self._replaced_only_if_read = promises.keeps_siblings or (
+            updates and not promises.one_order
+        )
+        self._is_last_write_wins = not (promises.one_order or promises.keeps_siblings)
+        self._lww_dropped: set[str] = set()  # writes that a node dropped for a higher timestamp
+        self._keys: dict[str, _KeyState] = {}
         self._lost: set[str] = set()
         self._leader: tuple[int, NodeId] = (0, "")  # the latest, with its term
 
-    def leads(self, node: NodeId, term: int) -> None:
+    def record_leader(self, node: NodeId, term: int) -> None:
         """Record a leader, unless a leader of a later term is already known."""
         if term >= self._leader[0] and self._leader != (term, node):
             self._leader = term, node
             for key in self._keys.values():
                 key.changed = True
 
-    def holds(self, node: NodeId, contents: Mapping[str, tuple[str, ...]]) -> None:
+    def record_contents(self, node: NodeId, contents: Mapping[str, tuple[str, ...]]) -> None:
         """Record a replica's complete contents: version ids by key."""
         for name in contents.keys() - self._keys.keys():
-            self._keys[name] = _Key()
+            self._keys[name] = _KeyState()
         for name, key in self._keys.items():
-            if key.held.get(node, ()) != contents.get(name, ()):
-                key.held[node] = contents.get(name, ())
+            if key.stored.get(node, ()) != contents.get(name, ()):
+                key.stored[node] = contents.get(name, ())
                 key.changed = True
 
-    def ended(self, operation: Operation) -> Operation | None:
-        """Record an operation; for a stale read, return the latest write that it missed."""
-        key = self._keys.setdefault(operation.key, _Key())
+    def record_operation(self, operation: Operation) -> Operation | None:
+        """Record a completed operation, and detect whether it is a stale read.
+
+        Returns the latest write that a stale read missed, and None for every other operation.
+        """
+        key = self._keys.setdefault(operation.key, _KeyState())
         if operation.outcome is Outcome.OK:
             key.answered.append(operation)
         if operation.kind.is_write:
             assert operation.write_id is not None, "a write has an id"
             key.writes[operation.write_id] = operation
             if operation.outcome is Outcome.OK:
-                key.open[operation.write_id] = operation
+                key.watched[operation.write_id] = operation
                 key.latest.append(operation)
             return None
         if operation.outcome is not Outcome.OK or operation.complete_ns is None:
@@ -103,7 +111,7 @@ class Losses:
         ends = [key.effective_end_ns(write_id) or operation.complete_ns for write_id in seen]
         seen_ns = max(ends, default=-1)
         # If a key is empty everywhere, its delete may just not have ended yet.
-        writes = key.latest if operation.seen else key.open.values()
+        writes = key.latest if operation.seen else key.watched.values()
         missed = [
             write
             for write in writes
@@ -113,65 +121,70 @@ class Losses:
         ]
         return max(missed, key=lambda write: write.invoke_ns, default=None)
 
-    def dropped(self, event: NodeEvent) -> Iterator[Operation]:
-        """Yield the writes that a node had acknowledged and drops from its log: they are lost."""
+    def record_truncation(self, event: NodeEvent) -> Iterator[Operation]:
+        """Yield the acknowledged writes that a node lost by truncating its log in ``event``."""
         for entry in event.fields.get("acknowledged", ()):
-            write_id, key = entry["write_id"], self._keys.get(entry["key"], _Key())
+            write_id, key = entry["write_id"], self._keys.get(entry["key"], _KeyState())
             write = key.writes.get(write_id)
             if write is None or write_id in self._lost or write.outcome is not Outcome.OK:
                 continue
             if write.node == event.node:  # or it was sent again, and a later leader has it
                 self._lost.add(write_id)
-                key.open.pop(write_id, None)
+                key.watched.pop(write_id, None)
                 yield write
 
-    def outranked(self, event: NodeEvent) -> None:
-        """Record a ``version_dropped`` event."""
-        self._outranked.add(event.fields["dropped"]["write_id"])
+    def record_version_dropped(self, event: NodeEvent) -> None:
+        """Record that a node discarded a write in favour of one with a higher timestamp."""
+        self._lww_dropped.add(event.fields["dropped"]["write_id"])
 
-    def is_discarded(self, write: Operation) -> bool:
-        """Return whether a write that is gone lost a conflict under last-write-wins."""
-        if not self._by_timestamp:
+    def is_discarded_by_last_write_wins(self, write: Operation) -> bool:
+        """Return whether a missing write was discarded by last-write-wins conflict resolution."""
+        if not self._is_last_write_wins:
             return False
         key = self._keys[write.key]
-        versions = {version for stored in key.held.values() for version in stored}
+        versions = {version for stored in key.stored.values() for version in stored}
         ends = [key.effective_end_ns(version) for version in versions]
         has_rival = any(end_ns is None or end_ns >= write.invoke_ns for end_ns in ends)
-        return has_rival or write.write_id in self._outranked
+        return has_rival or write.write_id in self._lww_dropped
 
-    def judge(self, now_ns: int) -> Iterator[tuple[int, Operation]]:
-        """Yield the time and the write for each newly detected loss."""
+    def detect_losses(self, now_ns: int) -> Iterator[tuple[int, Operation]]:
+        """Yield (time in ns, write) for each acknowledged write that is newly known to be lost."""
         for key in self._keys.values():
             if key.changed or key.answered:
-                yield from self._judge(key, now_ns)
+                yield from self._detect_key_losses(key, now_ns)
                 key.answered.clear()
                 key.changed = False
 
-    def _judge(self, key: _Key, now_ns: int) -> Iterator[tuple[int, Operation]]:
-        deciding_nodes = [self._leader[1]] if self._one_leader else [*key.held]
-        if not key.open or deciding_nodes == [""]:
+    def _detect_key_losses(self, key: _KeyState, now_ns: int) -> Iterator[tuple[int, Operation]]:
+        deciding_nodes = [self._leader[1]] if self._one_leader else [*key.stored]
+        if not key.watched or deciding_nodes == [""]:
             return
-        versions = {version for node in deciding_nodes for version in key.held.get(node, ())}
-        ancestors = self._built_upon(key, versions)
-        for write_id, write in [*key.open.items()]:
+        versions = {version for node in deciding_nodes for version in key.stored.get(node, ())}
+        ancestors = self._ancestors(key, versions)
+        for write_id, write in [*key.watched.items()]:
             if write_id in versions or ancestors is None or write_id in ancestors:
                 key.missing.pop(write_id, None)
             elif not self._is_replaced(key, versions, write):
                 since_ns = key.missing.setdefault(write_id, now_ns)
-                proof = self._proof(key, write, since_ns)
+                proof = self._find_proof_of_loss(key, write, since_ns)
                 if proof is not None:
-                    del key.open[write_id], key.missing[write_id]
+                    del key.watched[write_id], key.missing[write_id]
                     self._lost.add(write_id)
                     yield proof.complete_ns or now_ns, write
-        if len({*key.held.values()}) == 1:  # all agree, so nothing older can come back
+        if len({*key.stored.values()}) == 1:  # all agree, so nothing older can come back
             kept = versions | key.missing.keys()
-            key.open = {open_id: write for open_id, write in key.open.items() if open_id in kept}
-        for write_id in [*key.open][:-OPEN_MAX]:
-            del key.open[write_id]
+            key.watched = {
+                open_id: write for open_id, write in key.watched.items() if open_id in kept
+            }
+        for write_id in [*key.watched][:-WATCHED_WRITES_MAX]:
+            del key.watched[write_id]
 
-    def _built_upon(self, key: _Key, versions: Iterable[str]) -> set[str] | None:
-        """Return the writes that ``versions`` are based on; None while one has not ended yet."""
-        first_ns = min(operation.invoke_ns for operation in key.open.values())
+    def _ancestors(self, key: _KeyState, versions: Iterable[str]) -> set[str] | None:
+        """Return the ids of the writes that ``versions`` are based on, directly or transitively.
+
+        Returns None if one of the writes involved has not completed, so its ancestors are unknown.
+        """
+        first_ns = min(operation.invoke_ns for operation in key.watched.values())
         ancestors, waiting = set[str](), [*versions]
         while waiting:
             write = key.writes.get(waiting.pop())
@@ -183,30 +196,37 @@ class Losses:
             ancestors.update(write.based_on)
         return ancestors
 
-    def _is_replaced(self, key: _Key, versions: set[str], write: Operation) -> bool:
+    def _is_replaced(self, key: _KeyState, versions: set[str], write: Operation) -> bool:
         """Return whether ``write`` may have been legitimately overwritten or deleted."""
         if not versions:
             deletes = [delete for delete in key.deletes() if delete is not write]
-            if self._by_reading:
+            if self._replaced_only_if_read:
                 return any(write.write_id in delete.based_on for delete in deletes)
             versions = {delete.write_id or "" for delete in deletes}
-        elif self._by_reading:
+        elif self._replaced_only_if_read:
             return False
         ends = [key.effective_end_ns(write_id) for write_id in versions]
         return any(end_ns is None or end_ns >= write.invoke_ns for end_ns in ends)
 
-    def _proof(self, key: _Key, write: Operation, since_ns: int) -> Operation | None:
-        """Return an operation that was answered although ``write`` is gone."""
+    def _find_proof_of_loss(
+        self, key: _KeyState, write: Operation, since_ns: int
+    ) -> Operation | None:
+        """Return a successful operation that proves that ``write`` is lost, or None if none does.
+
+        The operation must have begun no earlier than ``since_ns``, when the write went missing.
+        """
         for operation in key.answered:
             if operation.invoke_ns < since_ns or (
                 self._one_leader and operation.node != self._leader[1]
             ):
                 continue
-            if write.kind is not OperationKind.DELETE or self._is_back(key, write, operation):
+            if write.kind is not OperationKind.DELETE or self._is_resurrected(
+                key, write, operation
+            ):
                 return operation
         return None
 
-    def _is_back(self, key: _Key, delete: Operation, read: Operation) -> bool:
+    def _is_resurrected(self, key: _KeyState, delete: Operation, read: Operation) -> bool:
         """Return whether ``read`` returned a value that ``delete`` had deleted."""
         ends = [key.effective_end_ns(version.write_id) for version in read.live]
         return any(end_ns is not None and end_ns < delete.invoke_ns for end_ns in ends)

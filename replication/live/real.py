@@ -20,46 +20,57 @@ from typing import Any, TypeVar
 
 from replication.backends.registry import load_backend
 from replication.client.grpc_client import Pipelines
-from replication.client.session import Attempt, Session, Sink
-from replication.cluster.control import Control
-from replication.cluster.cpu_contention import Waiting
-from replication.cluster.processes import events_in
-from replication.cluster.timers import Timers
+from replication.client.session import Attempt, AttemptSink, Session
+from replication.cluster.control import ControlClient
+from replication.cluster.cpu_contention import CpuContentionMonitor
+from replication.cluster.processes import parse_events
+from replication.cluster.timers import TimerfdClock
 from replication.errors import ConfigError
 from replication.history import NodeEvent, OperationKind, Phase
 from replication.host.config import EVENTS_FILE
-from replication.live.library import Installed
-from replication.live.losses import Losses
-from replication.live.observations import KEYS, OFF, Fact, Facts, colour, thing
-from replication.live.simulation import Command, Refused, staged
+from replication.live.library import InstalledScenarios
+from replication.live.losses import LossDetector
+from replication.live.observations import (
+    INACTIVE_ROLES,
+    KEY_LABELS,
+    Fact,
+    FactEmitter,
+    colour_name_of_write,
+    key_label,
+)
+from replication.live.simulation import Command, InvalidCommand, adapt_for_viewing
 from replication.plan.model import PlannedOperation
 from replication.plan.plan import Plan
-from replication.plan.workload import DrawnWorkload, OpenArrival, Spacing
-from replication.protocol import Family, NodeId, keys_of
-from replication.runner.load import Driver, Window
+from replication.plan.workload import GeneratedWorkload, OpenArrival, Spacing
+from replication.protocol import Family, NodeId, request_keys
+from replication.runner.load import LoadDriver, LoadWindow
 from replication.service.control import DaemonGone
 from replication.service.detached import query_processes, run_fault_action
 from replication.service.messages import Action
 from replication.service.state import ClusterState, read_spec, read_state
 from replication.system import Connection, NoAnswer
-from replication.tasks import even_if_one_fails
+from replication.tasks import gather_to_completion
 from replication.v1 import storage_pb2
 
-LOOK_NS = 100_000_000  # interval between polls of the nodes
-MEASURE_NS = 1_000_000_000  # window for measuring CPU contention
-ANSWER_S = 0.5  # timeout of status and contents requests
-BEHIND_NS = 400_000_000  # the page lags by this much, so that facts arrive in order
+POLL_INTERVAL_NS = 100_000_000  # interval between polls of the nodes
+CONTENTION_WINDOW_NS = 1_000_000_000  # window for measuring CPU contention
+REQUEST_TIMEOUT_S = 0.5  # timeout of status and contents requests
+DISPLAY_LAG_NS = 400_000_000  # the page lags by this much, so that facts arrive in order
 OPERATIONS_PER_S = 40.0
-UPDATES = 0.2  # fraction of writes; with more, values would change too fast to read
+WRITE_FRACTION = 0.2  # fraction of writes; with more, values would change too fast to read
 FACTS_MAX = 50_000  # buffered facts, above which those of requests are dropped
 
 _T = TypeVar("_T")
 
 
-def choose(
+def choose_clusters(
     states: Sequence[ClusterState], names: Mapping[Family, str | None]
 ) -> list[ClusterState]:
-    """Return one cluster of each family; raise ConfigError with all that is missing."""
+    """Pick one leader-based and one leaderless cluster from the running clusters ``states``.
+
+    ``names`` gives the requested cluster of each family, or None to accept the only one. Raises
+    ConfigError if a cluster is missing or ambiguous, or if the two differ in size.
+    """
     chosen, problems = [], []
     missing = {
         Family.LEADER: "no leader-based cluster is up; start one: replication up raft",
@@ -73,7 +84,7 @@ def choose(
             problems.append(missing[family])
         elif not matching:
             problems.append(
-                f"--{family.value}: no cluster named {name!r} is up; these are: {known}"
+                f"--{family.value}: no cluster named {name!r} is up; running clusters: {known}"
             )
         elif len(matching) > 1:
             problems.append(f"several clusters are up: {known}; choose one with --{family.value}")
@@ -86,13 +97,13 @@ def choose(
     return chosen
 
 
-def plan_for(states: Sequence[ClusterState]) -> Plan:
-    """Return the load for clusters that are up, with as many clients as nodes."""
+def plan_for_running_clusters(states: Sequence[ClusterState]) -> Plan:
+    """Return a plan with the live page's workload for running clusters: one client per node."""
     size = len(states[0].endpoints)
-    plan = staged(Installed().plan("", [f"cluster.nodes={size}"]))
-    assert isinstance(plan.workload, DrawnWorkload), "nothing else is staged without a scenario"
+    plan = adapt_for_viewing(InstalledScenarios().plan("", [f"cluster.nodes={size}"]))
+    assert isinstance(plan.workload, GeneratedWorkload), "the default plan generates its workload"
     arrival = OpenArrival(OPERATIONS_PER_S, Spacing.CONSTANT)
-    mix = ((OperationKind.PUT, UPDATES), (OperationKind.GET, 1 - UPDATES))
+    mix = ((OperationKind.PUT, WRITE_FRACTION), (OperationKind.GET, 1 - WRITE_FRACTION))
     return replace(
         plan,
         title="Real clusters",
@@ -103,51 +114,58 @@ def plan_for(states: Sequence[ClusterState]) -> Plan:
 
 @cache
 def background_loop() -> asyncio.AbstractEventLoop:
-    """Return the event loop shared by all shows; its thread runs until the process exits.
+    """Return the event loop that all sessions with real clusters share.
 
-    It is never closed: gRPC still calls it after the last connection has ended.
+    The loop runs in a background thread until the process exits. It is never closed, because gRPC
+    still calls it after the last connection has ended.
     """
     loop = asyncio.new_event_loop()
     Thread(target=loop.run_forever, name="clusters", daemon=True).start()
     return loop
 
 
-class RealShow:
-    """The counterpart of ``replication.live.simulation.Show`` for real clusters."""
+class RealClusterSession:
+    """A live page session that runs a workload on two real clusters and observes them.
+
+    It has the same interface as ``replication.live.simulation.SimulatedSession``.
+    """
 
     def __init__(self, states: Sequence[ClusterState]) -> None:
-        """Start the load. ``close`` ends it, and leaves the clusters running."""
-        self.plan = plan_for(states)
+        """Start the workload on the clusters. ``close`` ends it but leaves them running."""
+        self.plan = plan_for_running_clusters(states)
         self.now_ns = 0
         self._loop = background_loop()
-        self._sides = self._wait_for(self._begin(states))
+        self._sides = self._run_on_loop(self._start_sides(states))
 
-    def _wait_for(self, work: Coroutine[Any, Any, _T]) -> _T:
-        return asyncio.run_coroutine_threadsafe(work, self._loop).result()
+    def _run_on_loop(self, coroutine: Coroutine[Any, Any, _T]) -> _T:
+        return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()
 
-    async def _begin(self, states: Sequence[ClusterState]) -> "list[RealSide]":
-        self._clock = Timers()
+    async def _start_sides(self, states: Sequence[ClusterState]) -> "list[RealClusterObserver]":
+        self._clock = TimerfdClock()
         run = secrets.token_hex(2)  # write ids must differ from those of earlier shows
-        return [RealSide(state, self.plan, self._clock, run) for state in states]
+        return [RealClusterObserver(state, self.plan, self._clock, run) for state in states]
 
     @property
     def problem(self) -> str:
-        """Errors since the last command, or ""."""
+        """The errors that occurred since the last user command, one per line, or "" if none."""
         return "\n".join(side.problem for side in self._sides if side.problem)
 
     def run_until(self, when_ns: int) -> None:
-        """Advance to the real time, less ``BEHIND_NS``; ``when_ns`` is ignored."""
-        self.now_ns = max(self.now_ns, self._clock.now_ns() - BEHIND_NS)
+        """Advance the displayed time to ``DISPLAY_LAG_NS`` before the current real time.
+
+        ``when_ns`` is ignored, because real clusters cannot be sped up or slowed down.
+        """
+        self.now_ns = max(self.now_ns, self._clock.now_ns() - DISPLAY_LAG_NS)
 
     def facts(self) -> dict[str, list[Fact]]:
-        """Return the facts since the last call, by side."""
-        return self._wait_for(self._collect())
+        """Return each cluster's new observations since the last call, keyed by family name."""
+        return self._run_on_loop(self._collect_facts())
 
-    async def _collect(self) -> dict[str, list[Fact]]:
+    async def _collect_facts(self) -> dict[str, list[Fact]]:
         return {side.state.family.value: side.facts(self.now_ns) for side in self._sides}
 
     def do(self, command: Command) -> None:
-        """Start a command on both clusters; raise Refused if it is invalid."""
+        """Queue a user's fault command on both clusters; raise InvalidCommand if it is invalid."""
         nodes = set(self.plan.nodes)
         match command:
             case ["kill" | "pause" | "start", str(node)] if node in nodes:
@@ -157,66 +175,75 @@ class RealShow:
             case ["heal"]:
                 pass
             case _:
-                raise Refused(
+                raise InvalidCommand(
                     f"{list(command)} is not a valid command for {', '.join(self.plan.nodes)}"
                 )
         for side in self._sides:
-            self._loop.call_soon_threadsafe(side.begin, command)
+            self._loop.call_soon_threadsafe(side.queue_command, command)
 
     def close(self) -> None:
-        """End the load."""
-        self._wait_for(self._end())
+        """Stop the workload, and leave the clusters running."""
+        self._run_on_loop(self._close_sides())
 
-    async def _end(self) -> None:
-        await even_if_one_fails(side.close() for side in self._sides)
+    async def _close_sides(self) -> None:
+        await gather_to_completion(side.close() for side in self._sides)
         self._clock.close()
 
 
-class RealSide:
-    """One cluster that is up, and its clients. Belongs to the running loop."""
+class RealClusterObserver:
+    """Runs the live page's workload on one real cluster, and polls the cluster's nodes.
 
-    def __init__(self, state: ClusterState, plan: Plan, clock: Timers, run: str) -> None:
+    Create and use it only in the running event loop.
+    """
+
+    def __init__(self, state: ClusterState, plan: Plan, clock: TimerfdClock, run_id: str) -> None:
         self.state = state
         self.clock = clock
         self.problem = ""
         self._plan = plan
-        self._run = run
+        self._run_id = run_id
         choice = plan.backends[state.family]
         self._promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
         # Key ranges have separate leaders, whose changes produce no events.
-        self._spread = state.family is Family.LEADER and not self._promises.has_leader
-        self._facts = Facts(Losses(self._promises, updates=True))
-        self._given_ns = 0
-        self._driver = Driver(self)
-        self._control = Control(state.endpoints, state.secret)
+        self._has_range_leaders = state.family is Family.LEADER and not self._promises.has_leader
+        self._facts = FactEmitter(LossDetector(self._promises, updates=True))
+        self._delivered_until_ns = 0
+        self._driver = LoadDriver(self)
+        self._control = ControlClient(state.endpoints, state.secret)
         self._pipelines = Pipelines(state.endpoints)
-        self._read = dict.fromkeys(state.endpoints, 0)  # offset in each node's event file
-        self._cut_off: dict[NodeId, set[NodeId]] = {}  # unreachable peers, as each node reports
+        self._event_offsets = dict.fromkeys(state.endpoints, 0)  # offset in each node's event file
+        self._unreachable_peers: dict[
+            NodeId, set[NodeId]
+        ] = {}  # unreachable peers, as each node reports
         # Numbers of the active faults, by the down or paused node, or by the isolated nodes.
         self._faults: dict[NodeId | tuple[NodeId, ...], int] = {}
-        self._count = 0
-        self._machine, self._measured_ns = self._measure(), clock.now_ns()
-        self._striking = asyncio.Lock()
+        self._fault_count = 0
+        self._contention, self._measured_ns = self._new_contention_monitor(), clock.now_ns()
+        self._fault_lock = asyncio.Lock()
         self._tasks: set[asyncio.Task[None]] = set()
-        self._go(self._watch())
-        self._go(self._load())
+        self._spawn_task(self._poll_forever())
+        self._spawn_task(self._run_workload())
 
     def facts(self, until_ns: int) -> list[Fact]:
-        """Return new facts up to ``until_ns``. Late ones are dated to the previous call's limit."""
-        pending = self._facts.told
-        self._facts.told = [fact for fact in pending if fact["t"] > until_ns]
+        """Return the observations up to ``until_ns`` that have not been returned yet.
+
+        An observation that arrived too late for the previous call gets that call's ``until_ns`` as
+        its timestamp.
+        """
+        pending = self._facts.pending
+        self._facts.pending = [fact for fact in pending if fact["t"] > until_ns]
         due = [fact for fact in pending if fact["t"] <= until_ns]
         for fact in due:
-            fact["t"] = max(fact["t"], self._given_ns)
-        self._given_ns = until_ns
+            fact["t"] = max(fact["t"], self._delivered_until_ns)
+        self._delivered_until_ns = until_ns
         return due
 
-    def _go(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(work)
+    def _spawn_task(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.create_task(coroutine)
         self._tasks.add(task)
-        task.add_done_callback(self._gone)
+        task.add_done_callback(self._on_task_done)
 
-    def _gone(self, task: asyncio.Task[None]) -> None:
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
         if not task.cancelled() and (error := task.exception()) is not None:
             self.problem = str(error) or repr(error)
@@ -231,10 +258,10 @@ class RealSide:
 
     # Clients.
 
-    async def _load(self) -> None:
+    async def _run_workload(self) -> None:
         running = [node for node, fault in (await self._process_faults()).items() if fault is None]
         with suppress(TimeoutError):
-            await self._pipelines.opened(ANSWER_S, running)
+            await self._pipelines.wait_until_open(REQUEST_TIMEOUT_S, running)
         work = [
             (
                 Session(
@@ -248,32 +275,37 @@ class RealSide:
             )
             for client in self._plan.clients
         ]
-        await self._driver.run(work, Window(self.clock.soon_ns(), None, Phase.LOAD))
+        await self._driver.run(work, LoadWindow(self.clock.earliest_start_ns(), None, Phase.LOAD))
 
     def _operations(self, client: str) -> Iterator[PlannedOperation]:
-        """Yield operations with the names that the page uses, so that others find them."""
+        """Yield a client's planned operations, using the page's labels as keys and values.
+
+        A key shown as "cart" can then also be read with ``replication kv get cart``.
+        """
         for operation in self._plan.operations(client, self.state.family):
-            named = replace(operation, client=f"{self._run}-{client}", key=thing(operation.key))
+            named = replace(
+                operation, client=f"{self._run_id}-{client}", key=key_label(operation.key)
+            )
             if operation.value is not None:
-                named = replace(named, value=colour(f"{client}:{operation.sequence}"))
+                named = replace(named, value=colour_name_of_write(f"{client}:{operation.sequence}"))
             yield named
 
-    def connect(self, client: str, sink: Sink) -> Connection:
-        """Return a client's connection to all nodes, which emits a fact for every request."""
-        return _Asking(self, client, sink)
+    def connect(self, client: str, sink: AttemptSink) -> Connection:
+        """Return a connection for ``client`` that also shows each request on the live page."""
+        return _ObservedConnection(self, client, sink)
 
-    def submit(self, client: str, attempt: Attempt, sink: Sink) -> bool:
-        """Send a client's request, and emit a fact for it."""
+    def submit(self, client: str, attempt: Attempt, sink: AttemptSink) -> bool:
+        """Send a client's request and show it on the live page; return whether it was sent."""
         kind = "read" if isinstance(attempt.request, storage_pb2.GetRequest) else "write"
-        key = keys_of(attempt.request)[0]
-        self._facts.tell(
+        key = request_keys(attempt.request)[0]
+        self._facts.emit(
             "asked", self.clock.now_ns(), source=client, to=attempt.node, what=kind, key=key
         )
         return self._pipelines.submit(attempt, sink)
 
     # Nodes.
 
-    async def _watch(self) -> None:
+    async def _poll_forever(self) -> None:
         while True:
             state = read_state(self.state.folder)
             if state is None or not state.is_alive:
@@ -281,59 +313,67 @@ class RealSide:
                 return
             self.state = state
             with suppress(DaemonGone):  # reported at the next poll
-                await self._look()
-            await self._look_at_machine()
+                await self._poll_nodes()
+            await self._poll_cpu_contention()
 
-    async def _look_at_machine(self) -> None:
-        """Wait until the next poll. Report CPU contention, since it delays clients too."""
-        await self._machine.watch(time.monotonic_ns() + LOOK_NS)
-        if self.clock.now_ns() - self._measured_ns < MEASURE_NS:
+    async def _poll_cpu_contention(self) -> None:
+        """Measure CPU contention for one poll interval, and warn the page if it is too high.
+
+        Contention matters because it delays the clients too.
+        """
+        await self._contention.poll_until(time.monotonic_ns() + POLL_INTERVAL_NS)
+        if self.clock.now_ns() - self._measured_ns < CONTENTION_WINDOW_NS:
             return
-        if self._machine.report().too_busy:
-            self._facts.tell("busy", self.clock.now_ns())
-        self._machine, self._measured_ns = self._measure(), self.clock.now_ns()
+        if self._contention.report().too_busy:
+            self._facts.emit("busy", self.clock.now_ns())
+        self._contention, self._measured_ns = self._new_contention_monitor(), self.clock.now_ns()
 
-    def _measure(self) -> Waiting:
-        return Waiting(lambda: self.state.pids.values())
+    def _new_contention_monitor(self) -> CpuContentionMonitor:
+        return CpuContentionMonitor(lambda: self.state.pids.values())
 
-    async def _look(self) -> None:
+    async def _poll_nodes(self) -> None:
         facts = self._facts
-        facts.operations(self._driver.operations)
+        facts.emit_operations(self._driver.operations)
         self._driver.operations.clear()
-        if len(facts.told) > FACTS_MAX:
-            facts.told = [fact for fact in facts.told if fact["f"] not in ("asked", "ended")]
+        if len(facts.pending) > FACTS_MAX:
+            facts.pending = [fact for fact in facts.pending if fact["f"] not in ("asked", "ended")]
         for node in self.state.endpoints:
-            events = list(self._events(node))
-            self._look_at_links(node, events)
-            facts.events(event for event in events if event.time_ns >= 0)
-        self._look_at_cut()
+            events = list(self._read_new_events(node))
+            self._update_unreachable_peers(node, events)
+            facts.emit_events(event for event in events if event.time_ns >= 0)
+        self._update_partition()
         running = []
         for node, condition in (await self._process_faults()).items():
-            await self._look_at_process(node, condition)
+            await self._update_process_fault(node, condition)
             if condition is None:
                 running.append(node)
-        await asyncio.gather(*map(self._ask, running))
+        await asyncio.gather(*map(self._query_node, running))
 
-    async def _look_at_process(self, node: NodeId, how: str | None) -> None:
-        if how is None:
-            self._healed(node)
+    async def _update_process_fault(self, node: NodeId, condition: str | None) -> None:
+        if condition is None:
+            self._report_healed(node)
             return
-        self._facts.off(self.clock.now_ns(), node, how)
+        self._facts.emit_inactive(self.clock.now_ns(), node, condition)
         if node not in self._faults:
-            self._fault(node, "kill" if how == "down" else "pause", [node])
-            await self._control.forget(node)  # a new connection finds it again at once
+            self._report_fault(node, "kill" if condition == "down" else "pause", [node])
+            await self._control.disconnect(node)  # a new connection finds it again at once
 
-    async def _ask(self, node: NodeId) -> None:
-        """Query a node's contents, and its role unless its events provide that."""
+    async def _query_node(self, node: NodeId) -> None:
+        """Fetch the data that a node stores, and report it to the live page.
+
+        The node's role is fetched too if its event log does not provide the role.
+        """
         with suppress(NoAnswer):
-            if self._spread or self._facts.role(node) in ("", *OFF):
-                (response,) = (await self._control.statuses([node], ANSWER_S)).values() or (None,)
+            if self._has_range_leaders or self._facts.role(node) in ("", *INACTIVE_ROLES):
+                (response,) = (
+                    await self._control.statuses([node], REQUEST_TIMEOUT_S)
+                ).values() or (None,)
                 if response is None:
                     return
-                self._facts.status(self.clock.now_ns(), node, response.status)
-            contents = await self._control.contents(node, ANSWER_S)
-            shown = (entry for entry in contents if entry.key in KEYS)
-            self._facts.contents(self.clock.now_ns(), node, shown)
+                self._facts.emit_status(self.clock.now_ns(), node, response.status)
+            contents = await self._control.contents(node, REQUEST_TIMEOUT_S)
+            shown = (entry for entry in contents if entry.key in KEY_LABELS)
+            self._facts.emit_contents(self.clock.now_ns(), node, shown)
 
     async def _process_faults(self) -> dict[NodeId, str | None]:
         """Return "down" or "paused" for each node, or None if its process is running."""
@@ -343,75 +383,77 @@ class RealSide:
             for node, process in processes.items()
         }
 
-    def _events(self, node: NodeId) -> Iterator[NodeEvent]:
-        """Yield the events that a node has logged since the last poll; at first, all of them."""
+    def _read_new_events(self, node: NodeId) -> Iterator[NodeEvent]:
+        """Yield the events that a node has logged since the previous call, or since it began."""
         with open(self.state.folder / node / EVENTS_FILE, "rb") as stream:
-            stream.seek(self._read[node])
+            stream.seek(self._event_offsets[node])
             lines = stream.read()
         whole = lines[: lines.rfind(b"\n") + 1]
-        self._read[node] += len(whole)
-        yield from events_in(whole, self.clock.zero_ns)
+        self._event_offsets[node] += len(whole)
+        yield from parse_events(whole, self.clock.zero_ns)
 
-    def _look_at_links(self, node: NodeId, events: Sequence[NodeEvent]) -> None:
+    def _update_unreachable_peers(self, node: NodeId, events: Sequence[NodeEvent]) -> None:
         for event in events:
             if event.name in ("node_started", "link_faults_changed"):
                 faults = event.fields.get("faults", ())
-                self._cut_off[node] = {fault["peer"] for fault in faults if fault["loss"] == 1}
+                self._unreachable_peers[node] = {
+                    fault["peer"] for fault in faults if fault["loss"] == 1
+                }
 
-    def _look_at_cut(self) -> None:
-        """Report a network partition for as long as any node reports it."""
-        cut_off = next((peers for peers in self._cut_off.values() if peers), set())
+    def _update_partition(self) -> None:
+        """Tell the live page when a network partition begins or heals, as the nodes report it."""
+        cut_off = next((peers for peers in self._unreachable_peers.values() if peers), set())
         if self._plan.nodes[0] in cut_off:  # the same sides, whichever node reports first
             cut_off = set(self._plan.nodes) - cut_off
         isolated = tuple(sorted(cut_off))
         for ended in [
             target for target in self._faults if isinstance(target, tuple) and target != isolated
         ]:
-            self._healed(ended)
+            self._report_healed(ended)
         if isolated and isolated not in self._faults:
             sides = [[node for node in self._plan.nodes if node not in cut_off], list(isolated)]
-            self._fault(isolated, "partition", [], sides)
+            self._report_fault(isolated, "partition", [], sides)
 
-    def _fault(
+    def _report_fault(
         self,
-        what: NodeId | tuple[NodeId, ...],
+        target: NodeId | tuple[NodeId, ...],
         kind: str,
         nodes: list[NodeId],
         sides: Sequence[list[NodeId]] = (),
     ) -> None:
-        self._count += 1
-        self._faults[what] = self._count
-        self._facts.fault(self.clock.now_ns(), self._count, kind, nodes, sides)
+        self._fault_count += 1
+        self._faults[target] = self._fault_count
+        self._facts.emit_fault(self.clock.now_ns(), self._fault_count, kind, nodes, sides)
 
-    def _healed(self, what: NodeId | tuple[NodeId, ...]) -> None:
-        number = self._faults.pop(what, None)
+    def _report_healed(self, target: NodeId | tuple[NodeId, ...]) -> None:
+        number = self._faults.pop(target, None)
         if number is not None:
-            self._facts.tell("healed", self.clock.now_ns(), number=number)
+            self._facts.emit("healed", self.clock.now_ns(), number=number)
 
     # User commands.
 
-    def begin(self, command: Command) -> None:
-        """Queue a command behind the earlier ones."""
+    def queue_command(self, command: Command) -> None:
+        """Queue a user's fault command, to run after the commands that are already queued."""
         self.problem = ""
-        self._go(self._strike(*command))
+        self._spawn_task(self._run_command(*command))
 
-    async def _strike(self, kind: str, what: Any = None) -> None:
+    async def _run_command(self, kind: str, target: Any = None) -> None:
         """Inject or heal a fault. Nodes that are already in the requested state are skipped."""
-        async with self._striking:
-            await self._do(kind, what)
+        async with self._fault_lock:
+            await self._send_to_daemon(kind, target)
             for node, condition in (await self._process_faults()).items():
-                await self._look_at_process(node, condition)
+                await self._update_process_fault(node, condition)
 
-    async def _do(self, kind: str, what: Any) -> None:
+    async def _send_to_daemon(self, kind: str, target: Any) -> None:
         """Translate a command of the page into a request to the cluster daemon."""
         action: Action
         if kind == "cut":
-            action, nodes = "partition", what[0]
+            action, nodes = "partition", target[0]
         elif kind == "heal":
             action, nodes = "heal", []
         else:
-            nodes = [what]
-            match kind, (await self._process_faults())[what]:
+            nodes = [target]
+            match kind, (await self._process_faults())[target]:
                 case "kill", None | "paused":
                     action = "kill"
                 case "pause", None:
@@ -425,10 +467,10 @@ class RealSide:
         await asyncio.to_thread(run_fault_action, self.state, action, nodes)
 
 
-class _Asking:
+class _ObservedConnection:
     """One client's connection to the nodes (``replication.system.Connection``)."""
 
-    def __init__(self, side: RealSide, client: str, sink: Sink) -> None:
+    def __init__(self, side: RealClusterObserver, client: str, sink: AttemptSink) -> None:
         self._side = side
         self._client = client
         self._sink = sink

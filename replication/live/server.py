@@ -19,8 +19,8 @@ from threading import Lock
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import parse_qs, urlencode, urlsplit
 
-from replication.live.engine import Engine, Stage
-from replication.live.library import Installed
+from replication.live.engine import AnySession, Engine
+from replication.live.library import InstalledScenarios
 
 if TYPE_CHECKING:
     from replication.live.failure_replay import Failure
@@ -32,13 +32,13 @@ TYPES: Final = {
     "js": "text/javascript; charset=utf-8",
 }
 LOOPBACK: Final = ("127.0.0.1", "localhost", "[::1]")
-QUESTION_BYTES_MAX: Final = 1 << 20
+REQUEST_BYTES_MAX: Final = 1 << 20
 ESTABLISHED: Final = "01"  # connection state in /proc/net/tcp
 NO_KEY: Final = b"Missing key: open the full URL that `replication live` printed."
-SHOWS_MAX: Final = 4  # pages open at once; the least recently used one is evicted
+SESSIONS_MAX: Final = 4  # pages open at once; the least recently used one is evicted
 
 
-def query(scenario: str, seed: int | None, overrides: Sequence[str]) -> str:
+def url_fragment(scenario: str, seed: int | None, overrides: Sequence[str]) -> str:
     """Return the URL fragment that opens the page with this scenario, seed and overrides."""
     wanted = [
         ("scenario", scenario),
@@ -49,11 +49,16 @@ def query(scenario: str, seed: int | None, overrides: Sequence[str]) -> str:
     return f"#{chosen}" if chosen else ""
 
 
-def is_own_account(one: tuple[str, int], other: tuple[str, int]) -> bool:
-    """Return whether the kernel says that a connection was opened by this account."""
+def is_connection_from_same_user(
+    client_address: tuple[str, int], server_address: tuple[str, int]
+) -> bool:
+    """Return whether this OS user owns the socket from ``client_address`` to ``server_address``.
+
+    Both are (host, port) addresses. Returns False if ``/proc/net/tcp`` cannot be read.
+    """
     ends = [
         f"{int.from_bytes(inet_aton(host), sys.byteorder):08X}:{port:04X}"
-        for host, port in (one, other)
+        for host, port in (client_address, server_address)
     ]
     try:
         rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()]
@@ -64,58 +69,73 @@ def is_own_account(one: tuple[str, int], other: tuple[str, int]) -> bool:
 
 
 class Server(ThreadingHTTPServer):
-    """Serves the pages of one user."""
+    """The local HTTP server of the live page. It keeps one engine for each open browser page."""
 
     daemon_threads = True
 
     def __init__(
         self,
         port: int = 0,
-        real: Callable[[], Stage] | None = None,
+        real: Callable[[], AnySession] | None = None,
         failure: "Failure | None" = None,
     ) -> None:
-        """``real`` starts a show of real clusters; only one such show runs at a time."""
+        """Listen on ``port`` of the loopback address, or on a free port if it is 0.
+
+        If given, ``real`` creates a session with real clusters. Only one such session runs at a
+        time.
+        """
         super().__init__(("127.0.0.1", port), Handler)
         self.key: Final = secrets.token_urlsafe()
         self._real, self._failure = real, failure
-        self._shows_max = SHOWS_MAX if real is None else 1
+        self._sessions_max = SESSIONS_MAX if real is None else 1
         self._engines: OrderedDict[str, Engine] = OrderedDict()
         # A simulation installs its own event loop in its thread, so run one at a time.
-        self._busy = Lock()
+        self._lock = Lock()
 
     @property
     def origin(self) -> str:
-        """The page's URL without the key, safe for a command line that other users can see."""
+        """The page's URL without the secret key, so it is safe to put on a command line."""
         return f"http://127.0.0.1:{self.server_port}/"
 
     @property
     def address(self) -> str:
-        """The page's URL with the key."""
+        """The page's full URL, including the secret access key."""
         return f"{self.origin}?{urlencode({'key': self.key})}"
 
-    def answer(self, page: str, question: Any) -> dict[str, Any]:
-        """Pass a request to the engine of ``page``, creating one for an "open" request."""
-        with self._busy:
+    def answer(self, page: str, request: Any) -> dict[str, Any]:
+        """Pass a request to the engine of the browser page with id ``page``; return the response.
+
+        An "open" request creates the engine if the page has none.
+        """
+        with self._lock:
             if page not in self._engines:
-                if not isinstance(question, dict) or "open" not in question:
+                if not isinstance(request, dict) or "open" not in request:
                     return {"error": "Another page has taken over. Reload this page to continue."}
-                while len(self._engines) >= self._shows_max:
+                while len(self._engines) >= self._sessions_max:
                     self._engines.popitem(last=False)[1].close()
-                self._engines[page] = Engine(Installed(), self._real, self._failure)
+                self._engines[page] = Engine(InstalledScenarios(), self._real, self._failure)
             self._engines.move_to_end(page)
-            return self._engines[page].answer(question)
+            return self._engines[page].answer(request)
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        """Print the traceback, unless the browser disconnected, as it does on a reload."""
+        if not isinstance(sys.exception(), BrokenPipeError | ConnectionResetError):
+            super().handle_error(request, client_address)
 
     def server_close(self) -> None:
         """Close the socket and stop the clusters of every page."""
         super().server_close()
-        with self._busy:
+        with self._lock:
             for engine in self._engines.values():
                 engine.close()
             self._engines.clear()
 
 
 class Handler(BaseHTTPRequestHandler):
-    """Handles one request. Any website can reach a local port, so other origins are refused."""
+    """Handles one HTTP request to the live page's server.
+
+    Requests from other origins are refused, because any website can reach a local port.
+    """
 
     server: Server
     protocol_version = "HTTP/1.1"
@@ -125,10 +145,10 @@ class Handler(BaseHTTPRequestHandler):
         url = urlsplit(self.path)
         name = url.path.removeprefix("/") or "index.html"
         kind = TYPES.get(name.rpartition(".")[2])
-        if not self._is_ours():
+        if not self._check_origin():
             return
         if name == "index.html" and not self._has_key(*parse_qs(url.query).get("key", ())):
-            self._hand_key()
+            self._redirect_with_key()
             return
         if "/" in name or kind is None or not (PAGE / name).is_file():
             self._send(HTTPStatus.NOT_FOUND, TYPES["html"], b"Page not found.")
@@ -136,11 +156,11 @@ class Handler(BaseHTTPRequestHandler):
         self._send(HTTPStatus.OK, kind, (PAGE / name).read_bytes())
 
     def do_POST(self) -> None:
-        """Answer an engine request."""
-        if not self._is_ours():
+        """Pass the JSON request posted to /engine to the page's engine, and send its response."""
+        if not self._check_origin():
             return
         size = int(self.headers.get("Content-Length") or 0)
-        if urlsplit(self.path).path != "/engine" or not 0 < size <= QUESTION_BYTES_MAX:
+        if urlsplit(self.path).path != "/engine" or not 0 < size <= REQUEST_BYTES_MAX:
             self._send(HTTPStatus.NOT_FOUND, TYPES["html"], b"POST a JSON body to /engine.")
             return
         if not self._has_key(self.headers.get("X-Key", "")):
@@ -158,7 +178,7 @@ class Handler(BaseHTTPRequestHandler):
         body = json.dumps(answer, separators=(",", ":")).encode()
         self._send(HTTPStatus.OK, "application/json", body)
 
-    def _is_ours(self) -> bool:
+    def _check_origin(self) -> bool:
         host = self.headers.get("Host", "").rpartition(":")[0]
         origin = self.headers.get("Origin")
         ours = origin is None or origin == f"http://{self.headers.get('Host')}"
@@ -171,9 +191,15 @@ class Handler(BaseHTTPRequestHandler):
     def _has_key(self, *keys: str) -> bool:
         return any(secrets.compare_digest(key.encode(), self.server.key.encode()) for key in keys)
 
-    def _hand_key(self) -> None:
-        """Give the key to the browser that ``replication live`` opened, and to no other account."""
-        if is_own_account(self.client_address, ("127.0.0.1", self.server.server_port)):
+    def _redirect_with_key(self) -> None:
+        """Redirect the browser to the URL with the secret key, if the same OS user runs it.
+
+        This is how the browser that ``replication live`` opened gets the key. Other users get 403
+        Forbidden.
+        """
+        if is_connection_from_same_user(
+            self.client_address, ("127.0.0.1", self.server.server_port)
+        ):
             self._send(HTTPStatus.SEE_OTHER, TYPES["html"], b"", Location=self.server.address)
         else:
             self._send(HTTPStatus.FORBIDDEN, TYPES["html"], NO_KEY)

@@ -13,8 +13,8 @@ from zipfile import ZIP_DEFLATED, ZipFile
 from replication.backends import models
 from replication.backends.registry import LIKE
 from replication.errors import ConfigError
-from replication.live.library import Installed, pack
-from replication.live.server import PAGE, query
+from replication.live.library import InstalledScenarios, pack_scenario_plans
+from replication.live.server import PAGE, url_fragment
 
 PYODIDE = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "python_stdlib.zip")
 LOCK = "pyodide-lock.json"
@@ -45,13 +45,14 @@ def export(
     overrides: Sequence[str] = (),
     seed: int | None = None,
 ) -> Path:
-    """Write the site into ``folder``; return its index page, which opens with the scenario.
+    """Export the live page as a static site in ``folder``; return the path of its index page.
 
-    ``pyodide`` is a folder, whose files are copied into the site, or the URL of one.
+    The page opens with ``scenario``. ``pyodide`` is the location of the Pyodide runtime: a URL, or
+    a local folder whose files are copied into the site.
     """
-    lesson = Installed().plan(scenario, overrides, seed)
+    lesson = InstalledScenarios().plan(scenario, overrides, seed)
     chosen = [choice.path for choice in lesson.backends.values()]
-    engine = _modules([path for path in chosen if path.partition(".")[0] not in FAMILIES])
+    engine = _zip_modules([path for path in chosen if path.partition(".")[0] not in FAMILIES])
     remote = pyodide.startswith(("http://", "https://"))
     if not remote and not (Path(pyodide) / PYODIDE[0]).is_file():
         raise ConfigError(
@@ -71,17 +72,19 @@ def export(
             copyfile(Path(pyodide) / name, folder / "pyodide" / name)
     index = folder / "index.html"
     source = pyodide.rstrip("/") + "/" if remote else "./pyodide/"
-    fragment = escape(query(scenario, lesson.seed, ()).removeprefix("#"))
+    fragment = escape(url_fragment(scenario, lesson.seed, ()).removeprefix("#"))
     marked = (
         f'<html lang="en" data-engine="worker" data-pyodide="{source}" data-begin="{fragment}">'
     )
     index.write_text(index.read_text().replace('<html lang="en">', marked))
     (folder / "engine.zip").write_bytes(engine)
-    (folder / "plans.bin").write_bytes(bytes(pack(Installed(), lesson, scenario)))
+    (folder / "plans.bin").write_bytes(
+        bytes(pack_scenario_plans(InstalledScenarios(), lesson, scenario))
+    )
     return index
 
 
-def _modules(backends: Sequence[str]) -> bytes:
+def _zip_modules(backends: Sequence[str]) -> bytes:
     """Return a zip archive of the engine, the built-in backends and the user's ``backends``."""
     environment = {**os.environ, "PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION": "python"}
     command = [

@@ -1,4 +1,4 @@
-"""A program as one side of a comparison: ``--leader node:./my-node``."""
+"""The backend that runs an external Maelstrom program as a cluster: ``--leader node:./my-node``."""
 
 import os
 from collections.abc import Iterable
@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from replication.errors import ConfigError
-from replication.maelstrom.system import Programs
+from replication.maelstrom.system import MaelstromCluster
 from replication.promises import Promises
 from replication.protocol import Backend, Family, setting
 
@@ -16,7 +16,7 @@ FIRST_LINE_MAX = 256
 
 @dataclass(frozen=True, slots=True)
 class NodeSettings:
-    """Settings of a program backend."""
+    """The settings of a backend whose nodes are external Maelstrom programs."""
 
     first: int = setting(
         1, "number in the first node's id: 1 for n1, or 0 for n0 as with Maelstrom's --node-count"
@@ -28,7 +28,9 @@ class NodeSettings:
 
 
 def program(name: str) -> Backend:
-    """Return the backend for "leader:PATH" or "leaderless:PATH"; the default side is leader.
+    """Return a backend that runs the external Maelstrom program that ``name`` points to.
+
+    ``name`` is "leader:PATH", "leaderless:PATH", or just "PATH", which means the leader side.
 
     Raises ConfigError if the path is not a program that can be started.
     """
@@ -38,7 +40,7 @@ def program(name: str) -> Backend:
     if not location:
         raise ConfigError(["expected the path of a program, such as node:./my-node"])
     path = Path(location).expanduser()
-    if problem := _problem(path):
+    if problem := _executable_problem(path):
         raise ConfigError([f"{location}: {problem}"])
     family = Family(side)
     return Backend(
@@ -59,14 +61,14 @@ def program(name: str) -> Backend:
             has_leader=family is Family.LEADER,
             forwards=True,  # or replies temporarily-unavailable (doc/protocol.md, "Errors", 11)
         ),
-        system=Programs,
+        system=MaelstromCluster,
         program=str(path.resolve()),
         fixed_members=True,
     )
 
 
-def _problem(path: Path) -> str:
-    """Return why a program can't be started, "" if it can."""
+def _executable_problem(path: Path) -> str:
+    """Return why the file at ``path`` cannot be executed, or "" if it can."""
     if not path.exists():
         return "program not found"
     if path.is_dir():

@@ -1,4 +1,7 @@
-"""``simulate`` with a program: programs run in real time, other backends in virtual time."""
+"""Runs ``simulate`` when one side is an external Maelstrom program.
+
+Programs run in real time, while the other backends are simulated in virtual time.
+"""
 
 import asyncio
 import signal
@@ -13,26 +16,26 @@ from replication.history import History
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family
-from replication.runner.execute import Side, execute
+from replication.runner.execute import SideRun, execute
 from replication.simulation import execute as virtual
-from replication.system import OwnSystem
+from replication.system import BackendSystem
 
 
-def take_part(plan: Plan, families: Sequence[Family]) -> bool:
-    """Return whether any of these sides is a program."""
-    return any(_system(plan, family) is not None for family in families)
+def uses_external_program(plan: Plan, families: Sequence[Family]) -> bool:
+    """Return whether ``plan`` uses an external program as the backend of any of ``families``."""
+    return any(_system_type(plan, family) is not None for family in families)
 
 
-def _system(plan: Plan, family: Family) -> type[OwnSystem] | None:
+def _system_type(plan: Plan, family: Family) -> type[BackendSystem] | None:
     return load_backend(plan.backends[family].path).system
 
 
-def refuse(plan: Plan, families: Sequence[Family]) -> None:
+def check_plan_supported(plan: Plan, families: Sequence[Family]) -> None:
     """Raise ConfigError unless each side can run the plan, as a program or in simulation."""
     real = {
         family: system_type
         for family in families
-        if (system_type := _system(plan, family)) is not None
+        if (system_type := _system_type(plan, family)) is not None
     }
     problems = [
         problem
@@ -41,44 +44,47 @@ def refuse(plan: Plan, families: Sequence[Family]) -> None:
     ]
     if problems:
         raise ConfigError([f"{plan.name}: {problem}" for problem in problems])
-    virtual.refuse(plan, [family for family in families if family not in real])
+    virtual.require_simulatable(plan, [family for family in families if family not in real])
 
 
-def execute_beside(
+def execute_sides(
     plan: Plan, families: Sequence[Family], folder: Path, *, load_only: bool = False
 ) -> dict[Family, History]:
-    """Run the sides in sequence with the same faults; stop after a side fails or is interrupted.
+    """Run the sides in ``families`` one after another, and return the history of each.
 
-    Programs run in ``folder`` and leave their logs there.
+    All sides get the same faults. If a side fails or is interrupted, the later sides are skipped.
+    External programs run in ``folder`` and leave their logs in it.
     """
     histories: dict[Family, History] = {}
     resolved: Mapping[int, ResolvedFault] = {}
     for family in families:
-        system_type = _system(plan, family)
+        system_type = _system_type(plan, family)
         if system_type is None:
             result = virtual.simulate(
                 plan, family, None, resolved, closely=True, load_only=load_only
             )
             history, resolved = result.history, result.resolved
         else:
-            side = uvloop.run(_in_real_time(plan, family, system_type, folder, resolved, load_only))
-            history, resolved = side.history, side.resolved
+            side = uvloop.run(
+                _execute_in_real_time(plan, family, system_type, folder, resolved, load_only)
+            )
+            history, resolved = side.history, side.resolved_faults
         histories[family] = history
         if history.interrupted or history.problems:
             break
     return histories
 
 
-async def _in_real_time(
+async def _execute_in_real_time(
     plan: Plan,
     family: Family,
-    made: type[OwnSystem],
+    system_type: type[BackendSystem],
     folder: Path,
     earlier: Mapping[int, ResolvedFault],
     load_only: bool,
-) -> Side:
+) -> SideRun:
     task = asyncio.current_task()
-    assert task is not None, "coroutines run in tasks"
+    assert task is not None, "this coroutine must run in an asyncio task"
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, task.cancel)
-    system = made(plan, family, folder / family.value)
+    system = system_type(plan, family, folder / family.value)
     return await execute(plan, family, system, earlier, load_only=load_only)

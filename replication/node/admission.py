@@ -11,7 +11,7 @@ from replication.errors import Overloaded
 QUEUE_DELAY_NS_MAX = 75_000_000  # a quarter of Raft's shortest election timeout
 
 
-def refusal(waited_ns: int, left_ns: int) -> Overloaded | None:
+def check_admission(waited_ns: int, left_ns: int) -> Overloaded | None:
     """Return the error with which to reject an operation, or None to admit it.
 
     ``waited_ns`` is the time since the client sent it, ``left_ns`` the time until its deadline.

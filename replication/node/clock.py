@@ -31,7 +31,10 @@ class FaultyClock:
     )
 
     def __init__(self, wall_offset_ns: int = 0, ppm: int = 0) -> None:
-        """Set the fault-free baseline: the wall clock's lead and the drift of both clocks."""
+        """Create clocks with a permanent wall-clock offset and a drift in parts per million.
+
+        Injected faults are added on top of these two values.
+        """
         self._base_offset_ns = self.wall_offset_ns = wall_offset_ns
         self._base_ppm = self.ppm = ppm
         self._true_ns = 0  # when the fault last changed
@@ -40,15 +43,18 @@ class FaultyClock:
         self._strobe_ns = 0
         self._fault = ClockFault()
 
-    def local_ns(self, true_ns: int) -> int:
-        """Return the monotonic reading at ``true_ns``, which must not precede the last ``set``."""
+    def monotonic_ns_at(self, true_ns: int) -> int:
+        """Return what the node's monotonic clock reads at the real time ``true_ns``.
+
+        ``true_ns`` must not be earlier than the last call of ``set_fault``.
+        """
         elapsed_ns = true_ns - self._true_ns
         if self.ppm:
             elapsed_ns += elapsed_ns * self.ppm // MILLION
         return self._local_ns + elapsed_ns
 
     def instant(self, true_ns: int) -> Instant:
-        """Return both readings at ``true_ns``."""
+        """Return what the node's monotonic and wall clocks read at the real time ``true_ns``."""
         elapsed_ns = true_ns - self._true_ns
         if self.ppm:
             elapsed_ns += elapsed_ns * self.ppm // MILLION
@@ -58,19 +64,19 @@ class FaultyClock:
             wall_ns -= self._fault.offset_ns
         return Instant(local_ns, wall_ns)
 
-    def when(self, local_ns: int) -> int:
+    def true_time_of(self, local_ns: int) -> int:
         """Return the earliest true time at which the monotonic clock reads ``local_ns`` or more."""
         if not self.ppm:
             return self._true_ns + local_ns - self._local_ns
         true_ns = self._true_ns + (local_ns - self._local_ns) * MILLION // (MILLION + self.ppm)
-        while self.local_ns(true_ns) < local_ns:
+        while self.monotonic_ns_at(true_ns) < local_ns:
             true_ns += 1
         return true_ns
 
-    def set(self, true_ns: int, fault: ClockFault) -> None:
+    def set_fault(self, true_ns: int, fault: ClockFault) -> None:
         """Replace the active fault from ``true_ns`` on."""
         self._gained_ns += (true_ns - self._true_ns) * self._fault.drift_ppm // MILLION
-        self._local_ns = self.local_ns(true_ns)
+        self._local_ns = self.monotonic_ns_at(true_ns)
         self._true_ns = true_ns
         self.wall_offset_ns += fault.offset_ns - self._fault.offset_ns
         if not fault.drift_ppm:

@@ -1,4 +1,4 @@
-"""Node events as plain values, shared by the history, its file and the live page."""
+"""Converts node events from protobuf to JSON values for the history and the live page."""
 
 from collections.abc import Callable
 from functools import cache
@@ -18,12 +18,12 @@ def event_record(event: event_pb2.Event) -> tuple[str, dict[str, Any]]:
     """
     name = event.WhichOneof("kind")
     assert name is not None, "an event has a kind"
-    return name, _plain(getattr(event, name))
+    return name, _message_to_dict(getattr(event, name))
 
 
-def _plain(message: Message) -> dict[str, Any]:
+def _message_to_dict(message: Message) -> dict[str, Any]:
     record: dict[str, Any] = {}
-    for name, is_repeated, is_message, plain in _plain_fields(message.DESCRIPTOR):
+    for name, is_repeated, is_message, plain in _field_converters(message.DESCRIPTOR):
         value = getattr(message, name)
         if is_repeated:
             record[name] = [plain(item) for item in value]
@@ -35,22 +35,25 @@ def _plain(message: Message) -> dict[str, Any]:
 
 
 @cache
-def _plain_fields(descriptor: Any) -> list[tuple[str, bool, bool, Callable[[Any], Any]]]:
-    """Return the converter of each field, cached because descriptor access is slow."""
+def _field_converters(descriptor: Any) -> list[tuple[str, bool, bool, Callable[[Any], Any]]]:
+    """Return (name, is_repeated, is_message, JSON converter) for each protobuf field.
+
+    The result is cached because descriptor access is slow.
+    """
     return [
-        (field.name, field.is_repeated, field.message_type is not None, _plain_value(field))
+        (field.name, field.is_repeated, field.message_type is not None, _value_converter(field))
         for field in descriptor.fields
     ]
 
 
-def _plain_value(descriptor: Any) -> Callable[[Any], Any]:
+def _value_converter(descriptor: Any) -> Callable[[Any], Any]:
     if descriptor.message_type is not None:
         match descriptor.message_type.name:
             case "WriteId":
                 return lambda value: f"{value.client_id}:{value.sequence}"
             case "Dot":
                 return lambda value: f"{value.actor}:{value.counter}"
-        return _plain
+        return _message_to_dict
     if descriptor.enum_type is not None:
         prefix = descriptor.enum_type.values_by_number[0].name.removesuffix("UNSPECIFIED")
         names = {

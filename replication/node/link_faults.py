@@ -16,13 +16,13 @@ from replication.v1 import event_pb2
 DELAYED_MAX = 100_000  # per link direction; beyond it a message counts as lost
 BACKLOG_NS_MAX = 2_000_000_000  # of a throttled link; a message that would wait longer is dropped
 
-_AT_ONCE = (0,)
+_NO_DELAY = (0,)
 _LOST = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Fault:
-    """The message fault on one direction of one link."""
+class MessageFault:
+    """Injected loss, delay, duplication, reordering and throttling for one link direction."""
 
     loss: float = 0.0  # probability, 0 to 1
     delay_ns: int = 0
@@ -33,32 +33,34 @@ class Fault:
     bytes_per_s: int = 0  # 0: no limit
 
 
-FIELDS = tuple(field.name for field in fields(Fault))
+FIELDS = tuple(field.name for field in fields(MessageFault))
 
 
-def joined(rules: Iterable[Any]) -> Fault:
-    """Return the combined fault of ``rules``, which have at least the fields of a Fault.
+def combine_faults(rules: Iterable[Any]) -> MessageFault:
+    """Combine several message faults on the same link into one.
+
+    Each of ``rules`` must have the fields of a ``MessageFault``.
 
     Probabilities combine as independent events; delays add up.
     """
     faults = list(rules)
-    return Fault(
-        loss=_any_of(fault.loss for fault in faults),
+    return MessageFault(
+        loss=_probability_of_any(fault.loss for fault in faults),
         delay_ns=sum(fault.delay_ns for fault in faults),
         jitter_ns=sum(fault.jitter_ns for fault in faults),
-        duplicate=_any_of(fault.duplicate for fault in faults),
-        reorder=_any_of(fault.reorder for fault in faults),
+        duplicate=_probability_of_any(fault.duplicate for fault in faults),
+        reorder=_probability_of_any(fault.reorder for fault in faults),
         hold_ns=max((fault.hold_ns for fault in faults), default=0),
         bytes_per_s=min((fault.bytes_per_s for fault in faults if fault.bytes_per_s), default=0),
     )
 
 
-def _any_of(chances: Iterable[float]) -> float:
-    return reduce(lambda one, other: 1 - (1 - one) * (1 - other), chances, 0.0)
+def _probability_of_any(probabilities: Iterable[float]) -> float:
+    return reduce(lambda one, other: 1 - (1 - one) * (1 - other), probabilities, 0.0)
 
 
-class Gate:
-    """One direction of one link: decides for each message whether it passes and how late."""
+class LinkFaultInjector:
+    """Decides whether each message in one direction of a link is lost, delayed or duplicated."""
 
     __slots__ = (
         *("_busy_until_ns", "_rng", "delayed", "dropped", "duplicated", "fault", "in_flight"),
@@ -68,7 +70,7 @@ class Gate:
     def __init__(self, rng: Random) -> None:
         self._rng = rng
         self._busy_until_ns = 0  # when a throttled link will have sent its backlog
-        self.fault: Fault | None = None  # None: no fault, the common case
+        self.fault: MessageFault | None = None  # None: no fault, the common case
         self.dropped = 0
         self.delayed = 0
         self.duplicated = 0
@@ -77,9 +79,10 @@ class Gate:
         self.in_flight = 0  # delayed and not yet due; the caller counts them
 
     def delay_ns(self) -> int | None:
-        """Return the next message's delay, or None if it is lost; update the counters.
+        """Return the next message's delay in ns, or None if it is lost, and count the outcome.
 
-        Enough on its own for client links, which never duplicate, reorder or throttle.
+        This applies only loss, delay and jitter, which is all that client links need. ``delays_ns``
+        also duplicates, reorders and throttles.
         """
         fault = self.fault
         if fault is None:
@@ -95,10 +98,14 @@ class Gate:
         return delay_ns
 
     def delays_ns(self, size: int, now_ns: int) -> tuple[int, ...]:
-        """Return the delay of each copy of the next message (empty if lost); update counters."""
+        """Return the delivery delays in ns for the next message, which has ``size`` bytes.
+
+        The tuple is empty if the message is lost, and has two delays if it is duplicated. The fault
+        counters are updated.
+        """
         fault = self.fault
         if fault is None:
-            return _AT_ONCE
+            return _NO_DELAY
         delay_ns = self.delay_ns()
         if delay_ns is None:
             return _LOST
@@ -120,15 +127,20 @@ class Gate:
         return (delay_ns,)
 
 
-def by_link(rules: Iterable[Any], *ends: str) -> dict[tuple[Any, ...], Fault]:
-    """Group ``rules`` by the named fields; return each link's combined fault."""
+def group_faults_by_link(
+    rules: Iterable[Any], *key_fields: str
+) -> dict[tuple[Any, ...], MessageFault]:
+    """Group fault ``rules`` by link, and return one combined fault per link.
+
+    ``key_fields`` names the attributes of a rule that identify its link.
+    """
     grouped: dict[tuple[Any, ...], list[object]] = {}
     for rule in rules:
-        grouped.setdefault(tuple(getattr(rule, end) for end in ends), []).append(rule)
-    return {link: joined(link_rules) for link, link_rules in grouped.items()}
+        grouped.setdefault(tuple(getattr(rule, end) for end in key_fields), []).append(rule)
+    return {link: combine_faults(link_rules) for link, link_rules in grouped.items()}
 
 
-def problems(faults: Iterable[event_pb2.LinkFault]) -> list[str]:
+def validate_link_faults(faults: Iterable[event_pb2.LinkFault]) -> list[str]:
     errors = []
     for fault in faults:
         for name in ("loss", "duplicate", "reorder"):

@@ -7,11 +7,11 @@ from typing import Any, Final, Protocol
 
 from google.protobuf.message import Message
 
-from replication.errors import Indefinite, OperationError, operation_error
+from replication.errors import Indefinite, OperationError, decode_operation_error
 from replication.protocol import Response, StorageRequest, StorageResponse
 from replication.v1 import event_pb2, storage_pb2
 
-FIELDS: Final[dict[type[Message], str]] = {
+FIELD_BY_TYPE: Final[dict[type[Message], str]] = {
     storage_pb2.GetRequest: "get",
     storage_pb2.PutRequest: "put",
     storage_pb2.DeleteRequest: "delete",
@@ -24,20 +24,20 @@ FIELDS: Final[dict[type[Message], str]] = {
     storage_pb2.TransactResponse: "transact",
 }
 
-_EVENTS: Final[dict[Any, str]] = {
+_EVENT_FIELD_BY_TYPE: Final[dict[Any, str]] = {
     field.message_type: field.name
     for field in event_pb2.Event.DESCRIPTOR.oneofs_by_name["kind"].fields
 }
 
 
-def event_of(happened: Message) -> event_pb2.Event:
+def wrap_event(payload: Message) -> event_pb2.Event:
     """Wrap an event payload, such as a ``PeerTrusted``, in an ``Event``."""
-    fields: dict[str, Any] = {_EVENTS[happened.DESCRIPTOR]: happened}
+    fields: dict[str, Any] = {_EVENT_FIELD_BY_TYPE[payload.DESCRIPTOR]: payload}
     return event_pb2.Event(**fields)
 
 
-class Answer(Protocol):
-    """A message with a field for each kind of result, and ``failure``."""
+class ResultEnvelope(Protocol):
+    """A protobuf message that holds either an operation's response or its failure."""
 
     @property
     def failure(self) -> storage_pb2.OperationFailure: ...
@@ -45,28 +45,28 @@ class Answer(Protocol):
     def WhichOneof(self, oneof_group: Any) -> Any: ...
 
 
-def numbered(number: int, request: StorageRequest) -> storage_pb2.PipelineOperation:
-    fields: dict[str, Any] = {FIELDS[type(request)]: request}
+def wrap_request(number: int, request: StorageRequest) -> storage_pb2.PipelineOperation:
+    fields: dict[str, Any] = {FIELD_BY_TYPE[type(request)]: request}
     return storage_pb2.PipelineOperation(number=number, **fields)
 
 
-def fill(answer: Answer, result: Response | OperationError) -> None:
-    """Put a result into an empty message."""
+def pack_result(answer: ResultEnvelope, result: Response | OperationError) -> None:
+    """Store an operation's response or error in the empty protobuf message ``answer``."""
     if isinstance(result, OperationError):
         failure = answer.failure
         failure.reason, failure.message = result.reason, result.message
         failure.metadata.update(result.metadata)
     else:
-        getattr(answer, FIELDS[type(result)]).CopyFrom(result)
+        getattr(answer, FIELD_BY_TYPE[type(result)]).CopyFrom(result)
 
 
-def result_of(answer: Answer) -> StorageResponse | OperationError:
-    """Return the result that ``fill`` has put into a message."""
+def unpack_result(answer: ResultEnvelope) -> StorageResponse | OperationError:
+    """Return the response or error that ``pack_result`` stored in the message ``answer``."""
     kind = answer.WhichOneof("result")
     if kind is None:
         return Indefinite("UNKNOWN", "the node answered without a result")
     if kind == "failure":
         failure = answer.failure
-        return operation_error(failure.reason, failure.message, failure.metadata)
+        return decode_operation_error(failure.reason, failure.message, failure.metadata)
     response: StorageResponse = getattr(answer, kind)
     return response

@@ -14,7 +14,7 @@ from replication.values.versions import Bounds, Siblings
 
 
 class LogProgress(NamedTuple):
-    """The end of a node's replicated log."""
+    """How far a node's replicated log extends: its term and the index of its last entry."""
 
     replicas: Sequence[NodeId]
     term: int
@@ -26,7 +26,7 @@ class LogProgress(NamedTuple):
 
 
 class KeyProgress(NamedTuple):
-    """The version vector of one key on a node: every write that it has stored or superseded."""
+    """The writes of one key that a node has stored or seen superseded, as a version vector."""
 
     replicas: Sequence[NodeId]
     key: str
@@ -39,21 +39,24 @@ class KeyProgress(NamedTuple):
 
 
 Progress: TypeAlias = LogProgress | KeyProgress
-Report: TypeAlias = tuple[int, NodeId, Sequence[Progress]]  # with the time when it became durable
+ProgressReport: TypeAlias = tuple[
+    int, NodeId, Sequence[Progress]
+]  # with the time when it became durable
 
 
 class ReportsProgress(Protocol):
     """The optional ``replication_progress`` method of a core."""
 
     def __call__(self, *, everything: bool) -> Sequence[Progress]:
-        """Return the progress of the turn that ``flush`` has just ended, changing no state.
+        """Return the replication progress made by the writes of the core's last ``flush``.
 
-        ``everything`` is set in the first turn: a crash may have come between a sync and its
-        report.
+        With ``everything``, the progress of all stored data is returned. The host asks for that
+        after a start, because a crash may have come between a sync and its report. The call changes
+        no state.
         """
 
 
-def progress_of(core: Core) -> ReportsProgress | None:
+def get_progress_reporter(core: Core) -> ReportsProgress | None:
     """Return the ``replication_progress`` method of ``core``, None if it has none."""
     return getattr(core, "replication_progress", None)
 
@@ -61,7 +64,10 @@ def progress_of(core: Core) -> ReportsProgress | None:
 def key_progress(
     key: str, siblings: Siblings, replicas: Sequence[NodeId], lww: bool
 ) -> KeyProgress:
-    """Return the progress of a node that stores ``siblings`` for ``key``."""
+    """Return the replication progress report for a key whose stored state is ``siblings``.
+
+    ``lww`` says whether last-write-wins is in use. Only then is the timestamp reported.
+    """
     timestamp_ns, only_version = 0, None
     if len(siblings.versions) == 1:
         (((actor, counter), version),) = siblings.versions.items()
@@ -78,12 +84,15 @@ _to_json = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 
 
 def encode_report(time_ns: int, progress: Sequence[Progress]) -> bytes:
-    """Return one line of a node's progress file. All of ``progress`` is of one type."""
+    """Encode a progress report as one JSON line. All items must have the same type."""
     return _to_json((time_ns, _NAMES[type(progress[0])], progress)).encode() + b"\n"
 
 
-def decode_reports(lines: bytes, node: NodeId, zero_ns: int) -> Iterator[Report]:
-    """Yield the reports of a progress file, timed from ``zero_ns``; skip lines torn by a crash."""
+def decode_reports(lines: bytes, node: NodeId, zero_ns: int) -> Iterator[ProgressReport]:
+    """Yield (time_ns, node, progress) for each line of a node's progress file.
+
+    Times are relative to ``zero_ns``. Lines that a crash left incomplete are skipped.
+    """
     for line in lines.splitlines():
         try:
             time_ns, name, rows = json.loads(line)

@@ -1,7 +1,7 @@
-"""The client behaviour that can differ between the sides of a run.
+"""Describes the client behaviour that can differ between the two clusters of a comparison.
 
-Timeouts, failover to another node and read retries are the same on both sides
-(``replication.client.session``), so they are not listed.
+Timeouts, failover to another node and read retries are the same for both clusters
+(``replication.client.session``), so they are not described.
 """
 
 from replication.history import OperationKind
@@ -13,11 +13,14 @@ READ_MODIFY_WRITE = "Read-modify-write"
 TRANSACTIONS = "Multi-key operations"
 CONSISTENCY = "Requested consistency"
 WRITE_RETRIES = "Retries of a write with unknown outcome"
-REFUSALS = "Requests refused for lack of a leader or quorum"
+REFUSED_REQUESTS = "Requests refused for lack of a leader or quorum"
 
 
 def client_policy(plan: Plan, family: Family, *, has_leader: bool) -> dict[str, str]:
-    """Return what the clients of one side do, by subject; inapplicable subjects are left out."""
+    """Describe how the clients of one cluster behave, as a mapping from topic to description.
+
+    An example is "Multi-key operations": "one transaction". Topics that do not apply are omitted.
+    """
     client = plan.clients[0]  # all have the same route and retries
     policy = {}
     if family in plan.update_kinds:
@@ -31,11 +34,11 @@ def client_policy(plan: Plan, family: Family, *, has_leader: bool) -> dict[str, 
     policy[CONSISTENCY] = (
         ", ".join(f"{kind} at {level}" for kind, level in levels.items()) or "default"
     )
-    if plan.workload.asked != {OperationKind.GET}:
+    if plan.workload.operation_kinds != {OperationKind.GET}:
         policy[WRITE_RETRIES] = str(client.retries if family is Family.LEADER else 0)
     if family is Family.LEADERLESS or has_leader:
         retried = family is Family.LEADER and client.route is not Route.PINNED
-        policy[REFUSALS] = "retried until the timeout" if retried else "not retried"
+        policy[REFUSED_REQUESTS] = "retried until the timeout" if retried else "not retried"
     return policy
 
 

@@ -1,50 +1,50 @@
-"""Summarises the configuration of a side in one short string, for column headings."""
+"""Summarises the configuration of a cluster in one short string, for column headings."""
 
 from collections.abc import Iterator
 
 from replication.backends.registry import ATTACH
 from replication.history import OperationKind
-from replication.plan.guarantees import local_kinds, quorums
+from replication.plan.guarantees import effective_quorums, local_quorum_operations
 from replication.plan.plan import Plan
 from replication.promises import Election
 from replication.protocol import Backend, Family
-from replication.wording.amounts import setting_duration
+from replication.wording.amounts import format_exact_duration
 
 _NOTABLE_LEVELS = ("local", "lease")
 
 
 def configuration(plan: Plan, family: Family, backend: Backend) -> str:
-    """Return the settings that decide the result: "N=3 R=2 W=2, strict, siblings".
+    """Return a summary of a cluster's main settings, such as "N=3 R=2 W=2, strict, siblings".
 
-    Quorums and the read level are those of the workload's requests. A backend adds phrases of its
-    own through ``Backend.summary``.
+    The quorum sizes and the read level are those that the workload's requests use. A backend adds
+    phrases of its own through ``Backend.summary``.
     """
-    return ", ".join(_phrases(plan, family, backend))
+    return ", ".join(_configuration_phrases(plan, family, backend))
 
 
-def _phrases(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
+def _configuration_phrases(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
     choice = plan.backends[family]
     promises = backend.promises(choice.settings, len(plan.nodes))
     if promises.n:
-        reads, writes = quorums(plan, family, promises)
+        reads, writes = effective_quorums(plan, family, promises)
         replicas = f"{promises.n_per_region}/region" if promises.n_per_region else promises.n
         yield f"N={replicas} R={reads} W={writes}"
-    if local := local_kinds(plan, family):
-        kinds = "" if local == plan.workload.asked else f" {' '.join(sorted(local))}"
+    if local := local_quorum_operations(plan, family):
+        kinds = "" if local == plan.workload.operation_kinds else f" {' '.join(sorted(local))}"
         yield f"LOCAL_QUORUM{kinds}"
     # An attached cluster runs with its own settings, which the plan does not know.
     if not choice.name.startswith(ATTACH):
         yield from backend.summary(choice.settings, len(plan.nodes))
         if promises.election is not None and promises.election.rounds:
-            yield f"election timeout {_timeout_range(promises.election)}"
+            yield f"election timeout {_format_timeout_range(promises.election)}"
     level = plan.consistency(family, OperationKind.GET) or promises.read_level
     if level in _NOTABLE_LEVELS:
         yield f"{level} reads"
 
 
-def _timeout_range(election: Election) -> str:
-    """Return "300-600 ms", or "500 ms-1 s" if the units differ."""
-    low, high = map(setting_duration, (election.timeout_min_ns, election.timeout_max_ns))
+def _format_timeout_range(election: Election) -> str:
+    """Format the range of the election timeout, such as "300-600 ms" or "500 ms-1 s"."""
+    low, high = map(format_exact_duration, (election.timeout_min_ns, election.timeout_max_ns))
     if low == high:
         return low
     number, _, unit = low.partition(" ")

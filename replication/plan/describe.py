@@ -5,17 +5,18 @@ from collections.abc import Mapping
 from dataclasses import fields
 from itertools import combinations
 
+from replication.compat import with_callable_module
 from replication.history import OperationKind
 from replication.plan.faults import (
-    ALL,
-    Role,
-    deed_words,
-    effect_words,
-    link_ends,
+    ALL_TARGETS,
+    TargetRole,
+    describe_fault_action,
+    describe_link_effect,
+    describe_link_peers,
+    describe_region_links,
     parse_target,
-    region_links_text,
 )
-from replication.plan.metrics import measure_words, unit_ns
+from replication.plan.metrics import metric_label, unit_ns
 from replication.plan.model import (
     BackendChoice,
     Direction,
@@ -27,49 +28,50 @@ from replication.plan.model import (
     Update,
 )
 from replication.plan.plan import Plan
-from replication.plan.regions import expand_regions, is_region, places
-from replication.plan.units import duration_text, shown
+from replication.plan.regions import assign_regions, expand_regions, is_region
+from replication.plan.units import duration_text, format_for_message
 from replication.plan.workload import (
     ClosedArrival,
-    DrawnWorkload,
     ExplicitWorkload,
-    Keys,
+    GeneratedWorkload,
+    KeyDistribution,
+    KeySpace,
     OpenArrival,
-    Pick,
     Spacing,
 )
 from replication.protocol import Family
 
 
+@with_callable_module
 def describe(plan: Plan) -> list[str]:
     """Return the plan as sentences: the clusters, the workload, the faults, the expectations."""
     sentences = [
         plan.question,
-        _cluster(plan),
-        _regions(plan),
+        _describe_cluster(plan),
+        _describe_regions(plan),
         *(
-            f"{family.capitalize()} side: {_backend(plan.backends[family])}."
+            f"{family.capitalize()} side: {_describe_backend(plan.backends[family])}."
             for family in plan.families
         ),
-        _clients(plan),
-        _preload(plan),
-        *_workload(plan),
-        *(_levels(plan, family) for family in plan.families),
-        *(_fault(fault, plan.placement) for fault in plan.faults),
-        *_warnings(plan),
+        _describe_clients(plan),
+        _describe_preload(plan),
+        *_describe_workload(plan),
+        *(_describe_consistency_levels(plan, family) for family in plan.families),
+        *(_describe_fault(fault, plan.placement) for fault in plan.faults),
+        *_plan_warnings(plan),
         plan.remark,
         f"At {duration_text(plan.timing.duration_ns)} the load ends: all faults are healed, the "
         f"replicas have up to {duration_text(plan.timing.settle_ns)} to converge, and every "
         "key is read back.",
         *(
-            f"Expected on the {expectation.side} side: {expectation_words(expectation)}."
+            f"Expected on the {expectation.side} side: {describe_expectation(expectation)}."
             for expectation in plan.expectations
         ),
     ]
     return [sentence for sentence in sentences if sentence]
 
 
-def _cluster(plan: Plan) -> str:
+def _describe_cluster(plan: Plan) -> str:
     size = len(plan.nodes)
     names = "one node, n1" if size == 1 else f"{size} nodes, n1 to {plan.nodes[-1]}"
     if plan.spares:
@@ -82,10 +84,10 @@ def _cluster(plan: Plan) -> str:
     return f"{whose} {names}; writes are not synced to disk, so a power loss may lose them."
 
 
-def _regions(plan: Plan) -> str:
+def _describe_regions(plan: Plan) -> str:
     if not plan.regions:
         return ""
-    region = places(plan.regions, plan.nodes, {})
+    region = assign_regions(plan.regions, plan.nodes, {})
     named = list(dict.fromkeys(region.values()))
     homes = [f"{name} ({', '.join(n for n in plan.nodes if region[n] == name)})" for name in named]
     trips = [
@@ -96,47 +98,48 @@ def _regions(plan: Plan) -> str:
     return f"{text} Round trips: {', '.join(trips)}." if trips else text
 
 
-def _backend(choice: BackendChoice) -> str:
+def _describe_backend(choice: BackendChoice) -> str:
     default = type(choice.settings)()
     changed = []
     for name in (setting.name for setting in fields(choice.settings)):
         value = getattr(choice.settings, name)
         if value != getattr(default, name):
             is_duration = name.endswith("_ns") and isinstance(value, int)
-            text = duration_text(value) if is_duration else shown(value)
+            text = duration_text(value) if is_duration else format_for_message(value)
             changed.append(f"{name.removesuffix('_ns')} = {text}")
     return f"{choice.name} with {', '.join(changed) or 'default settings'}"
 
 
-_ROUTES = {
+_ROUTE_DESCRIPTIONS = {
     Route.FOLLOW: "fail over to another node if theirs is unavailable",
     Route.PINNED: "never fail over to another node",
     Route.READS_AT_HOME: "read from their own node, and fail over if it is unavailable",
 }
 
 
-def _clients(plan: Plan) -> str:
+def _describe_clients(plan: Plan) -> str:
     clients_at = Counter(client.home for client in plan.clients)
     places = ", ".join(f"{clients_at[node]} at {node}" for node in plan.nodes if clients_at[node])
-    route = _ROUTES[plan.clients[0].route]
-    return f"{_count(len(plan.clients), 'client')}: {places}. They {route}."
+    route = _ROUTE_DESCRIPTIONS[plan.clients[0].route]
+    return f"{_format_count(len(plan.clients), 'client')}: {places}. They {route}."
 
 
-def _preload(plan: Plan) -> str:
+def _describe_preload(plan: Plan) -> str:
     if not plan.preload:
         return ""
-    keys = _count(len(plan.keys()), "key")
+    keys = _format_count(len(plan.keys()), "key")
     return f"The load starts after a preload of {keys}, which is checked but not measured."
 
 
-def _workload(plan: Plan) -> list[str]:
+def _describe_workload(plan: Plan) -> list[str]:
     workload = plan.workload
     load = f"For {duration_text(plan.timing.duration_ns)}"
     if plan.timing.warmup_ns:
         load += f" (the first {duration_text(plan.timing.warmup_ns)} not measured)"
     if isinstance(workload, ExplicitWorkload):
         return [
-            f"{load} they run the {_count(len(workload.listed), 'operation')} listed in the "
+            f"{load} they run the {_format_count(len(workload.planned_operations), 'operation')} "
+            "listed in the "
             "scenario."
         ]
     match workload.arrival:
@@ -149,21 +152,24 @@ def _workload(plan: Plan) -> list[str]:
     if workload.update is not None:
         updates = dict(workload.mix).get(OperationKind.PUT, 0.0)
         mix = f"{(1 - updates) * 100:g}% get, {updates * 100:g}% {workload.update.value}"
-        return [f"{load}: {mix} on {_keys(workload.keys)}.", _updates(plan, workload.update)]
+        return [
+            f"{load}: {mix} on {_describe_keys(workload.keys)}.",
+            _describe_updates(plan, workload.update),
+        ]
     mix = ", ".join(f"{share * 100:g}% {kind}" for kind, share in workload.mix)
-    return [f"{load}: {mix} on {_keys(workload.keys)}.", _writes(workload)]
+    return [f"{load}: {mix} on {_describe_keys(workload.keys)}.", _describe_writes(workload)]
 
 
-def _keys(keys: Keys) -> str:
-    text = _count(keys.count, "key")
+def _describe_keys(keys: KeySpace) -> str:
+    text = _format_count(keys.count, "key")
     match keys.pick:
-        case Pick.ZIPFIAN:
+        case KeyDistribution.ZIPFIAN:
             return f"{text}, zipfian (theta {keys.theta:g}), most often k0001"
-        case Pick.LATEST:
+        case KeyDistribution.LATEST:
             return f"{text}, written round-robin; reads prefer the latest"
-        case Pick.OWN:
+        case KeyDistribution.OWN:
             return f"{text}, one for each client"
-        case Pick.HOTSPOT:
+        case KeyDistribution.HOTSPOT:
             return (
                 f"{text}, {keys.hot_operations * 100:g}% of the operations on the first "
                 f"{keys.hot_keys * 100:g}%"
@@ -171,14 +177,14 @@ def _keys(keys: Keys) -> str:
     return f"{text}, chosen uniformly"
 
 
-def _writes(work: DrawnWorkload) -> str:
-    size = f"Every value is unique, with at least {work.value_bytes} bytes"
-    if work.with_context:
+def _describe_writes(workload: GeneratedWorkload) -> str:
+    size = f"Every value is unique, with at least {workload.value_bytes} bytes"
+    if workload.with_context:
         return f"{size}; a write carries the causal context of its client's last read of the key."
     return f"{size}; writes are blind (they carry no causal context)."
 
 
-def _updates(plan: Plan, update: Update) -> str:
+def _describe_updates(plan: Plan, update: Update) -> str:
     what = {
         Update.REPLACE: "write a new value",
         Update.COUNT: "write the largest number read plus one",
@@ -204,99 +210,120 @@ def _updates(plan: Plan, update: Update) -> str:
     return f'For each "{update.value}", clients read the key and{pause} {what}, using {sides}.'
 
 
-def _levels(plan: Plan, family: Family) -> str:
+def _describe_consistency_levels(plan: Plan, family: Family) -> str:
     asked = [f"{kind} at {level}" for kind, level in plan.levels.get(family, {}).items()]
     if family is Family.LEADERLESS:
         asked += [
-            f"{kind} with {_count(count, 'replica')}" for kind, count in plan.replica_counts.items()
+            f"{kind} with {_format_count(count, 'replica')}"
+            for kind, count in plan.replica_counts.items()
         ]
     return f"{family.capitalize()} side, requested levels: {', '.join(asked)}." if asked else ""
 
 
-_CUTS = {
-    PartitionShape.ISOLATE: "isolate {whom} from all other nodes",
-    PartitionShape.MINORITY_WITH_LEADER: "isolate {whom} with a minority of the nodes",
+_PARTITION_DESCRIPTIONS = {
+    PartitionShape.ISOLATE: "isolate {target} from all other nodes",
+    PartitionShape.MINORITY_WITH_LEADER: "isolate {target} with a minority of the nodes",
     PartitionShape.HALVES: "partition the first half of the nodes from the rest",
-    PartitionShape.BRIDGE: "partition the nodes into two halves, with {whom} connected to both",
+    PartitionShape.BRIDGE: "partition the nodes into two halves, with {target} connected to both",
     PartitionShape.MAJORITIES_RING: "connect every node to a different majority",
-    Direction.INBOUND: "drop all messages to {whom}, but not those from it",
-    Direction.OUTBOUND: "drop all messages from {whom}, but not those to it",
+    Direction.INBOUND: "drop all messages to {target}, but not those from it",
+    Direction.OUTBOUND: "drop all messages from {target}, but not those to it",
     PartitionShape.NODES: "partition the network into {sides} | all others",
 }
 
 
-def _fault(fault: PlannedFault, placement: Mapping[str, str]) -> str:
-    return f"At {duration_text(fault.at_ns)}: {_act(fault, placement)}.{_other_side(fault)}"
+def _describe_fault(fault: PlannedFault, placement: Mapping[str, str]) -> str:
+    return (
+        f"At {duration_text(fault.at_ns)}: "
+        f"{_describe_injection_and_healing(fault, placement)}.{_describe_other_side_target(fault)}"
+    )
 
 
-def _act(fault: PlannedFault, placement: Mapping[str, str]) -> str:
+def _describe_injection_and_healing(fault: PlannedFault, placement: Mapping[str, str]) -> str:
     end = "when the load ends" if fault.until_ns is None else f"at {duration_text(fault.until_ns)}"
     text = next(iter(fault.targets.values()))  # the other side's, if it differs, is added later
     of_leader = parse_target(text).key is not None and Family.LEADER in fault.targets
-    whom, it = "the leader" if of_leader else _target(text), "them" if _is_plural(text) else "it"
-    targets_all = text == ALL
-    names = parse_target(text).arguments if parse_target(text).role is Role.NAMED else ()
+    target_text, it = (
+        "the leader" if of_leader else _describe_target(text),
+        "them" if _is_multi_node_target(text) else "it",
+    )
+    targets_all = text == ALL_TARGETS
+    names = parse_target(text).arguments if parse_target(text).role is TargetRole.NAMED else ()
     regions = [name for name in names if is_region(name, placement)]
     endpoints = [name for name in names if name not in regions]
     if regions:
         nodes = "a node" if fault.kind.is_command else "the nodes"
-        whom, it = " and ".join([f"{nodes} in {', '.join(regions)}", *endpoints]), "them"
+        target_text, it = " and ".join([f"{nodes} in {', '.join(regions)}", *endpoints]), "them"
     if fault.kind is FaultKind.PARTITION:
         assert fault.shape is not None, "a partition has a shape"
         way = fault.direction if fault.shape is PartitionShape.ONE_WAY else fault.shape
         sides = " | ".join(", ".join(side) for side in fault.sides)
-        cut = _CUTS[way].format(whom="one node in the middle" if targets_all else whom, sides=sides)
+        cut = _PARTITION_DESCRIPTIONS[way].format(
+            target="one node in the middle" if targets_all else target_text, sides=sides
+        )
         return f"{cut} (clients stay with their node); heal {end}"
-    if fault.kind.is_of_links:
-        links = f"every link of {whom} to {link_ends(parse_target(text).arguments)}"
+    if fault.kind.affects_links:
+        links = (
+            f"every link of {target_text} to {describe_link_peers(parse_target(text).arguments)}"
+        )
         links = "every link between nodes" if targets_all else links
-        links = region_links_text(regions, endpoints) if regions else links
-        return f"{effect_words(fault)} on {links}; heal {end}"
-    action = deed_words(fault, "" if fault.kind is FaultKind.TRANSFER and targets_all else whom)
-    template = fault.kind.form.course
+        links = describe_region_links(regions, endpoints) if regions else links
+        return f"{describe_link_effect(fault)} on {links}; heal {end}"
+    action = describe_fault_action(
+        fault, "" if fault.kind is FaultKind.TRANSFER and targets_all else target_text
+    )
+    template = fault.kind.spec.lifecycle_template
     if fault.disk is not None and fault.takes_down:
-        template = "{deed}; restart {it} {end}"
-    return template.format(whom=whom, it=it, end=end, deed=action)
+        template = "{action}; restart {it} {end}"
+    return template.format(target=target_text, it=it, end=end, action=action)
 
 
-def _other_side(fault: PlannedFault) -> str:
-    """Return a sentence on the other side's target, unless it is obvious."""
+def _describe_other_side_target(fault: PlannedFault) -> str:
+    """Return a sentence that says how the fault applies to the second cluster.
+
+    An example is "Leaderless side: the same node." Returns "" if both clusters have the same named
+    nodes, or all nodes, as their target.
+    """
     if len(fault.targets) == 1:
         (family,) = fault.targets
         return f" {family.value.capitalize()} side only."
     leader, leaderless = (fault.targets[family] for family in Family)
     if not fault.shared_target:
-        return "" if leader == leaderless == ALL else f" Leaderless side: {_target(leaderless)}."
-    if parse_target(leader).role in (Role.ALL, Role.NAMED):
+        return (
+            ""
+            if leader == leaderless == ALL_TARGETS
+            else f" Leaderless side: {_describe_target(leaderless)}."
+        )
+    if parse_target(leader).role in (TargetRole.ALL, TargetRole.NAMED):
         return ""
-    return f" Leaderless side: the same node{'s' if _is_plural(leader) else ''}."
+    return f" Leaderless side: the same node{'s' if _is_multi_node_target(leader) else ''}."
 
 
-def _is_plural(text: str) -> bool:
+def _is_multi_node_target(text: str) -> bool:
     target = parse_target(text)
-    return len(target.arguments) > 1 or target.role in (Role.ALL, Role.MINORITY)
+    return len(target.arguments) > 1 or target.role in (TargetRole.ALL, TargetRole.MINORITY)
 
 
-_ROLES = {
-    Role.LEADER: "the leader",
-    Role.FOLLOWER: "a follower",
-    Role.RANDOM: "a random node",
-    Role.MINORITY: "a minority with the leader",
-    Role.ALL: "all nodes",
-    Role.FIRST_REPLICA: "the first replica",
-    Role.COORDINATOR: "the coordinator",
+_ROLE_DESCRIPTIONS = {
+    TargetRole.LEADER: "the leader",
+    TargetRole.FOLLOWER: "a follower",
+    TargetRole.RANDOM: "a random node",
+    TargetRole.MINORITY: "a minority with the leader",
+    TargetRole.ALL: "all nodes",
+    TargetRole.FIRST_REPLICA: "the first replica",
+    TargetRole.COORDINATOR: "the coordinator",
 }
 
 
-def _target(text: str) -> str:
+def _describe_target(text: str) -> str:
     target = parse_target(text)
     if target.key is not None:
-        return f"{_ROLES[target.role]} of {target.key}"
-    return _ROLES.get(target.role, ", ".join(target.arguments))
+        return f"{_ROLE_DESCRIPTIONS[target.role]} of {target.key}"
+    return _ROLE_DESCRIPTIONS.get(target.role, ", ".join(target.arguments))
 
 
-def _warnings(plan: Plan) -> list[str]:
-    sizes = {Role.ALL: len(plan.nodes), Role.MINORITY: (len(plan.nodes) - 1) // 2}
+def _plan_warnings(plan: Plan) -> list[str]:
+    sizes = {TargetRole.ALL: len(plan.nodes), TargetRole.MINORITY: (len(plan.nodes) - 1) // 2}
     warnings = [f"Warning: {caution}" for caution in plan.cautions]
     for fault in plan.faults:
         if fault.kind is not FaultKind.WIPE or Family.LEADER not in fault.targets:
@@ -312,25 +339,27 @@ def _warnings(plan: Plan) -> list[str]:
     return warnings
 
 
-def expectation_words(expectation: Expectation) -> str:
-    """Describe an expectation: "linearizability is valid"."""
+def describe_expectation(expectation: Expectation) -> str:
+    """Describe an expectation in words, such as "linearizability is valid"."""
     if expectation.check is not None:
         return f"{expectation.check} is {expectation.verdict}"
     above, below, equals = expectation.above, expectation.below, expectation.equals
     bounds = {"above": above, "below": below, "equal to": equals}
     measure = expectation.measure or ""
     texts = [
-        f"{word} {_bound(measure, bound)}" for word, bound in bounds.items() if bound is not None
+        f"{word} {_format_bound(measure, bound)}"
+        for word, bound in bounds.items()
+        if bound is not None
     ]
-    return f"{measure_words(measure)} is {' and '.join(texts)}"
+    return f"{metric_label(measure)} is {' and '.join(texts)}"
 
 
-def _bound(measure: str, value: float) -> str:
+def _format_bound(measure: str, value: float) -> str:
     unit = unit_ns(measure)
     if unit and value >= 0:
         return duration_text(round(value * unit))
     return f"{value:,.0f}" if value == round(value) else f"{value:g}"
 
 
-def _count(number: int, noun: str) -> str:
+def _format_count(number: int, noun: str) -> str:
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"

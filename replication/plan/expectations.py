@@ -3,14 +3,14 @@
 from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
-from replication.plan.check import Backends
+from replication.plan.check import SelectedBackends
 from replication.plan.metrics import (
     is_fraction,
-    measure_path,
+    metric_path,
     unit_ns,
 )
 from replication.plan.model import Expectation
-from replication.plan.problems import Problems, hint_at, path_text
+from replication.plan.problems import Problems, did_you_mean, format_path
 from replication.plan.schema import (
     Bound,
     Document,
@@ -19,37 +19,43 @@ from replication.plan.schema import (
     WhenTable,
 )
 from replication.plan.settings import read_settings, setting_names
-from replication.plan.units import NANOSECONDS, duration_ns, percentage
+from replication.plan.units import NANOSECONDS_PER_UNIT, parse_duration_ns, parse_percentage
 from replication.protocol import Family
 
-_BOUNDS = ("below", "above", "equals")
+_BOUND_KEYS = ("below", "above", "equals")
 
 
 def read_expectations(
     document: Document,
     problems: Problems,
-    backends: Backends,
+    backends: SelectedBackends,
     known_checks: Collection[str] | None,
     measure_problem: Callable[[str], str | None] | None,
 ) -> tuple[Expectation, ...]:
-    """Return the expectations that apply, one per side; report errors in all of them."""
+    """Validate the ``[[expect]]`` tables, and return the expectations that apply to this run.
+
+    A table for both sides (leader and leaderless) gives two expectations. A table whose ``when``
+    condition is not met gives none, but its errors are still added to ``problems``.
+    """
     expectations: list[Expectation] = []
     for index, table in enumerate(document.expect):
         here = problems.at("expect", index)
-        if not here.sound():
+        if not here.is_valid():
             continue
-        applies = _applies(table.when or WhenTable(), document, here.at("when"), backends)
-        bounds = dict(_bounds(table, here))
-        given = [name for name in _BOUNDS if getattr(table, name) is not None]
+        applies = _matches_when_condition(
+            table.when or WhenTable(), document, here.at("when"), backends
+        )
+        bounds = dict(_parse_bounds(table, here))
+        given = [name for name in _BOUND_KEYS if getattr(table, name) is not None]
         if (table.check is None) == (table.measure is None):
             what = "neither is set" if table.check is None else "both are set"
-            here.add((), f"expected either check or measure, but {what}")
+            here.add((), f"expected either `check` or `measure`, but {what}")
         elif table.check is not None:
             for name in given:
                 here.add(name, "applies only to a metric, not to a check")
             if known_checks is not None and table.check not in known_checks:
                 names = sorted(known_checks)
-                hint = hint_at(table.check, names) or f", expected one of {', '.join(names)}"
+                hint = did_you_mean(table.check, names) or f", expected one of {', '.join(names)}"
                 here.add("check", f'"{table.check}" is not a check{hint}')
         elif table.measure is not None:
             if table.verdict is not None:
@@ -57,13 +63,13 @@ def read_expectations(
             if not given:
                 here.add((), "the metric has no bound, expected below, above or equals")
             if "equals" in given and len(given) > 1:
-                here.add("equals", "cannot be combined with below or above")
+                here.add("equals", "`equals` cannot be combined with `below` or `above`")
             error = measure_problem(table.measure) if measure_problem else None
             if error is not None:
                 here.add("measure", error)
-        if applies and here.sound():
+        if applies and here.is_valid():
             verdict = (table.verdict or "valid") if table.check is not None else None
-            place = path_text(("expect", index))
+            place = format_path(("expect", index))
             expectations += [
                 Expectation(place, side, table.check, verdict, table.measure, **bounds)
                 for side in Family
@@ -72,13 +78,16 @@ def read_expectations(
     return tuple(expectations)
 
 
-def _bounds(table: ExpectTable, here: Problems) -> Iterator[tuple[str, float]]:
-    """Yield the bounds as numbers; durations and percentages get the unit of the metric."""
-    for name in _BOUNDS:
+def _parse_bounds(table: ExpectTable, here: Problems) -> Iterator[tuple[str, float]]:
+    """Yield (key, number) for each of the bounds ``below``, ``above`` and ``equals`` that is set.
+
+    Durations and percentages are converted to the unit of the metric.
+    """
+    for name in _BOUND_KEYS:
         value: Bound | None = getattr(table, name)
         if isinstance(value, str) and is_fraction(table.measure or ""):
             try:
-                yield name, percentage(value)
+                yield name, parse_percentage(value)
             except ValueError as error:
                 here.add(name, str(error))
         elif isinstance(value, str):
@@ -87,27 +96,33 @@ def _bounds(table: ExpectTable, here: Problems) -> Iterator[tuple[str, float]]:
                 here.add(name, f'"{value}" is text, expected a number')
                 continue
             try:
-                yield name, duration_ns(value) / unit
+                yield name, parse_duration_ns(value) / unit
             except ValueError as error:
                 here.add(name, str(error))
-        elif value and _is_bare_duration(table.measure or "", value):
+        elif value and _lacks_duration_unit(table.measure or "", value):
             here.add(name, f'{value:g} has no unit, write "{value:g}s" or "{value:g}ms"')
         elif value is not None:
             yield name, float(value)
 
 
-def _is_bare_duration(measure: str, value: float) -> bool:
-    """Return whether the bound of a duration metric, given by name, lacks its unit.
+def _lacks_duration_unit(measure: str, value: float) -> bool:
+    """Return whether ``value`` is a bound on a duration metric that was written without a unit.
 
-    A bare number of at least 1,000,000 (1 ms) is accepted as nanoseconds, the unit of the metric's
-    path.
+    This applies only if ``measure`` is the name of a metric rather than its path. A bare number of
+    at least 1,000,000 (1 ms) is accepted as nanoseconds, the unit in which the metric is stored.
     """
-    return measure_path(measure) != measure and unit_ns(measure) == 1 and value < NANOSECONDS["ms"]
+    return (
+        metric_path(measure) != measure
+        and unit_ns(measure) == 1
+        and value < NANOSECONDS_PER_UNIT["ms"]
+    )
 
 
-def _applies(when: WhenTable, document: Document, here: Problems, backends: Backends) -> bool:
-    """Return whether the scenario has all the values in ``when``."""
-    applies = _has(document.workload, when.workload)
+def _matches_when_condition(
+    when: WhenTable, document: Document, here: Problems, backends: SelectedBackends
+) -> bool:
+    """Return whether the scenario's workload and backend settings match the ``when`` condition."""
+    applies = _matches_values(document.workload, when.workload)
     for family in Family:
         chosen = backends.get(family)
         for name, table in getattr(when, family.value).items():
@@ -123,9 +138,9 @@ def _applies(when: WhenTable, document: Document, here: Problems, backends: Back
     return applies
 
 
-def _has(found: Any, wanted: Any) -> bool:
-    """Return whether ``found`` matches ``wanted``; in tables, only keys set in ``wanted`` count."""
-    if not isinstance(found, Section) or not isinstance(wanted, Section):
-        return bool(found == wanted)
-    names = wanted.model_fields_set
-    return all(_has(getattr(found, name), getattr(wanted, name)) for name in names)
+def _matches_values(actual: Any, expected: Any) -> bool:
+    """Return whether ``actual`` equals ``expected``, ignoring keys that ``expected`` omits."""
+    if not isinstance(actual, Section) or not isinstance(expected, Section):
+        return bool(actual == expected)
+    names = expected.model_fields_set
+    return all(_matches_values(getattr(actual, name), getattr(expected, name)) for name in names)

@@ -1,6 +1,6 @@
 """The kinds of faults and their static properties.
 
-To add a kind, add a ``FaultKind`` member and a ``Form`` here, and its handler in
+To add a kind, add a ``FaultKind`` member and a ``FaultSpec`` here, and its handler in
 ``replication.runner.faults``; ``docs/extend.md`` has an example.
 """
 
@@ -32,23 +32,23 @@ class FaultKind(StrEnum):
     DISK = "disk"
 
     @property
-    def form(self) -> "Form":
+    def spec(self) -> "FaultSpec":
         """The static properties of this kind."""
-        return FORMS[self]
+        return FAULT_SPECS[self]
 
     @property
-    def is_of_links(self) -> bool:
-        """Whether it affects messages on the target's links."""
-        return self.form.strikes is Strikes.LINKS
+    def affects_links(self) -> bool:
+        """Whether this kind of fault affects the messages on network links."""
+        return self.spec.scope is FaultScope.LINKS
 
     @property
     def is_command(self) -> bool:
-        """Whether it is an operator's command to the cluster."""
-        return self.form.strikes is Strikes.CLUSTER
+        """Whether this kind of fault is an operator command, such as a membership change."""
+        return self.spec.scope is FaultScope.CLUSTER
 
     @property
     def is_momentary(self) -> bool:
-        """Whether it has no duration, so that it needs no healing."""
+        """Whether this kind of fault has no duration, and therefore needs no healing."""
         return self is FaultKind.RESTART or self.is_command
 
 
@@ -56,7 +56,7 @@ class FaultKind(StrEnum):
 CLIENT_LINK_FAULTS: Final = (FaultKind.DELAY, FaultKind.JITTER, FaultKind.LOSS)
 
 
-class Strikes(Enum):
+class FaultScope(Enum):
     """The part of the system that a fault affects."""
 
     NODES = "nodes"
@@ -65,143 +65,149 @@ class Strikes(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Form:
+class FaultSpec:
     """The properties of one kind of fault: scenario keys, descriptions and supported systems."""
 
-    about: str  # description for the manual
-    strikes: Strikes = Strikes.NODES
+    description: str  # description for the manual
+    scope: FaultScope = FaultScope.NODES
     keys: tuple[str, ...] = ()  # its own scenario keys; they become ``PlannedFault.parameters``
-    expected: str = ""  # if the first key is required: its expected value, for error messages
-    deed: str = "{kind} {whom}"  # template for the action; may also use {delay} and {spare}
-    course: str = "{deed}"  # template for injection and healing; may also use {whom}, {it}, {end}
-    on_databases: bool = False  # whether real databases that this tool starts support it
-    commands: tuple[str, ...] = ()  # the commands that an attached cluster needs for it
+    required_key_hint: str = (
+        ""  # if the first key is required: its expected value, for error messages
+    )
+    action_template: str = (
+        "{kind} {target}"  # template for the action; may also use {delay} and {spare}
+    )
+    lifecycle_template: str = (
+        "{action}"  # template for injection and healing; may also use {target}, {it}, {end}
+    )
+    supported_on_databases: bool = False  # whether real databases that this tool starts support it
+    site_commands: tuple[str, ...] = ()  # the commands that an attached cluster needs for it
 
 
-FORMS: Final[Mapping[FaultKind, Form]] = {
-    FaultKind.KILL: Form(
+FAULT_SPECS: Final[Mapping[FaultKind, FaultSpec]] = {
+    FaultKind.KILL: FaultSpec(
         "SIGKILL; the node restarts when the fault ends",
-        course="kill {whom} (SIGKILL); restart {it} {end}",
-        on_databases=True,
-        commands=("kill", "start"),
+        lifecycle_template="kill {target} (SIGKILL); restart {it} {end}",
+        supported_on_databases=True,
+        site_commands=("kill", "start"),
     ),
-    FaultKind.STOP: Form(
+    FaultKind.STOP: FaultSpec(
         "SIGTERM, a graceful shutdown; the node restarts when the fault ends",
-        course="stop {whom} cleanly (SIGTERM); restart {it} {end}",
-        on_databases=True,
-        commands=("stop", "start"),
+        lifecycle_template="stop {target} cleanly (SIGTERM); restart {it} {end}",
+        supported_on_databases=True,
+        site_commands=("stop", "start"),
     ),
-    FaultKind.RESTART: Form(
+    FaultKind.RESTART: FaultSpec(
         "SIGTERM; the node restarts immediately",
-        course="stop {whom} cleanly and restart {it} immediately",
-        on_databases=True,
-        commands=("stop", "start"),
+        lifecycle_template="stop {target} cleanly and restart {it} immediately",
+        supported_on_databases=True,
+        site_commands=("stop", "start"),
     ),
-    FaultKind.PAUSE: Form(
+    FaultKind.PAUSE: FaultSpec(
         "SIGSTOP; the node resumes (SIGCONT) when the fault ends",
-        course="pause {whom} (SIGSTOP); resume {it} {end}",
-        on_databases=True,
-        commands=("pause", "resume"),
+        lifecycle_template="pause {target} (SIGSTOP); resume {it} {end}",
+        supported_on_databases=True,
+        site_commands=("pause", "resume"),
     ),
-    FaultKind.STUTTER: Form(
+    FaultKind.STUTTER: FaultSpec(
         "the node is paused repeatedly, for `delay` each time, like long garbage collections",
         keys=("delay",),
-        expected='the length of each pause, such as "50ms"',
-        deed="pause {whom} repeatedly for {delay}",
-        course="{deed}; heal {end}",
-        on_databases=True,
-        commands=("pause", "resume"),
+        required_key_hint='the length of each pause, such as "50ms"',
+        action_template="pause {target} repeatedly for {delay}",
+        lifecycle_template="{action}; heal {end}",
+        supported_on_databases=True,
+        site_commands=("pause", "resume"),
     ),
-    FaultKind.WIPE: Form(
+    FaultKind.WIPE: FaultSpec(
         "the node is killed, and restarts with an empty disk",
-        deed="wipe the disk of {whom}",
-        course="kill {whom} and wipe the disk; restart {it} without data {end}",
-        on_databases=True,
+        action_template="wipe the disk of {target}",
+        lifecycle_template="kill {target} and wipe the disk; restart {it} without data {end}",
+        supported_on_databases=True,
     ),
-    FaultKind.JOIN: Form(
+    FaultKind.JOIN: FaultSpec(
         "a spare node joins the cluster",
-        Strikes.CLUSTER,
-        deed="add {whom} to the cluster",
-        course="start the spare node {whom} and add it to the cluster",
+        FaultScope.CLUSTER,
+        action_template="add {target} to the cluster",
+        lifecycle_template="start the spare node {target} and add it to the cluster",
     ),
-    FaultKind.LEAVE: Form(
+    FaultKind.LEAVE: FaultSpec(
         "a member leaves the cluster; its process keeps running",
-        Strikes.CLUSTER,
-        deed="remove {whom} from the cluster",
+        FaultScope.CLUSTER,
+        action_template="remove {target} from the cluster",
     ),
-    FaultKind.REPLACE: Form(
+    FaultKind.REPLACE: FaultSpec(
         "a node is killed permanently, and a spare replaces it",
-        Strikes.CLUSTER,
-        deed="kill {whom} permanently and replace it with {spare}",
+        FaultScope.CLUSTER,
+        action_template="kill {target} permanently and replace it with {spare}",
     ),
-    FaultKind.TRANSFER: Form(
+    FaultKind.TRANSFER: FaultSpec(
         "the leader is asked to transfer its leadership",
-        Strikes.CLUSTER,
-        deed="transfer the leadership to {whom}",
+        FaultScope.CLUSTER,
+        action_template="transfer the leadership to {target}",
     ),
-    FaultKind.PARTITION: Form(
+    FaultKind.PARTITION: FaultSpec(
         "a network partition; `shape` defines the groups",
-        Strikes.LINKS,
+        FaultScope.LINKS,
         keys=("shape", "sides", "direction"),
-        on_databases=True,
-        commands=("cut", "heal"),
+        supported_on_databases=True,
+        site_commands=("cut", "heal"),
     ),
-    FaultKind.DELAY: Form(
+    FaultKind.DELAY: FaultSpec(
         "each message from or to the target is delayed by `delay` plus up to `jitter`",
-        Strikes.LINKS,
+        FaultScope.LINKS,
         keys=("delay", "jitter"),
-        expected='a duration such as "100ms"',
-        on_databases=True,
+        required_key_hint='a duration such as "100ms"',
+        supported_on_databases=True,
     ),
-    FaultKind.JITTER: Form(
+    FaultKind.JITTER: FaultSpec(
         "messages are delayed by up to `jitter`, which reorders them",
-        Strikes.LINKS,
+        FaultScope.LINKS,
         keys=("jitter",),
-        expected='a duration such as "20ms"',
-        on_databases=True,
+        required_key_hint='a duration such as "20ms"',
+        supported_on_databases=True,
     ),
-    FaultKind.LOSS: Form(
+    FaultKind.LOSS: FaultSpec(
         "the fraction `loss` of the messages is dropped",
-        Strikes.LINKS,
+        FaultScope.LINKS,
         keys=("loss",),
-        expected="the fraction of messages to drop, such as 0.3",
-        on_databases=True,
-        commands=("cut", "heal"),
+        required_key_hint="the fraction of messages to drop, such as 0.3",
+        supported_on_databases=True,
+        site_commands=("cut", "heal"),
     ),
-    FaultKind.DUPLICATE: Form(
+    FaultKind.DUPLICATE: FaultSpec(
         "the fraction `duplicate` of the messages arrives twice, the copy up to `hold` later",
-        Strikes.LINKS,
+        FaultScope.LINKS,
         keys=("duplicate", "hold"),
-        expected="the fraction of messages to send twice, such as 0.1",
+        required_key_hint="the fraction of messages to send twice, such as 0.1",
     ),
-    FaultKind.REORDER: Form(
+    FaultKind.REORDER: FaultSpec(
         "the fraction `reorder` of the messages is delayed by up to `hold`, so later ones "
         "overtake them",
-        Strikes.LINKS,
+        FaultScope.LINKS,
         keys=("reorder", "hold"),
-        expected="the fraction of messages to hold back, such as 0.1",
+        required_key_hint="the fraction of messages to hold back, such as 0.1",
     ),
-    FaultKind.BANDWIDTH: Form(
+    FaultKind.BANDWIDTH: FaultSpec(
         "each link of the target is limited to `bandwidth`",
-        Strikes.LINKS,
+        FaultScope.LINKS,
         keys=("bandwidth",),
-        expected='the limit per link, such as "64KB/s"',
+        required_key_hint='the limit per link, such as "64KB/s"',
     ),
-    FaultKind.CLOCK: Form(
+    FaultKind.CLOCK: FaultSpec(
         "the clock has an `offset`, a drift (`drift_ppm`), or jumps back and forth (`strobe`)",
         keys=("offset", "drift_ppm", "strobe"),
-        course="{deed}; correct the clock {end}",
+        lifecycle_template="{action}; correct the clock {end}",
     ),
-    FaultKind.DISK: Form(
+    FaultKind.DISK: FaultSpec(
         "the disk is `slow`, hangs (`stall`), is `full`, or loses unsynced writes in a power "
         "loss (`lose-unsynced`)",
         keys=("effect", "delay", "torn"),
-        course="{deed}; heal {end}",
-        on_databases=True,
+        lifecycle_template="{action}; heal {end}",
+        supported_on_databases=True,
     ),
 }
 
-if _undeclared := [kind for kind in FaultKind if kind not in FORMS]:
+if _undeclared := [kind for kind in FaultKind if kind not in FAULT_SPECS]:
     raise NotImplementedError(
         f'fault kind "{_undeclared[0]}" has no entry in the table in '
         "replication/plan/fault_kinds.py; see docs/extend.md"

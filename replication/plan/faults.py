@@ -1,8 +1,8 @@
 """Schedules the faults of a plan, resolves them to nodes and links, and describes them.
 
-Roles such as "leader" or "random" are resolved from the cluster's state at the moment a fault is
-due. The side that runs second uses the same nodes as the first, unless the scenario has a target
-for each side.
+Targets such as "leader" or "random" are resolved from the cluster's state at the moment a fault is
+due. Of the two clusters in a comparison, the one that runs second gets its faults on the same nodes
+as the first, unless the scenario gives each cluster its own target.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -33,57 +33,84 @@ from replication.protocol import Family, NodeId
 
 NAMES_SHOWN_MAX = 8
 
-Side: TypeAlias = tuple[str, ...]
+PartitionSide: TypeAlias = tuple[str, ...]
 
 
 # A resolved partition, as in ``ResolvedFault``: isolated nodes, sides, link rules, description.
-Partition: TypeAlias = tuple[tuple[NodeId, ...], tuple[Side, ...], tuple[LinkRule, ...], str]
+Partition: TypeAlias = tuple[
+    tuple[NodeId, ...], tuple[PartitionSide, ...], tuple[LinkRule, ...], str
+]
 
 
-def isolated(
+def isolation_partition(
     nodes: Sequence[NodeId],
     roles: Mapping[NodeId, str],
     view: ClusterView,
     direction: Direction | None = None,
     clients: Sequence[str] = (),
 ) -> Partition:
-    """Partition ``nodes`` from all others, in both directions or in one.
+    """Return a partition that isolates ``nodes`` from all other nodes.
 
-    ``roles`` maps some of them to a label for the description, such as "the leader". ``clients``
-    are isolated with them even if their home node has left the cluster.
+    With a ``direction``, only the messages in that direction are dropped. ``roles`` maps some nodes
+    to a label for the description, such as "the leader". ``clients`` are isolated together with
+    ``nodes``, even if their home node has left the cluster.
     """
-    sides = _sides(((*nodes, *clients),), view)
+    sides = _complete_partition_sides(((*nodes, *clients),), view)
     if direction is None or len(sides) < 2:
-        return tuple(nodes), sides, _between(sides, view), _cut_words(sides, view, roles)
+        return (
+            tuple(nodes),
+            sides,
+            _drop_rules_between(sides, view),
+            _describe_partition(sides, view, roles),
+        )
     target, _ = sides
     inbound = direction is Direction.INBOUND
     effect = "can send to but not receive from" if inbound else "can receive from but not send to"
-    links = tuple(link for link in _between(sides, view) if (link.destination in target) is inbound)
-    one, other = (_side_words(side, view, roles) for side in sides)
+    links = tuple(
+        link for link in _drop_rules_between(sides, view) if (link.destination in target) is inbound
+    )
+    one, other = (_describe_partition_side(side, view, roles) for side in sides)
     return tuple(nodes), sides, links, f"one-way partition: {one} {effect} {other}"
 
 
-def listed_sides(listed: Sequence[Side], view: ClusterView) -> Partition:
-    """Partition the listed sides from each other; all other nodes form one more side."""
+def explicit_partition(listed: Sequence[PartitionSide], view: ClusterView) -> Partition:
+    """Return a partition that separates the ``listed`` groups of nodes from each other.
+
+    All nodes that are not listed form one more group.
+    """
     named = {name for side in listed for name in side}
     # A client that is listed by name stays on that side, whatever its region.
     members = (*view.nodes, *(client for client in view.clients if client not in named))
-    sides = _sides([expand_regions(side, view.regions, members) for side in listed], view)
-    return _without_majority(sides, view), sides, _between(sides, view), _cut_words(sides, view, {})
+    sides = _complete_partition_sides(
+        [expand_regions(side, view.regions, members) for side in listed], view
+    )
+    return (
+        _nodes_without_majority(sides, view),
+        sides,
+        _drop_rules_between(sides, view),
+        _describe_partition(sides, view, {}),
+    )
 
 
-def bridge(node: NodeId, called: str, view: ClusterView) -> Partition:
+def bridge_partition(node: NodeId, label: str, view: ClusterView) -> Partition:
     """Split the other nodes into two halves that can both reach ``node`` (Jepsen's bridge)."""
     others = [other for other in view.nodes if other != node]
     half = len(others) // 2
-    all_sides = _sides((tuple(others[:half]), tuple(others[half:])), view)
+    all_sides = _complete_partition_sides((tuple(others[:half]), tuple(others[half:])), view)
     sides = tuple(side for side in all_sides if node not in side)
-    description = f"{_cut_words(sides, view, {})}; {called} reaches both"
-    return _without_majority(sides, view), sides, _between(sides, view), description
+    description = f"{_describe_partition(sides, view, {})}; {label} reaches both"
+    return (
+        _nodes_without_majority(sides, view),
+        sides,
+        _drop_rules_between(sides, view),
+        description,
+    )
 
 
-def ring(view: ClusterView) -> Partition:
-    """Let every node reach a different majority, itself included (Jepsen's majorities-ring).
+def majorities_ring_partition(view: ClusterView) -> Partition:
+    """Return a partition in which every node reaches a different majority of the nodes.
+
+    This is Jepsen's majorities-ring. Each node counts towards its own majority.
 
     A node receives only from its neighbours in the ring of all nodes. Clients have the links of
     their home node; those whose home node has left the cluster are not affected.
@@ -103,14 +130,16 @@ def ring(view: ClusterView) -> Partition:
         and homes[source] not in senders[homes[destination]]
     )
     description = f"connect each node to a different {majority} of {size} nodes, itself included"
-    return nodes, (), links, f"{description} (a ring of {listing(nodes)})"
+    return nodes, (), links, f"{description} (a ring of {format_name_list(nodes)})"
 
 
-def _sides(listed: Sequence[Side], view: ClusterView) -> tuple[Side, ...]:
-    """Return the sides with every node and client on one of them, nodes first.
+def _complete_partition_sides(
+    listed: Sequence[PartitionSide], view: ClusterView
+) -> tuple[PartitionSide, ...]:
+    """Complete the ``listed`` sides of a partition so that they cover every node and client.
 
-    Nodes that are not listed form one more side. A client is on the side of its home node, unless
-    a side lists the client itself.
+    Nodes that are not listed form one more side. A client is on the side of its home node, unless a
+    side lists the client itself. Within each side, nodes come before clients.
     """
     side_of = {name: number for number, side in enumerate(listed) for name in side}
     rest = len(listed)
@@ -125,13 +154,15 @@ def _sides(listed: Sequence[Side], view: ClusterView) -> tuple[Side, ...]:
     return tuple(side for side in sides if side)
 
 
-def _without_majority(sides: Sequence[Side], view: ClusterView) -> tuple[NodeId, ...]:
+def _nodes_without_majority(
+    sides: Sequence[PartitionSide], view: ClusterView
+) -> tuple[NodeId, ...]:
     size = len(view.nodes)
     small = [side for side in sides if 2 * sum(name in view.nodes for name in side) <= size]
     return tuple(node for node in view.nodes if any(node in side for side in small))
 
 
-def _between(sides: Sequence[Side], view: ClusterView) -> tuple[LinkRule, ...]:
+def _drop_rules_between(sides: Sequence[PartitionSide], view: ClusterView) -> tuple[LinkRule, ...]:
     """Return rules that drop all messages between the sides, in both directions."""
     return tuple(
         LinkRule(source, destination, loss=1.0)
@@ -142,39 +173,43 @@ def _between(sides: Sequence[Side], view: ClusterView) -> tuple[LinkRule, ...]:
     )
 
 
-def _cut_words(sides: Sequence[Side], view: ClusterView, roles: Mapping[NodeId, str]) -> str:
+def _describe_partition(
+    sides: Sequence[PartitionSide], view: ClusterView, roles: Mapping[NodeId, str]
+) -> str:
     if not sides:
         return "partition nothing"
-    texts = [_side_words(side, view, roles) for side in sides]
+    texts = [_describe_partition_side(side, view, roles) for side in sides]
     if len(texts) == 2:
         return f"isolate {texts[0]} from {texts[1]}"
     return f"isolate {'; '.join(texts)} from each other"
 
 
-def _side_words(side: Side, view: ClusterView, roles: Mapping[NodeId, str]) -> str:
+def _describe_partition_side(
+    side: PartitionSide, view: ClusterView, roles: Mapping[NodeId, str]
+) -> str:
     nodes = [name for name in side if name in view.nodes]
     clients = [name for name in side if name in view.clients]
     texts = []
     if nodes:
         role = next((roles[node] for node in nodes if roles.get(node, node) != node), None)
-        if role is not None and (len(nodes) == 1 or role.startswith(listing(nodes))):
+        if role is not None and (len(nodes) == 1 or role.startswith(format_name_list(nodes))):
             texts.append(role)
         else:
-            texts.append(listing(nodes) + (f" (with {role})" if role is not None else ""))
+            texts.append(format_name_list(nodes) + (f" (with {role})" if role is not None else ""))
     if clients:
-        texts.append(f"client{'s' if len(clients) > 1 else ''} {listing(clients)}")
+        texts.append(f"client{'s' if len(clients) > 1 else ''} {format_name_list(clients)}")
     return " and ".join(texts)
 
 
-def listing(names: Sequence[str]) -> str:
+def format_name_list(names: Sequence[str]) -> str:
     """Return names as a list in a sentence, shortened in the middle if there are many."""
     if len(names) <= NAMES_SHOWN_MAX:
         return ", ".join(names)
     return f"{', '.join(names[:3])} ... {names[-1]} ({len(names)} in total)"
 
 
-class Role(StrEnum):
-    """The kind of a target expression: names of nodes or regions, or one of these keywords."""
+class TargetRole(StrEnum):
+    """How a fault selects its target: by node or region names, or by a role such as "leader"."""
 
     NAMED = ""
     LEADER = "leader"
@@ -186,37 +221,49 @@ class Role(StrEnum):
     COORDINATOR = "coordinator-of"
 
 
-ALL = Role.ALL.value
-_OF_KEY = (Role.FIRST_REPLICA, Role.COORDINATOR)
-_ALONE = tuple(role.value for role in Role if role and role not in _OF_KEY)
-EXPRESSIONS = (*_ALONE, *(f"{word}:KEY" for word in _OF_KEY))  # besides names of nodes
+ALL_TARGETS = TargetRole.ALL.value
+_ROLES_WITH_KEY = (TargetRole.FIRST_REPLICA, TargetRole.COORDINATOR)
+_ROLES_WITHOUT_KEY = tuple(
+    role.value for role in TargetRole if role and role not in _ROLES_WITH_KEY
+)
+TARGET_EXPRESSIONS = (
+    *_ROLES_WITHOUT_KEY,
+    *(f"{word}:KEY" for word in _ROLES_WITH_KEY),
+)  # besides names of nodes
 
 
 @dataclass(frozen=True, slots=True)
-class Target:
-    """A parsed target expression. ``arguments`` are names, or the key whose replica is meant."""
+class FaultTarget:
+    """The parsed target of a fault.
 
-    role: Role
+    ``arguments`` holds the names of the targeted nodes, clients or regions. For the roles
+    "first-replica-of" and "coordinator-of", it holds the key instead.
+    """
+
+    role: TargetRole
     arguments: tuple[str, ...] = ()
 
     @property
     def key(self) -> str | None:
-        """The key whose replica is targeted; None for other roles."""
-        return self.arguments[0] if self.role in _OF_KEY else None
+        """The key whose replica is targeted, or None if the role does not refer to a key."""
+        return self.arguments[0] if self.role in _ROLES_WITH_KEY else None
 
 
-def parse_target(text: str) -> Target:
-    """Parse a target expression. Text that is not a role is a list of names, "n1,n2"."""
-    if text in _ALONE:
-        return Target(Role(text))
+def parse_target(text: str) -> FaultTarget:
+    """Parse the target of a fault: a role such as "leader", or names such as "n1,n2"."""
+    if text in _ROLES_WITHOUT_KEY:
+        return FaultTarget(TargetRole(text))
     word, colon, key = text.partition(":")
-    if colon and word in _OF_KEY:
-        return Target(Role(word), (key,))
-    return Target(Role.NAMED, tuple(name.strip() for name in text.split(",")))
+    if colon and word in _ROLES_WITH_KEY:
+        return FaultTarget(TargetRole(word), (key,))
+    return FaultTarget(TargetRole.NAMED, tuple(name.strip() for name in text.split(",")))
 
 
-class Unresolvable(Exception):
-    """No node currently has the role. The message says why; a later attempt may succeed."""
+class UnresolvableTarget(Exception):
+    """Raised when no node currently matches a fault's target, for example during an election.
+
+    The message says why. A later attempt may succeed.
+    """
 
 
 def resolve(
@@ -224,266 +271,296 @@ def resolve(
 ) -> ResolvedFault:
     """Resolve ``fault`` to the nodes and links that it affects in the cluster state ``view``.
 
-    ``earlier`` is the result for the same fault on the side that ran first. Its nodes and sides are
-    used again if the scenario has one target for both. ``rng`` is used only if there is a choice,
-    so a call that raised Unresolvable can be repeated with it.
+    ``earlier`` is the same fault as resolved for the cluster that ran first. Its nodes and
+    partition sides are reused if the scenario has one target for both clusters. Raises Unresolvable
+    if no node matches the target. ``rng`` is used only if there is a choice, so the call can then
+    be repeated with the same generator.
     """
     same = earlier if fault.shared_target else None
     if fault.kind is FaultKind.PARTITION:
-        return _partition(fault, view, rng, same)
+        return _resolve_partition(fault, view, rng, same)
     role = parse_target(fault.targets[view.family]).role
-    if fault.kind is FaultKind.TRANSFER and role is Role.ALL:  # to the most suitable node
-        return ResolvedFault(fault, (), (), (), deed_words(fault, ""))
-    nodes, description = _targets(fault, view, rng, same)
-    if fault.kind.is_of_links:
-        return _on_links(fault, view, nodes, description)
-    return ResolvedFault(fault, nodes, (), (), deed_words(fault, description))
+    if fault.kind is FaultKind.TRANSFER and role is TargetRole.ALL:  # to the most suitable node
+        return ResolvedFault(fault, (), (), (), describe_fault_action(fault, ""))
+    nodes, description = _resolve_targets(fault, view, rng, same)
+    if fault.kind.affects_links:
+        return _resolve_link_fault(fault, view, nodes, description)
+    return ResolvedFault(fault, nodes, (), (), describe_fault_action(fault, description))
 
 
-def deed_words(fault: PlannedFault, whom: str) -> str:
-    """Describe the fault's action on the target ``whom``: "kill the leader (n3)"."""
+def describe_fault_action(fault: PlannedFault, target: str) -> str:
+    """Describe what the fault does to ``target``, such as "kill the leader (n3)"."""
     if fault.clock is not None:
-        return clock_words(fault.clock, whom)
+        return describe_clock_fault(fault.clock, target)
     if fault.disk is not None:
-        return disk_words(fault.disk, whom)
-    if not whom:
+        return describe_disk_fault(fault.disk, target)
+    if not target:
         return "transfer the leadership"
     delay = duration_text(fault.delay_ns)
-    return fault.kind.form.deed.format(kind=fault.kind, whom=whom, delay=delay, spare=fault.spare)
+    return fault.kind.spec.action_template.format(
+        kind=fault.kind, target=target, delay=delay, spare=fault.spare
+    )
 
 
-def clock_words(clock: ClockFault, whom: str) -> str:
+def describe_clock_fault(clock: ClockFault, target: str) -> str:
     texts = []
     if clock.offset_ns:
         where = "ahead" if clock.offset_ns > 0 else "behind"
         again = f", on and off every {duration_text(clock.strobe_ns)}" if clock.strobe_ns else ""
         amount = duration_text(abs(clock.offset_ns))
-        texts.append(f"set the wall clock of {whom} {amount} {where}{again}")
+        texts.append(f"set the wall clock of {target} {amount} {where}{again}")
     if clock.drift_ppm:
         pace = "fast" if clock.drift_ppm > 0 else "slow"
-        texts.append(f"make the clocks of {whom} run {abs(clock.drift_ppm)} ppm {pace}")
+        texts.append(f"make the clocks of {target} run {abs(clock.drift_ppm)} ppm {pace}")
     return " and ".join(texts)
 
 
-def wall_error_words(error_ns: int) -> str:
-    """Return how far a wall clock is ahead or behind."""
+def describe_clock_error(error_ns: int) -> str:
+    """Describe the error of a wall clock, such as "1.500 ms ahead", or "correct" for 0."""
     if not error_ns:
         return "correct"
     return f"{abs(error_ns) / 1e6:.3f} ms {'ahead' if error_ns > 0 else 'behind'}"
 
 
-def disk_words(disk: DiskFault, whom: str) -> str:
+def describe_disk_fault(disk: DiskFault, target: str) -> str:
     match disk.effect:
         case DiskEffect.SLOW:
-            return f"slow every sync of {whom} by {duration_text(disk.slow_ns)}"
+            return f"slow every sync of {target} by {duration_text(disk.slow_ns)}"
         case DiskEffect.STALL:
-            return f"stall the disk of {whom}"
+            return f"stall the disk of {target}"
         case DiskEffect.FULL:
-            return f"fill the disk of {whom}"
+            return f"fill the disk of {target}"
         case DiskEffect.LOSE_UNSYNCED:
             left = ", leaving a torn write" if disk.torn else ""
-            return f"cut the power of {whom} and discard unsynced writes{left}"
+            return f"cut the power of {target} and discard unsynced writes{left}"
 
 
-def _targets(
-    fault: PlannedFault, view: ClusterView, rng: Random, same: ResolvedFault | None
+def _resolve_targets(
+    fault: PlannedFault, view: ClusterView, rng: Random, other_side: ResolvedFault | None
 ) -> tuple[tuple[NodeId, ...], str]:
-    """Return the target nodes (for link faults also clients), and their description."""
+    """Return the names of the nodes that a fault targets, and a description of them.
+
+    The targets of a link fault may include clients. ``other_side`` is the same fault as resolved
+    for the cluster that ran first, if its nodes are to be reused.
+    """
     target = parse_target(fault.targets[view.family])
     match target.role:
-        case Role.NAMED if _regions_in(target, view):
-            return _region_targets(fault, target, view)
-        case Role.NAMED:
-            return target.arguments, listing(target.arguments)
-        case Role.ALL:
-            return view.nodes, f"all nodes ({listing(view.nodes)})"
-        case _ if same is not None:
-            return same.nodes, listing(same.nodes) + _carried_words(target.role, view.has_leader)
-        case Role.MINORITY:
-            leader, _ = _leader(view, rng)
-            nodes = minority_with(leader, view.nodes)
+        case TargetRole.NAMED if _target_regions(target, view):
+            return _resolve_region_targets(fault, target, view)
+        case TargetRole.NAMED:
+            return target.arguments, format_name_list(target.arguments)
+        case TargetRole.ALL:
+            return view.nodes, f"all nodes ({format_name_list(view.nodes)})"
+        case _ if other_side is not None:
+            return other_side.nodes, format_name_list(other_side.nodes) + _shared_target_note(
+                target.role, view.has_leader
+            )
+        case TargetRole.MINORITY:
+            leader, _ = _resolve_leader(view, rng)
+            nodes = minority_containing(leader, view.nodes)
             description = f"a minority with {'the leader ' if view.leader else ''}{leader}"
-            return nodes, f"{listing(nodes)} ({description})"
-        case Role.RANDOM:
-            node = _draw(view.nodes, view, rng, "no node is alive")
+            return nodes, f"{format_name_list(nodes)} ({description})"
+        case TargetRole.RANDOM:
+            node = _choose_live_node(view.nodes, view, rng, "no node is alive")
             description = f"{node} (chosen at random)"
-        case Role.FOLLOWER:
-            node, description = _follower(view, rng)
-        case Role.FIRST_REPLICA | Role.COORDINATOR:
-            node, description = _of_key(target, view, rng)
-        case Role.LEADER:
-            node, description = _leader(view, rng)
+        case TargetRole.FOLLOWER:
+            node, description = _resolve_follower(view, rng)
+        case TargetRole.FIRST_REPLICA | TargetRole.COORDINATOR:
+            node, description = _resolve_key_replica(target, view, rng)
+        case TargetRole.LEADER:
+            node, description = _resolve_leader(view, rng)
     return (node,), description
 
 
-def _regions_in(target: Target, view: ClusterView) -> list[str]:
-    names = target.arguments if target.role is Role.NAMED else ()
+def _target_regions(target: FaultTarget, view: ClusterView) -> list[str]:
+    names = target.arguments if target.role is TargetRole.NAMED else ()
     return [name for name in names if is_region(name, view.regions)]
 
 
-def _region_targets(
-    fault: PlannedFault, target: Target, view: ClusterView
+def _resolve_region_targets(
+    fault: PlannedFault, target: FaultTarget, view: ClusterView
 ) -> tuple[tuple[NodeId, ...], str]:
     """Return the targets with each region replaced by its current members, and a description."""
-    regions = _regions_in(target, view)
+    regions = _target_regions(target, view)
     names = expand_regions(target.arguments, view.regions, view.nodes)
     if not names:
-        raise Unresolvable(f"no member of the cluster is in {listing(regions)}")
+        raise UnresolvableTarget(f"no member of the cluster is in {format_name_list(regions)}")
     if fault.kind is FaultKind.TRANSFER:
         followers = [node for node in names if node in view.alive and node != view.leader]
         names = ((followers or names)[0],)
     names = tuple(name for name in (*view.nodes, *view.clients) if name in names)
     relation = "in" if len(regions) == len(target.arguments) else "including"
-    return names, f"{listing(names)} ({relation} {listing(regions)})"
+    return names, f"{format_name_list(names)} ({relation} {format_name_list(regions)})"
 
 
-def minority_with(node: NodeId, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
-    """Return the largest minority that begins with ``node``; the next nodes in order follow."""
+def minority_containing(node: NodeId, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
+    """Return the largest possible minority of ``nodes`` that includes ``node``.
+
+    It consists of ``node`` and its successors in ``nodes``, wrapping around at the end.
+    """
     if node not in nodes:
-        raise Unresolvable(f"{node} has left the cluster")
+        raise UnresolvableTarget(f"{node} has left the cluster")
     start = nodes.index(node)
     return (*nodes[start:], *nodes[:start])[: max(1, (len(nodes) - 1) // 2)]
 
 
-def _carried_words(role: Role, has_leader: bool) -> str:
-    """Return the note that says how the side that ran first chose the shared nodes."""
+def _shared_target_note(role: TargetRole, has_leader: bool) -> str:
+    """Return a note that explains a target reused from the cluster that ran first.
+
+    An example is " (the leader in the other cluster)". Returns "" if the target is a list of names
+    or "all".
+    """
     match role:
-        case Role.NAMED | Role.ALL:
+        case TargetRole.NAMED | TargetRole.ALL:
             return ""
-        case Role.RANDOM:
+        case TargetRole.RANDOM:
             return " (chosen at random in the other cluster)"
     # On a leaderless cluster the chosen node was neither leader nor follower.
     if has_leader:
         return " (the same as in the other cluster)"
-    labels = {Role.LEADER: "the leader", Role.MINORITY: "a minority with the leader"}
+    labels = {TargetRole.LEADER: "the leader", TargetRole.MINORITY: "a minority with the leader"}
     return f" ({labels.get(role, 'a follower')} in the other cluster)"
 
 
-def _draw(candidates: Iterable[NodeId], view: ClusterView, rng: Random, otherwise: str) -> NodeId:
+def _choose_live_node(
+    candidates: Iterable[NodeId], view: ClusterView, rng: Random, error_message: str
+) -> NodeId:
     alive = [node for node in candidates if node in view.alive]
     if not alive:
-        raise Unresolvable(otherwise)
+        raise UnresolvableTarget(error_message)
     return alive[int(rng.random() * len(alive))]
 
 
-def _without_leader(view: ClusterView) -> str:
+def _no_leader_reason(view: ClusterView) -> str:
     if view.family is Family.LEADER:
         return "every node accepts writes, so the cluster has"
     return "a leaderless cluster has"
 
 
-def _leader(view: ClusterView, rng: Random) -> tuple[NodeId, str]:
+def _resolve_leader(view: ClusterView, rng: Random) -> tuple[NodeId, str]:
     some_lead = 0 < len(view.leaders) < len(view.nodes)
     if not view.has_leader and some_lead:
-        node = _draw(sorted(view.leaders), view, rng, "no leader is alive")
+        node = _choose_live_node(sorted(view.leaders), view, rng, "no leader is alive")
         return node, f"{node} (it leads some of the keys)"
     if not view.has_leader:
-        node = _draw(view.nodes, view, rng, "no node is alive")
-        return node, f"{node} (chosen at random: {_without_leader(view)} no leader)"
+        node = _choose_live_node(view.nodes, view, rng, "no node is alive")
+        return node, f"{node} (chosen at random: {_no_leader_reason(view)} no leader)"
     if view.leader is None:
-        raise Unresolvable("no leader is known")
+        raise UnresolvableTarget("no leader is known")
     if view.leader not in view.alive:
-        raise Unresolvable(f"the last known leader, {view.leader}, is down")
+        raise UnresolvableTarget(f"the last known leader, {view.leader}, is down")
     return view.leader, f"the leader ({view.leader})"
 
 
-def _follower(view: ClusterView, rng: Random) -> tuple[NodeId, str]:
+def _resolve_follower(view: ClusterView, rng: Random) -> tuple[NodeId, str]:
     idle = [node for node in view.nodes if node not in view.leaders]
     if not view.has_leader and view.leaders and idle:
-        node = _draw(idle, view, rng, "no follower is alive")
+        node = _choose_live_node(idle, view, rng, "no follower is alive")
         return node, f"{node} (it leads no keys)"
     if not view.has_leader:
-        node = _draw(view.nodes, view, rng, "no node is alive")
-        return node, f"{node} (chosen at random: {_without_leader(view)} no followers)"
+        node = _choose_live_node(view.nodes, view, rng, "no node is alive")
+        return node, f"{node} (chosen at random: {_no_leader_reason(view)} no followers)"
     if view.leader is None:
-        raise Unresolvable("no leader is known, so no follower can be chosen")
+        raise UnresolvableTarget("no leader is known, so no follower can be chosen")
     others = [node for node in view.nodes if node != view.leader]
-    node = _draw(others, view, rng, "no follower is alive")
+    node = _choose_live_node(others, view, rng, "no follower is alive")
     return node, f"a follower ({node})"
 
 
-def _of_key(target: Target, view: ClusterView, rng: Random) -> tuple[NodeId, str]:
-    """Return the node that serves a key; with one leader for all keys, that leader."""
+def _resolve_key_replica(target: FaultTarget, view: ClusterView, rng: Random) -> tuple[NodeId, str]:
+    """Return the first replica or coordinator of the target's key, and a description of it.
+
+    If the cluster has a single leader for all keys, that leader is returned.
+    """
     if view.has_leader:
-        return _leader(view, rng)
+        return _resolve_leader(view, rng)
     (key,) = target.arguments
     owners = view.owners.get(key, ())
     if not owners:
-        raise Unresolvable(f"the replicas of {key} are not known")
-    if target.role is Role.FIRST_REPLICA:
+        raise UnresolvableTarget(f"the replicas of {key} are not known")
+    if target.role is TargetRole.FIRST_REPLICA:
         return owners[0], f"the first replica of {key} ({owners[0]})"
     # The first replica coordinates, or the next one if it is down (Dynamo §4.3, §5).
     node = next((owner for owner in owners if owner in view.alive), None)
     if node is None:
-        raise Unresolvable(f"no replica of {key} is alive")
+        raise UnresolvableTarget(f"no replica of {key} is alive")
     return node, f"the coordinator of {key} ({node})"
 
 
-def _partition(
-    fault: PlannedFault, view: ClusterView, rng: Random, same: ResolvedFault | None
+def _resolve_partition(
+    fault: PlannedFault, view: ClusterView, rng: Random, other_side: ResolvedFault | None
 ) -> ResolvedFault:
-    nodes, sides, links, description = _shaped(fault, view, rng, same)
+    nodes, sides, links, description = _build_partition(fault, view, rng, other_side)
     role = parse_target(fault.targets[view.family]).role
-    if same is not None and same.nodes and (note := _carried_words(role, view.has_leader)):
-        description += f"; {same.nodes[0]}{note}"
+    if (
+        other_side is not None
+        and other_side.nodes
+        and (note := _shared_target_note(role, view.has_leader))
+    ):
+        description += f"; {other_side.nodes[0]}{note}"
     return ResolvedFault(fault, nodes, sides, links, description)
 
 
-def _shaped(
-    fault: PlannedFault, view: ClusterView, rng: Random, same: ResolvedFault | None
+def _build_partition(
+    fault: PlannedFault, view: ClusterView, rng: Random, other_side: ResolvedFault | None
 ) -> Partition:
     target = parse_target(fault.targets[view.family])
     match fault.shape:
         case PartitionShape.MAJORITIES_RING:
-            return ring(view)
+            return majorities_ring_partition(view)
         case PartitionShape.HALVES:
-            return listed_sides((view.nodes[: len(view.nodes) // 2],), view)
+            return explicit_partition((view.nodes[: len(view.nodes) // 2],), view)
         case PartitionShape.NODES:
-            return listed_sides(fault.sides, view)
-        case PartitionShape.BRIDGE if target.role is Role.ALL:
+            return explicit_partition(fault.sides, view)
+        case PartitionShape.BRIDGE if target.role is TargetRole.ALL:
             middle = view.nodes[len(view.nodes) // 2]
-            return bridge(middle, middle, view)
-    regions = _regions_in(target, view)
+            return bridge_partition(middle, middle, view)
+    regions = _target_regions(target, view)
     if regions:
-        same = None  # each side has its own members in a region
+        other_side = None  # each side has its own members in a region
     # ``label`` describes the target; it is empty if the nodes come from the other side.
-    nodes, label = (same.nodes, "") if same is not None else _targets(fault, view, rng, None)
+    nodes, label = (
+        (other_side.nodes, "")
+        if other_side is not None
+        else _resolve_targets(fault, view, rng, None)
+    )
     match fault.shape:
         case PartitionShape.BRIDGE:
-            return bridge(nodes[0], label or nodes[0], view)
-        case PartitionShape.MINORITY_WITH_LEADER if same is None:
-            nodes = minority_with(nodes[0], view.nodes)
+            return bridge_partition(nodes[0], label or nodes[0], view)
+        case PartitionShape.MINORITY_WITH_LEADER if other_side is None:
+            nodes = minority_containing(nodes[0], view.nodes)
     roles = {nodes[0]: label} if label else {}
     direction = fault.direction if fault.shape is PartitionShape.ONE_WAY else None
     clients = expand_regions(regions, view.regions, tuple(view.clients))
-    return isolated(nodes, roles, view, direction, clients)
+    return isolation_partition(nodes, roles, view, direction, clients)
 
 
-def _on_links(
-    fault: PlannedFault, view: ClusterView, names: tuple[str, ...], words: str
+def _resolve_link_fault(
+    fault: PlannedFault, view: ClusterView, names: tuple[str, ...], description: str
 ) -> ResolvedFault:
-    """Apply the rule to every link of the targets: a node's to other nodes, a client's to all.
+    """Resolve a link fault, such as delay or loss, to one rule for each affected link.
 
-    The links of a region are those between it and other regions.
+    A targeted node is affected on its links to the other nodes, and a targeted client on its links
+    to all nodes. A targeted region is affected on its links to other regions.
     """
     target = parse_target(fault.targets[view.family])
-    regions = _regions_in(target, view)
+    regions = _target_regions(target, view)
     endpoints = [name for name in target.arguments if name not in regions] if regions else names
     pairs = dict.fromkeys(_links_between_regions(regions, fault.kind, view))
     for name in endpoints:
         for other in view.nodes:
             if other != name:
                 pairs[name, other] = pairs[other, name] = None
-    if target.role is Role.ALL:
+    if target.role is TargetRole.ALL:
         place = "every link between nodes"
     elif regions:
-        place = region_links_text(regions, endpoints)
+        place = describe_region_links(regions, endpoints)
     else:
-        place = f"every link of {words} to {link_ends(names)}"
+        place = f"every link of {description} to {describe_link_peers(names)}"
     effects = {name: getattr(fault, name) for name in FIELDS}
     links = tuple(LinkRule(source, destination, **effects) for source, destination in pairs)
     nodes = tuple(name for name in names if name in view.nodes)
-    return ResolvedFault(fault, nodes, (), links, f"{effect_words(fault)} on {place}")
+    return ResolvedFault(fault, nodes, (), links, f"{describe_link_effect(fault)} on {place}")
 
 
 def _links_between_regions(
@@ -497,22 +574,28 @@ def _links_between_regions(
             yield from ((one, other), (other, one))
 
 
-def region_links_text(regions: Sequence[str], endpoints: Sequence[str]) -> str:
+def describe_region_links(regions: Sequence[str], endpoints: Sequence[str]) -> str:
     """Describe the links of a target that consists of ``regions`` and further ``endpoints``."""
-    text = f"every link from or to {listing(regions)}"
+    text = f"every link from or to {format_name_list(regions)}"
     if endpoints:
-        text += f" and every link of {listing(endpoints)} to {link_ends(endpoints)}"
+        text += (
+            f" and every link of {format_name_list(endpoints)} to {describe_link_peers(endpoints)}"
+        )
     return text
 
 
-def link_ends(names: Sequence[str]) -> str:
-    """Describe the far ends of the links of ``names``, which are nodes or clients (c1, c2 ...)."""
+def describe_link_peers(names: Sequence[str]) -> str:
+    """Return the phrase for the peers of ``names`` in the description of a link fault.
+
+    The phrase is "the nodes" if all ``names`` are clients (c1, c2 ...), and "other nodes"
+    otherwise.
+    """
     clients = [name for name in names if name.startswith("c")]
     return "the nodes" if clients and len(clients) == len(names) else "other nodes"
 
 
-def effect_words(fault: PlannedFault) -> str:
-    """Return the effect of a link fault: "delay messages by 100ms plus 0s to 20ms"."""
+def describe_link_effect(fault: PlannedFault) -> str:
+    """Describe the effect of a link fault, such as "delay messages by 100ms to 120ms"."""
     hold = duration_text(fault.hold_ns)
     match fault.kind:
         case FaultKind.LOSS:
@@ -530,7 +613,7 @@ def effect_words(fault: PlannedFault) -> str:
 
 
 class Action(StrEnum):
-    """An action of the nemesis. If both are due at the same time, HEAL comes first."""
+    """Whether a scheduled step injects or heals a fault. At equal times, healing comes first."""
 
     HEAL = "heal"
     INJECT = "inject"
@@ -538,7 +621,7 @@ class Action(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One action of the nemesis, ``at_ns`` after the start of the load."""
+    """The injection or healing of one fault, due ``at_ns`` after the start of the workload."""
 
     at_ns: int
     action: Action
@@ -546,7 +629,7 @@ class Step:
 
 
 def schedule(plan: Plan, family: Family) -> tuple[Step, ...]:
-    """Return every step for the side of ``family``, in the order in which they are due.
+    """Return the steps that inject and heal the faults of one cluster, in time order.
 
     Every fault is injected once and healed once, at the latest when the load ends. Momentary faults
     (a restart, a command) need no healing.

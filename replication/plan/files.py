@@ -7,7 +7,7 @@ from typing import Any
 
 from replication.errors import ConfigError
 
-_MARKS = {
+_BYTE_ORDER_MARKS = {
     codecs.BOM_UTF8: "utf-8-sig",
     codecs.BOM_UTF16_LE: "utf-16",
     codecs.BOM_UTF16_BE: "utf-16",
@@ -23,7 +23,9 @@ def read_text(path: Path) -> str:
         data = path.read_bytes()
     except OSError as error:
         raise ConfigError([f"{path}: {error.strerror}"]) from None
-    encoding = next((codec for mark, codec in _MARKS.items() if data.startswith(mark)), "utf-8")
+    encoding = next(
+        (codec for mark, codec in _BYTE_ORDER_MARKS.items() if data.startswith(mark)), "utf-8"
+    )
     try:
         return data.decode(encoding)
     except UnicodeDecodeError as error:

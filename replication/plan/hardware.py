@@ -16,19 +16,19 @@ Sampler: TypeAlias = Callable[[], int]
 
 
 @dataclass(frozen=True, slots=True)
-class Constant:
+class ConstantDelay:
     """A fixed delay."""
 
     value_ns: int
 
     def sampler(self, rng: Random) -> Sampler:
-        """Return a function that draws once per call; this one draws nothing from ``rng``."""
+        """Return a function that always returns the fixed delay. ``rng`` is not used."""
         value_ns = self.value_ns
         return lambda: value_ns
 
 
 @dataclass(frozen=True, slots=True)
-class Uniform:
+class UniformDelay:
     """A delay distributed uniformly between the bounds, both inclusive."""
 
     low_ns: int
@@ -40,8 +40,11 @@ class Uniform:
 
 
 @dataclass(frozen=True, slots=True)
-class Exponential:
-    """A minimum plus an exponential wait, as in the queue of a lightly loaded switch."""
+class ExponentialDelay:
+    """A fixed minimum delay plus an exponentially distributed extra delay.
+
+    This models the queue of a lightly loaded switch.
+    """
 
     floor_ns: int
     mean_extra_ns: int
@@ -52,10 +55,11 @@ class Exponential:
 
 
 @dataclass(frozen=True, slots=True)
-class Lognormal:
-    """A delay with a long tail, as of disks and of networks with many hops.
+class LognormalDelay:
+    """A lognormally distributed delay, whose long tail is typical of disks and long routes.
 
-    p99 is median times e^(2.33 sigma): sigma 0.3 gives 2.0, sigma 0.5 gives 3.2.
+    The 99th percentile is the median times e^(2.33 sigma). That factor is 2.0 for a sigma of 0.3,
+    and 3.2 for a sigma of 0.5.
     """
 
     median_ns: int
@@ -66,7 +70,7 @@ class Lognormal:
         return lambda: int(median_ns * exp(draw(0.0, sigma)))
 
 
-Delay: TypeAlias = Constant | Uniform | Exponential | Lognormal
+Delay: TypeAlias = ConstantDelay | UniformDelay | ExponentialDelay | LognormalDelay
 
 
 MICROSECOND_NS = 1_000
@@ -84,8 +88,8 @@ class NetworkSettings:
     message sizes for the history; without it bytes are reported as 0.
     """
 
-    within: Delay = Exponential(90 * MICROSECOND_NS, 40 * MICROSECOND_NS)
-    clients: Delay = Exponential(120 * MICROSECOND_NS, 60 * MICROSECOND_NS)
+    within: Delay = ExponentialDelay(90 * MICROSECOND_NS, 40 * MICROSECOND_NS)
+    clients: Delay = ExponentialDelay(120 * MICROSECOND_NS, 60 * MICROSECOND_NS)
     loss: float = 0.0
     duplicate: float = 0.0
     reorder: float = 0.0
@@ -97,20 +101,24 @@ class NetworkSettings:
 
 @dataclass(frozen=True, slots=True)
 class DiskSettings:
-    """``commit`` is how long one sync takes, however much it covers (group commit).
+    """The settings of a simulated disk.
 
-    With ``sync`` off nothing waits for the disk, and losing power loses what the operating system
-    had not written back by itself, which it does after ``write_back_ns``.
+    ``commit`` is the duration of one sync, regardless of how many writes it covers (group commit).
+    If ``sync`` is False, nodes do not wait for the disk. The operating system then writes data back
+    after ``write_back_ns``, and a power loss discards newer writes.
     """
 
-    commit: Delay = Lognormal(500 * MICROSECOND_NS, 0.35)
+    commit: Delay = LognormalDelay(500 * MICROSECOND_NS, 0.35)
     sync: bool = True
     write_back_ns: int = 5_000 * MILLISECOND_NS
 
 
 @dataclass(frozen=True, slots=True)
 class ProcessorSettings:
-    """The CPU cost on a node's single thread: per event loop turn, peer message and request.
+    """The CPU costs, queue limits and startup times of a simulated, single-threaded node.
+
+    CPU time is charged per turn (one iteration of the event loop), per peer message and per client
+    request.
 
     A turn begins ``turn_ns`` after its first input arrives and handles all inputs received by then.
     Its effects are emitted when it ends, and new inputs wait until then, so a node saturates at a
@@ -134,7 +142,7 @@ class ProcessorSettings:
 
 @dataclass(frozen=True, slots=True)
 class ClockSettings:
-    """Every node draws its wall clock's offset and its drift uniformly within these bounds."""
+    """The maximum clock offset and drift. Each node draws its own uniformly within the limits."""
 
     offset_ns_max: int = 0
     drift_ppm_max: int = 0

@@ -11,27 +11,38 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
-from replication.backends.registry import LIKE, load_backend, on_side
+from replication.backends.registry import LIKE, add_side_to_program_name, load_backend
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
-from replication.plan.model_settings import inherit, model_tables, subtable, system_name
+from replication.plan.model_settings import (
+    move_settings_to_model,
+    selected_models,
+    subtable,
+    system_name,
+)
 from replication.plan.plan import Plan
-from replication.plan.problems import Problems, closest, key_called, one_of, path_text
-from replication.plan.reference import Table, scenario_keys
+from replication.plan.problems import (
+    Problems,
+    closest_name,
+    find_key_path,
+    format_alternatives,
+    format_path,
+)
+from replication.plan.reference import ReferenceTable, scenario_keys
 from replication.plan.scenario import Scenario, read_scenario
 from replication.plan.settings import setting_names
 from replication.plan.unused_settings import (
     SettingPath,
-    given_settings,
+    configured_setting_paths,
     unused_settings,
     used_settings,
 )
 from replication.plan.validation import read_document
 from replication.protocol import Family
 
-_IN_FULL_ONLY = ("simulation.", "swarm.")  # other keys have the same names
-_PARTS = re.compile(r"[.\[]")
-_PART = re.compile(r"([A-Za-z0-9_:-]+)(?:\[([0-9]+)\])?")  # "like:rds" has settings too
+_UNABBREVIATED_PREFIXES = ("simulation.", "swarm.")  # other keys have the same names
+_PATH_SEPARATOR = re.compile(r"[.\[]")
+_PATH_SEGMENT = re.compile(r"([A-Za-z0-9_:-]+)(?:\[([0-9]+)\])?")  # "like:rds" has settings too
 
 
 def apply_overrides(
@@ -40,22 +51,25 @@ def apply_overrides(
     keys: Sequence[str] = (),
     aliases: Mapping[tuple[str, str], str] | None = None,
 ) -> tuple[dict[str, Any], list[str]]:
-    """Return the tables with ``overrides`` applied, and an error for each invalid override.
+    """Apply ``--set`` overrides to a copy of the scenario tables ``raw``.
 
-    An override is ``path=value``. A path has dots and counts lists from 1, as messages do:
-    ``fault[1].at=3s``. A suffix of a path in ``keys`` suffices if it is unique: ``w=1``. A value is
-    read as TOML, or else as text, so ``run.duration=5s`` needs no quotes. ``aliases`` redirects the
-    table of a system, by side and name, to another table of that side.
+    Returns the new tables, and an error message for each invalid override.
+
+    An override is ``path=value``. A path is dotted, and its list indexes start at 1:
+    ``fault[1].at=3s``. A path may be shortened to a suffix that matches only one of ``keys``:
+    ``w=1``. A value is parsed as TOML if possible, and is text otherwise, so ``run.duration=5s``
+    needs no quotes. ``aliases`` maps (side, system name) to another system on that side, whose
+    table receives the override instead.
     """
     tables: dict[str, Any] = dict(raw)
     problems = []
     for override in overrides:
         changed = deepcopy(tables)  # an invalid override changes nothing
         try:
-            path, value = _parsed(override, keys)
+            path, value = _parse_override(override, keys)
             if len(path) > 1 and aliases:
                 path[1] = aliases.get((str(path[0]), str(path[1])), path[1])
-            _put(changed, path, value)
+            _set_at_path(changed, path, value)
         except ValueError as error:
             problems.append(f"--set {override}: {error}")
         else:
@@ -63,55 +77,58 @@ def apply_overrides(
     return tables, problems
 
 
-def _parsed(override: str, keys: Sequence[str]) -> tuple[list[str | int], Any]:
+def _parse_override(override: str, keys: Sequence[str]) -> tuple[list[str | int], Any]:
     text, equals, value = override.partition("=")
     if not equals or not text.strip():
         raise ValueError("expected PATH=VALUE, such as run.duration=5s")
     path: list[str | int] = []
-    for part in _in_full(text.strip(), keys).split("."):
-        match = _PART.fullmatch(part)
+    for part in _expand_path(text.strip(), keys).split("."):
+        match = _PATH_SEGMENT.fullmatch(part)
         if match is None:
             raise ValueError(f'"{part}" is not a key, expected a path such as fault[1].at')
         path.append(match[1])
         if match[2] is not None:
             path.append(int(match[2]) - 1)
-    return path, _value(value.strip())
+    return path, _parse_value(value.strip())
 
 
-def _in_full(path: str, keys: Sequence[str]) -> str:
-    """Return the full path of a shortened one; raises ValueError if no key matches."""
+def _expand_path(path: str, keys: Sequence[str]) -> str:
+    """Expand an abbreviated setting path, such as "w", to its full path among ``keys``.
+
+    Raises ValueError if no key or more than one key matches.
+    """
     if not keys or path in keys:
         return path
-    if _PARTS.split(path)[0] in {_PARTS.split(key)[0] for key in keys}:
+    if _PATH_SEPARATOR.split(path)[0] in {_PATH_SEPARATOR.split(key)[0] for key in keys}:
         section, _, name = path.partition(".")
-        deeper = key_called(name, [key for key in keys if key.startswith(f"{section}.")])
+        deeper = find_key_path(name, [key for key in keys if key.startswith(f"{section}.")])
         if deeper is not None:
             raise ValueError(f'unknown key; did you mean "{deeper}"?')
         return path
-    matches = dict.fromkeys(_meant(path, keys))
+    matches = dict.fromkeys(_candidate_paths(path, keys))
     if len(matches) > 1:
-        raise ValueError(f"ambiguous key, expected {one_of(matches)}")
+        raise ValueError(f"ambiguous key, expected {format_alternatives(matches)}")
     if not matches:
-        name = closest(path.rpartition(".")[2], [key.rpartition(".")[2] for key in keys]) or ""
-        known = key_called(name, keys)
+        name = closest_name(path.rpartition(".")[2], [key.rpartition(".")[2] for key in keys]) or ""
+        known = find_key_path(name, keys)
         hint = f'; did you mean "{known}"?' if known else ""
         raise ValueError(f"unknown key{hint}")
     return next(iter(matches))
 
 
-def _meant(path: str, keys: Sequence[str]) -> Iterator[str]:
-    """Yield the full path for each key that a shortened ``path`` may mean."""
+def _candidate_paths(path: str, keys: Sequence[str]) -> Iterator[str]:
+    """Yield every full setting path that the abbreviated ``path`` could stand for."""
     first = path.partition(".")[0]
     for key in keys:
         above, meets, below = f".{key}.".partition(f".{first}.")
         end = f"{first}.{below}"
         # It may name the key, a part of its value, or the key's table.
         fits = f"{path}.".startswith(end) or end.startswith(f"{path}.")
-        if meets and fits and not key.startswith(_IN_FULL_ONLY) and "[" not in key:
+        if meets and fits and not key.startswith(_UNABBREVIATED_PREFIXES) and "[" not in key:
             yield f"{above[1:]}.{path}"
 
 
-def _value(text: str) -> Any:
+def _parse_value(text: str) -> Any:
     if text in ("True", "False"):  # Python's spelling
         return text == "True"
     try:
@@ -122,11 +139,11 @@ def _value(text: str) -> Any:
     return tables["value"] if len(tables) == 1 else text
 
 
-def _put(tables: dict[str, Any], path: list[str | int], value: Any) -> None:
+def _set_at_path(tables: dict[str, Any], path: list[str | int], value: Any) -> None:
     current: Any = tables
     for depth, part in enumerate(path):
         last = depth == len(path) - 1
-        place = path_text(tuple(path[:depth]))
+        place = format_path(tuple(path[:depth]))
         if isinstance(part, int):
             size = len(current) if isinstance(current, list) else 0
             if not 0 <= part < size:
@@ -143,14 +160,14 @@ def _put(tables: dict[str, Any], path: list[str | int], value: Any) -> None:
             current = current[part]
 
 
-_PACKAGE = Path(__file__).resolve().parents[1]
+_PACKAGE_FOLDER = Path(__file__).resolve().parents[1]
 # A wheel has the scenarios in the package, a checkout next to it.
-FOLDERS = (_PACKAGE / "scenarios", _PACKAGE.parent / "scenarios")
+SCENARIO_FOLDERS = (_PACKAGE_FOLDER / "scenarios", _PACKAGE_FOLDER.parent / "scenarios")
 
 
 @dataclass(frozen=True, slots=True)
 class ScenarioSummary:
-    """One entry in the list of scenarios. The file is not validated."""
+    """The name, title and question of a scenario, read without validating its file."""
 
     name: str
     title: str
@@ -159,12 +176,12 @@ class ScenarioSummary:
 
 
 def list_scenarios() -> list[ScenarioSummary]:
-    """Return the scenarios of this package, in order of their names.
+    """Return a summary of each built-in scenario, sorted by name.
 
-    Raises ConfigError if one of them is not valid TOML.
+    Raises ConfigError if a scenario file is not valid TOML.
     """
     summaries = []
-    for name, path in sorted(_shipped().items()):
+    for name, path in sorted(_shipped_scenarios().items()):
         raw = read_toml(path)
         title, question = (str(raw.get(key, "")) for key in ("title", "question"))
         summaries.append(ScenarioSummary(name, title, question, path))
@@ -172,14 +189,14 @@ def list_scenarios() -> list[ScenarioSummary]:
 
 
 def new_scenario(path: Path) -> str:
-    """Return a commented scenario to start from, for a file at ``path``."""
-    template = (_PACKAGE / "plan/new.toml").read_text(encoding="utf-8")
+    """Return the text of a commented scenario template, to be saved at ``path``."""
+    template = (_PACKAGE_FOLDER / "plan/new.toml").read_text(encoding="utf-8")
     return template.replace("{path}", str(path))
 
 
-def scenarios_page(tables: Iterable[Table]) -> str:
-    """Return ``scenarios/README.md``: every scenario with its question, and every key."""
-    template = (_PACKAGE / "plan/scenarios.md").read_text(encoding="utf-8")
+def scenarios_page(tables: Iterable[ReferenceTable]) -> str:
+    """Return the text of ``scenarios/README.md``: the built-in scenarios and the key reference."""
+    template = (_PACKAGE_FOLDER / "plan/scenarios.md").read_text(encoding="utf-8")
     rows = "\n".join(
         f"| `{scenario.name}` | {scenario.question} |" for scenario in list_scenarios()
     )
@@ -189,20 +206,21 @@ def scenarios_page(tables: Iterable[Table]) -> str:
 
 
 def find_scenario(name_or_path: str | Path) -> Path:
-    """Return the file of a scenario: an existing path, or the name of one in this package.
+    """Return the path of a scenario file, given a path or the name of a built-in scenario.
 
-    Raises ConfigError with the closest name and the list of all.
+    If there is no such scenario, raises a ConfigError that suggests the closest name and lists all
+    names.
     """
     path = Path(name_or_path)
     if path.is_file():
         return path
-    shipped = _shipped()
+    shipped = _shipped_scenarios()
     name = str(name_or_path).removesuffix(".toml")
     if name in shipped:
         return shipped[name]
     if path.is_dir():
         raise ConfigError([f"{path} is a folder, expected a scenario file or a name"])
-    meant = closest(path.stem, shipped)
+    meant = closest_name(path.stem, shipped)
     hint = f"did you mean {meant}? Available" if meant else "available"
     raise ConfigError(
         [f'no scenario or file "{name_or_path}"; {hint}: {", ".join(sorted(shipped))}']
@@ -231,11 +249,11 @@ def load_scenario(
     tables = read_toml(path)
 
     def read(variant: str) -> Scenario:
-        raw = tables if not variant else _varied(tables, variant, path.name)
-        changed, problems = _changed(raw, overrides)
-        for (family, backend), model in model_tables(changed).items():
-            if backend not in _own_systems(tables, family):
-                changed = inherit(changed, family, backend, model)
+        raw = tables if not variant else _apply_variant(tables, variant, path.name)
+        changed, problems = _apply_abbreviated_overrides(raw, overrides)
+        for (family, backend), model in selected_models(changed).items():
+            if backend not in _systems_in_file(tables, family):
+                changed = move_settings_to_model(changed, family, backend, model)
         run = changed.get("run", {})
         if len(families) == 1 and isinstance(run, dict):
             changed["run"] = {"side": str(families[0]), **run}
@@ -251,7 +269,7 @@ def load_scenario(
             problems += error.problems
         if problems:
             raise ConfigError(problems)
-        return _without_models(parsed, raw.get("cluster", {}))
+        return _drop_expectations_of_replaced_sides(parsed, raw.get("cluster", {}))
 
     scenario = read(variant)
     problems: list[str] = []
@@ -265,43 +283,46 @@ def load_scenario(
         raise ConfigError(problems)
 
     def siblings() -> Iterator[Plan]:
-        for name in _run_names(tables) if variant else ():
+        for name in _variant_names(tables) if variant else ():
             with suppress(ConfigError):  # the overrides need not fit a variant that does not run
                 yield read(name).plan
 
-    unused = _worth_a_warning(runs, siblings(), tables, overrides, families)
+    unused = _reportable_unused_settings(runs, siblings(), tables, overrides, families)
     return replace(scenario, source=str(name_or_path), overrides=tuple(overrides), unused=unused)
 
 
-def _run_names(tables: Mapping[str, Any]) -> list[str]:
-    """Return the variants of a file, and "" if it is also run without one."""
+def _variant_names(tables: Mapping[str, Any]) -> list[str]:
+    """Return the names of a scenario's variants, plus "" if it also runs without a variant."""
     listed = tables.get("variant")
     variants = [subtable(table) for table in listed] if isinstance(listed, list) else []
     names = [str(table.get("name")) for table in variants]
     return ["", *names] if all(table.get("apart") for table in variants) else names
 
 
-def _own_systems(tables: dict[str, Any], family: str) -> set[str]:
-    """Return the systems that a file runs on one side, in any variant, without overrides."""
+def _systems_in_file(tables: dict[str, Any], family: str) -> set[str]:
+    """Return the names of the systems that a scenario file selects for the side ``family``.
+
+    All variants of the file are considered. Command-line overrides are not.
+    """
     systems = set()
-    for name in _run_names(tables):
+    for name in _variant_names(tables):
         with suppress(ConfigError):  # reported when that variant is read
-            systems.add(system_name(_varied(tables, name, "") if name else tables, family))
+            systems.add(system_name(_apply_variant(tables, name, "") if name else tables, family))
     return systems
 
 
-def _worth_a_warning(
+def _reportable_unused_settings(
     runs: Sequence[Plan],
     siblings: Iterable[Plan],
     tables: dict[str, Any],
     overrides: Sequence[str],
     families: Sequence[str],
 ) -> dict[SettingPath, str]:
-    """Return the settings that none of the ``runs`` uses, except those meant for other runs.
+    """Return the settings to warn about because none of the ``runs`` uses them, with the reason.
 
-    A file's settings may be meant for another variant (``siblings``), for the side that was left
-    out, or for a system that a ``when`` condition expects ``--leader`` to choose. An override is
-    always meant for these runs.
+    A setting in the file gets no warning if it may be meant for another run: for another variant
+    (``siblings``), for the side that was left out, or for a system that a ``when`` condition
+    expects ``--leader`` to choose. An unused override always gets a warning.
     """
     unused = {path: reason for plan in runs for path, reason in unused_settings(plan).items()}
     if not unused:
@@ -309,15 +330,17 @@ def _worth_a_warning(
     overridden = {
         path
         for plan in runs
-        for path in given_settings(
-            _changed({"cluster": subtable(plan.scenario, "cluster")}, overrides)[0]
+        for path in configured_setting_paths(
+            _apply_abbreviated_overrides(
+                {"cluster": subtable(plan.scenario, "cluster")}, overrides
+            )[0]
         )
     }
     optional = {
         (path.family, path.system)
         for expectation in tables.get("expect", [])
-        for path in given_settings(subtable(expectation, "when"))
-    } - {(family.value, system) for family in Family for system in _own_systems(tables, family)}
+        for path in configured_setting_paths(subtable(expectation, "when"))
+    } - {(family.value, system) for family in Family for system in _systems_in_file(tables, family)}
     elsewhere = used_settings(siblings) | {
         path for path in unused if path.family not in families or path[:2] in optional
     }
@@ -325,10 +348,13 @@ def _worth_a_warning(
     return {path: reason for path, reason in unused.items() if path not in quiet}
 
 
-def _without_models(scenario: Scenario, cluster: Mapping[str, Any]) -> Scenario:
-    """Drop the expectations for a side that is a model only because of an override.
+def _drop_expectations_of_replaced_sides(
+    scenario: Scenario, cluster: Mapping[str, Any]
+) -> Scenario:
+    """Drop the expectations of each side whose system an override replaced with a model.
 
-    They were written for another system. The guarantees of the model are still checked.
+    A model is a backend such as ``like:cassandra``. The expectations were written for the original
+    system. The guarantees of the model are still checked.
     """
     plan = scenario.plan
     replaced_sides = [
@@ -342,27 +368,32 @@ def _without_models(scenario: Scenario, cluster: Mapping[str, Any]) -> Scenario:
     return replace(scenario, plan=replace(plan, expectations=expectations))
 
 
-def _changed(
+def _apply_abbreviated_overrides(
     tables: Mapping[str, Any], overrides: Sequence[str]
 ) -> tuple[dict[str, Any], list[str]]:
-    """Apply ``overrides``, which may shorten the names of the chosen backends' settings."""
+    """Apply ``overrides``, accepting short names such as "w" for the settings of the backends.
+
+    Returns the new tables, and an error message for each invalid override.
+    """
     cluster = [override for override in overrides if override.startswith("cluster.")]
     chosen = apply_overrides(tables, cluster)[0]
     document = read_document(chosen, Problems(""))
     keys = list(scenario_keys())
     for family in Family:
         try:
-            backend = load_backend(on_side(getattr(document.cluster, family.value), family))
+            backend = load_backend(
+                add_side_to_program_name(getattr(document.cluster, family.value), family)
+            )
         except ConfigError:
             continue  # reported later, with all other problems
         keys += (
             f"{family.value}.{backend.name}.{name}" for name in setting_names(backend.settings_type)
         )
-    return apply_overrides(tables, overrides, keys, model_tables(chosen))
+    return apply_overrides(tables, overrides, keys, selected_models(chosen))
 
 
-def _varied(tables: dict[str, Any], name: str, source: str) -> dict[str, Any]:
-    """Return the tables with the settings of variant ``name``, and without variants."""
+def _apply_variant(tables: dict[str, Any], name: str, source: str) -> dict[str, Any]:
+    """Return the scenario tables with variant ``name`` applied and the variant list removed."""
     listed = tables.get("variant", [])
     variants = {
         table.get("name"): table.get("set", [])
@@ -372,7 +403,7 @@ def _varied(tables: dict[str, Any], name: str, source: str) -> dict[str, Any]:
     if name not in variants:
         known = ", ".join(str(variant) for variant in variants) or "none"
         raise ConfigError([f'{source}: there is no variant "{name}"; available: {known}'])
-    varied, problems = _changed(tables, variants[name])
+    varied, problems = _apply_abbreviated_overrides(tables, variants[name])
     if problems:
         raise ConfigError([f"{source}: {problem}" for problem in problems])
     varied.pop("variant", None)
@@ -380,7 +411,7 @@ def _varied(tables: dict[str, Any], name: str, source: str) -> dict[str, Any]:
     return varied
 
 
-class _Record(msgspec.Struct):
+class _StoredPlan(msgspec.Struct):
     """The fields of plan.json that are needed to rebuild a plan."""
 
     format: Literal[1]
@@ -390,18 +421,20 @@ class _Record(msgspec.Struct):
 
 
 def read_plan(path: Path) -> Plan:
-    """Return the plan that ``Plan.to_json`` wrote into a file; raise ConfigError if there is none.
+    """Rebuild a plan from a plan.json file, which holds the output of ``Plan.to_json``.
+
+    Raises ConfigError if the file is unreadable or invalid.
 
     The backends must be installed. Settings that the scenario omits get the defaults of the
     installed version.
     """
     try:
-        record = msgspec.json.decode(path.read_bytes(), type=_Record)
+        record = msgspec.json.decode(path.read_bytes(), type=_StoredPlan)
     except (OSError, msgspec.MsgspecError) as error:
         raise ConfigError([f"{path}: {error}"]) from None
     return replace(read_scenario(record.scenario, record.name, path.name).plan, seed=record.seed)
 
 
-def _shipped() -> dict[str, Path]:
-    folder = next((path for path in FOLDERS if path.is_dir()), None)
+def _shipped_scenarios() -> dict[str, Path]:
+    folder = next((path for path in SCENARIO_FOLDERS if path.is_dir()), None)
     return {} if folder is None else {path.stem: path for path in folder.glob("*.toml")}

@@ -24,7 +24,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Any
 
-from replication.plan.problems import closest
+from replication.plan.problems import closest_name
 
 
 class Unit(StrEnum):
@@ -37,7 +37,7 @@ class Unit(StrEnum):
     LEVEL = "isolation level"
 
 
-class Better(StrEnum):
+class PreferredDirection(StrEnum):
     """The direction in which a metric improves."""
 
     LESS = "less"
@@ -45,7 +45,7 @@ class Better(StrEnum):
     NEITHER = "neither"
 
 
-class Subject(StrEnum):
+class MetricGroup(StrEnum):
     """The headings under which tables group metrics."""
 
     CLIENTS = "Availability and latency"
@@ -57,41 +57,44 @@ class Subject(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Measure:
+class Metric:
     name: str  # its name in scenarios: "write-outage"
     label: str  # its name in tables and sentences
     path: str  # its path in the findings
     unit: Unit
-    subject: Subject
-    better: Better = Better.LESS
-    main: bool = False  # shown first if the sides differ in it
-    inside: bool = False  # only our own nodes report it, real databases do not
+    subject: MetricGroup
+    better: PreferredDirection = PreferredDirection.LESS
+    is_primary: bool = False  # shown first if the sides differ in it
+    builtin_only: bool = False  # only our own nodes report it, real databases do not
     label_template: str = ""  # ``label`` with the placeholders {window} and {region}
 
     def label_for(self, **placeholders: str) -> str:
-        """Return the label for a specific ``window`` or ``region``."""
+        """Return the label with its ``{window}`` and ``{region}`` placeholders filled in."""
         return self.label_template.format_map(_DEFAULT_PLACEHOLDERS | placeholders)
 
     @property
-    def counts_harm(self) -> bool:
-        """Whether it counts data anomalies, which are valid even on an overloaded machine."""
-        return self.is_of_data and self.unit is Unit.COUNT
+    def counts_anomalies(self) -> bool:
+        """Whether this metric counts data anomalies, such as lost writes.
+
+        Unlike timings, such counts remain valid on an overloaded machine.
+        """
+        return self.is_data_metric and self.unit is Unit.COUNT
 
     @property
     def is_latency(self) -> bool:
-        """Whether it is an operation latency, which depends on the disks."""
-        of_clients = self.subject in (Subject.CLIENTS, Subject.FAULTS)
+        """Whether this metric is the latency of client operations, which depends on disk speed."""
+        of_clients = self.subject in (MetricGroup.CLIENTS, MetricGroup.FAULTS)
         return of_clients and self.path.endswith("_ms")
 
     @property
     def is_outage(self) -> bool:
-        """Whether it is the length of an outage, so that 0 means that there was none."""
+        """Whether this metric is the duration of an outage, where 0 means no outage."""
         return self.path.endswith("outage_ns")
 
     @property
-    def is_of_data(self) -> bool:
-        """Whether it is a count or number that describes the data rather than timing."""
-        return self.subject is Subject.DATA and self.unit in (Unit.COUNT, Unit.NUMBER)
+    def is_data_metric(self) -> bool:
+        """Whether this metric is a number about data loss or consistency, not about timing."""
+        return self.subject is MetricGroup.DATA and self.unit in (Unit.COUNT, Unit.NUMBER)
 
 
 # Metrics with this path prefix have one row per region in tables; elsewhere the maximum is used.
@@ -100,16 +103,16 @@ _DEFAULT_PLACEHOLDERS = {"window": "during the fault", "region": "the slowest re
 DURING_FAULTS = "windows.during"  # the window of all faults together, and of all clients
 
 _RATE, _NUMBER, _LEVEL = Unit.RATE, Unit.NUMBER, Unit.LEVEL
-_MORE, _NEITHER = Better.MORE, Better.NEITHER
+_MORE, _NEITHER = PreferredDirection.MORE, PreferredDirection.NEITHER
 _UNITS_NS = {"ns": 1.0, "us": 1e3, "ms": 1e6}
 _UNITS = {**dict.fromkeys(_UNITS_NS, Unit.DURATION), "share": Unit.SHARE, "bytes": Unit.BYTES}
 
 
-def _rows(subject: Subject, *rows: tuple[Any, ...]) -> Iterator[Measure]:
-    """Yield the metrics of a subject from rows of (name, label, path, ...).
+def _define_metrics(subject: MetricGroup, *rows: tuple[Any, ...]) -> Iterator[Metric]:
+    """Yield one Metric in the group ``subject`` for each row of (name, label, path, ...).
 
-    The optional fields are, in order: the unit (if the path does not imply it), ``better``,
-    ``main`` and ``inside``.
+    A row may continue with these optional fields, in order: the unit (if the path does not imply
+    it), ``better``, ``is_primary`` and ``builtin_only``.
     """
     for name, template, path, *rest in rows:
         tokens = path.rpartition(".")[2].split("_")
@@ -117,17 +120,17 @@ def _rows(subject: Subject, *rows: tuple[Any, ...]) -> Iterator[Measure]:
         if rest and isinstance(rest[0], Unit):
             unit = rest.pop(0)
         label = template.format_map(_DEFAULT_PLACEHOLDERS)
-        yield replace(Measure(name, label, path, unit, subject, *rest), label_template=template)
+        yield replace(Metric(name, label, path, unit, subject, *rest), label_template=template)
 
 
-_MAIN = (Better.LESS, True)
-_MAIN_MORE = (Better.MORE, True)
-_INSIDE = (Better.LESS, False, True)
-_INSIDE_NEITHER = (Better.NEITHER, False, True)
+_MAIN = (PreferredDirection.LESS, True)
+_MAIN_MORE = (PreferredDirection.MORE, True)
+_BUILTIN_ONLY = (PreferredDirection.LESS, False, True)
+_BUILTIN_ONLY_NEUTRAL = (PreferredDirection.NEITHER, False, True)
 
-MEASURES: tuple[Measure, ...] = (
-    *_rows(
-        Subject.CLIENTS,
+METRICS: tuple[Metric, ...] = (
+    *_define_metrics(
+        MetricGroup.CLIENTS,
         ("write-outage", "longest write outage", "availability.writes.longest_outage_ns", *_MAIN),
         ("read-outage", "longest read outage", "availability.reads.longest_outage_ns", *_MAIN),
         ("write-outage-resolution", "shortest detectable write outage",
@@ -159,8 +162,8 @@ MEASURES: tuple[Measure, ...] = (
         ("failed-operations", "operations that failed", "operations.fail"),
         ("unknown-operations", "operations with unknown outcome", "operations.unknown"),
     ),
-    *_rows(
-        Subject.FAULTS,
+    *_define_metrics(
+        MetricGroup.FAULTS,
         ("fault-writes-acknowledged", "writes acknowledged {window}",
          f"{DURING_FAULTS}.writes.ok_share", *_MAIN_MORE),
         ("fault-reads-acknowledged", "reads acknowledged {window}",
@@ -188,8 +191,8 @@ MEASURES: tuple[Measure, ...] = (
         ("baseline-read-p99", "read latency before the fault, p99",
          "windows.before.reads.latency.p99_ms"),
     ),
-    *_rows(
-        Subject.DATA,
+    *_define_metrics(
+        MetricGroup.DATA,
         ("acknowledged-writes", "acknowledged writes",
          "findings.durability.counts.acknowledged", _NEITHER),
         ("lost-writes", "acknowledged writes lost", "conflicts.lost_count", *_MAIN),
@@ -213,7 +216,7 @@ MEASURES: tuple[Measure, ...] = (
         ("concurrent-writes", "concurrent acknowledged writes",
          "conflicts.concurrent_writes", _NEITHER),
         ("dropped-versions", "versions dropped by last-write-wins",
-         "conflicts.dropped_by_timestamp", *_INSIDE),
+         "conflicts.dropped_by_timestamp", *_BUILTIN_ONLY),
         ("linearizability-violations", "linearizability violations",
          "findings.linearizability.violations"),
         ("time-travels", "monotonic-read violations",
@@ -242,12 +245,12 @@ MEASURES: tuple[Measure, ...] = (
          "split_brains.count"),
         ("split-brain-lost", "writes lost in a split brain", "split_brains.*.lost_count"),
         ("dropped-acknowledged", "acknowledged log entries truncated by the old leader",
-         "failovers.*.truncated_acknowledged", *_INSIDE),
+         "failovers.*.truncated_acknowledged", *_BUILTIN_ONLY),
     ),
-    *_rows(
-        Subject.FAILOVER,
+    *_define_metrics(
+        MetricGroup.FAILOVER,
         ("detected", "failure detected after",
-         "failovers.*.steps.detected.after_fault_ns", *_INSIDE),
+         "failovers.*.steps.detected.after_fault_ns", *_BUILTIN_ONLY),
         ("elected", "new leader elected after", "failovers.*.steps.elected.after_fault_ns"),
         ("first-write", "first write acknowledged after",
          "failovers.*.steps.first_acknowledged_write.after_fault_ns"),
@@ -258,50 +261,53 @@ MEASURES: tuple[Measure, ...] = (
         ("failover-write-outage", "write outage after the fault", "failovers.*.write_outage_ns"),
         ("failover-read-outage", "read outage after the fault", "failovers.*.read_outage_ns"),
         ("failovers", "faults analysed for failover", "failovers.count", _NEITHER),
-        ("failover-elections", "elections after the fault", "failovers.*.elections", *_INSIDE),
-        ("elections", "elections", "leadership.elections", *_INSIDE),
+        ("failover-elections", "elections after the fault",
+         "failovers.*.elections", *_BUILTIN_ONLY),
+        ("elections", "elections", "leadership.elections", *_BUILTIN_ONLY),
         ("unnecessary-elections", "unnecessary elections (the leader was healthy)",
-         "leadership.needless", *_INSIDE),
+         "leadership.needless", *_BUILTIN_ONLY),
         ("leader-changes", "leader changes", "leadership.changes"),
         ("terms", "new terms", "leadership.terms"),
-        ("split-votes", "split votes", "leadership.split_votes", *_INSIDE),
-        ("pre-votes", "pre-vote rounds", "leadership.pre_votes", *_INSIDE_NEITHER),
-        ("leases", "leader leases", "leases.count", *_INSIDE_NEITHER),
+        ("split-votes", "split votes", "leadership.split_votes", *_BUILTIN_ONLY),
+        ("pre-votes", "pre-vote rounds", "leadership.pre_votes", *_BUILTIN_ONLY_NEUTRAL),
+        ("leases", "leader leases", "leases.count", *_BUILTIN_ONLY_NEUTRAL),
         ("old-leader-back", "old leader rejoined as follower after",
          "failovers.*.old_leader_returned_after_ns"),
         ("dropped-entries", "log entries truncated by the old leader",
-         "failovers.*.truncated_entries", *_INSIDE),
+         "failovers.*.truncated_entries", *_BUILTIN_ONLY),
     ),
-    *_rows(
-        Subject.REPAIR,
+    *_define_metrics(
+        MetricGroup.REPAIR,
         ("converged", "convergence time after healing", "convergence.after_heal_ns", *_MAIN),
-        ("replication-lag-p50", "replication lag, median", "replication_lag.p50_ms", *_INSIDE),
+        ("replication-lag-p50", "replication lag, median",
+         "replication_lag.p50_ms", *_BUILTIN_ONLY),
         ("replication-lag-p99", "replication lag, 99th percentile",
-         "replication_lag.p99_ms", *_INSIDE),
-        ("replication-lag-max", "replication lag, maximum", "replication_lag.max_ms", *_INSIDE),
+         "replication_lag.p99_ms", *_BUILTIN_ONLY),
+        ("replication-lag-max", "replication lag, maximum",
+         "replication_lag.max_ms", *_BUILTIN_ONLY),
         ("unreplicated-writes", "acknowledged writes that never reached every replica",
-         "replication_lag.unreplicated_share", *_INSIDE),
+         "replication_lag.unreplicated_share", *_BUILTIN_ONLY),
         ("compared-keys", "keys whose replicas were compared", "convergence.keys", _NEITHER),
         ("differing-at-heal", "divergent keys at healing",
          "convergence.differing_at_heal"),
         ("differing-at-end", "divergent keys at the end",
          "convergence.differing_at_end.count"),
-        ("read-repairs", "read repairs", "conflicts.read_repairs", *_INSIDE_NEITHER),
-        ("hints-stored", "hints stored", "conflicts.repairs.hints_stored", *_INSIDE_NEITHER),
+        ("read-repairs", "read repairs", "conflicts.read_repairs", *_BUILTIN_ONLY_NEUTRAL),
+        ("hints-stored", "hints stored", "conflicts.repairs.hints_stored", *_BUILTIN_ONLY_NEUTRAL),
         ("hints-delivered", "hints delivered",
-         "conflicts.repairs.hints_delivered", *_INSIDE_NEITHER),
-        ("hints-expired", "hints expired", "conflicts.repairs.hints_expired", *_INSIDE),
+         "conflicts.repairs.hints_delivered", *_BUILTIN_ONLY_NEUTRAL),
+        ("hints-expired", "hints expired", "conflicts.repairs.hints_expired", *_BUILTIN_ONLY),
         ("handoff-time", "longest hinted handoff", "handoffs.*.duration_ns"),
         ("handoff-p90", "latency during hinted handoff, 90th percentile",
          "handoffs.*.during.p90_ms"),
         ("handoff-p99", "latency during hinted handoff, 99th percentile",
          "handoffs.*.during.p99_ms"),
         ("hints-refused", "hints refused for an unavailable node",
-         "handoffs.*.refused_count", *_INSIDE),
+         "handoffs.*.refused_count", *_BUILTIN_ONLY),
         ("merkle-keys", "keys repaired by anti-entropy (Merkle trees)",
-         "conflicts.repairs.merkle_keys_synced", *_INSIDE_NEITHER),
+         "conflicts.repairs.merkle_keys_synced", *_BUILTIN_ONLY_NEUTRAL),
         ("snapshots", "snapshots installed on followers",
-         "snapshots.count", *_INSIDE_NEITHER),
+         "snapshots.count", *_BUILTIN_ONLY_NEUTRAL),
         ("snapshot-time", "longest snapshot installation", "snapshots.*.duration_ns"),
         ("snapshot-bytes", "size of the largest snapshot", "snapshots.*.bytes"),
         ("snapshot-p99", "latency during snapshot installation, 99th percentile",
@@ -310,7 +316,7 @@ MEASURES: tuple[Measure, ...] = (
         ("member-change-p90", "latency during membership changes, 90th percentile",
          "member_changes.*.during.p90_ms"),
         ("taken-for-dead", "times a node was suspected to be down",
-         "conflicts.repairs.taken_for_dead", *_INSIDE),
+         "conflicts.repairs.taken_for_dead", *_BUILTIN_ONLY),
         ("gossip-nodes", "nodes in the gossip protocol", "gossip.nodes", _NEITHER),
         ("gossip-news", "gossip updates", "gossip.count", _NEITHER),
         ("gossip-rounds", "gossip rounds to reach all nodes, mean",
@@ -322,13 +328,13 @@ MEASURES: tuple[Measure, ...] = (
          "gossip.push_pull_ratio", _NUMBER),
         ("gossip-unheard", "gossip updates that missed a node", "gossip.unheard"),
     ),
-    *_rows(
-        Subject.COST,
+    *_define_metrics(
+        MetricGroup.COST,
         ("messages", "messages between nodes per operation sent",
-         "messages_per_operation", _NUMBER, *_INSIDE),
-        ("bytes", "bytes between nodes per operation sent", "bytes_per_operation", *_INSIDE),
+         "messages_per_operation", _NUMBER, *_BUILTIN_ONLY),
+        ("bytes", "bytes between nodes per operation sent", "bytes_per_operation", *_BUILTIN_ONLY),
         ("region-bytes", "bytes between regions per operation sent",
-         "region_bytes_per_operation", *_INSIDE),
+         "region_bytes_per_operation", *_BUILTIN_ONLY),
         ("cpu", "CPU time of all nodes per operation sent", "cpu_us_per_operation"),
         ("busiest-node", "busiest node's percentage of CPU time", "busiest_node_share"),
         ("fdatasync-p50", "fdatasync latency, median", "fdatasync_ms_p50", _NEITHER),
@@ -336,16 +342,19 @@ MEASURES: tuple[Measure, ...] = (
     ),
 )  # fmt: skip
 
-_BY_NAME = {metric.name: metric for metric in MEASURES}
-_BY_PATH = {metric.path: metric for metric in MEASURES}
-_OF_ONE_FAULT = re.compile(r"fault([1-9][0-9]{0,3})-(.+)")  # "fault2-write-p50"
+_BY_NAME = {metric.name: metric for metric in METRICS}
+_BY_PATH = {metric.path: metric for metric in METRICS}
+_NUMBERED_FAULT = re.compile(r"fault([1-9][0-9]{0,3})-(.+)")  # "fault2-write-p50"
 _WINDOW = re.compile(r"^windows\.(?:before|during|after)[^.]*")
 _POSITION = re.compile(r"(?<=\.)(-1|[0-9]+)(?=\.)")
 
 
-def find_measure(name: str) -> Measure | None:
-    """Return the metric with this name or path; the path may contain any list index."""
-    if (numbered := _OF_ONE_FAULT.fullmatch(name)) and (
+def find_metric(name: str) -> Metric | None:
+    """Return the metric with this name or path, or None if there is no such metric.
+
+    A path may have a list index where the catalogue has ``*``.
+    """
+    if (numbered := _NUMBERED_FAULT.fullmatch(name)) and (
         of_all := _BY_NAME.get(f"fault-{numbered[2]}")
     ):
         return replace(
@@ -367,27 +376,34 @@ def find_measure(name: str) -> Measure | None:
     return _BY_NAME.get(name) or _BY_PATH.get(path) or _BY_PATH.get(other)
 
 
-def measure_path(name: str) -> str:
-    """Return the path of a metric given by name or path."""
-    metric = find_measure(name)
+def metric_path(name: str) -> str:
+    """Return the dotted path at which the metric ``name`` is found in the analysis results.
+
+    If ``name`` is not the name of a metric, it is returned unchanged.
+    """
+    metric = find_metric(name)
     return metric.path if metric is not None and metric.name == name else name
 
 
-def suggest_measure(name: str) -> str:
-    """Return "; did you mean ...?" for an unknown name, or the command that lists all names."""
-    meant = closest(name, _BY_NAME)
+def suggest_metric(name: str) -> str:
+    """Return a hint to append to the error message about an unknown metric.
+
+    The hint suggests a similar name if there is one, and otherwise the command that lists all
+    metrics.
+    """
+    meant = closest_name(name, _BY_NAME)
     return f"; did you mean {meant!r}?" if meant else "; `replication settings measures` lists them"
 
 
-def measures_called(part: str) -> list[Measure]:
-    """Return the metric with this name, or all metrics for "measures"."""
-    return [metric for metric in MEASURES if part in ("measures", metric.name)]
+def select_metrics(name: str) -> list[Metric]:
+    """Return the metrics named ``name``, or all metrics if ``name`` is "measures"."""
+    return [metric for metric in METRICS if name in ("measures", metric.name)]
 
 
-def measure_lines(measures: Sequence[Measure]) -> Iterator[str]:
+def format_metric_list(measures: Sequence[Metric]) -> Iterator[str]:
     """Yield the names and labels of metrics, grouped under their headings."""
     width = max(len(metric.name) for metric in measures)
-    for subject in Subject:
+    for subject in MetricGroup:
         rows = [metric for metric in measures if metric.subject is subject]
         if rows:
             yield f"# {subject}"
@@ -395,22 +411,25 @@ def measure_lines(measures: Sequence[Measure]) -> Iterator[str]:
 
 
 def unit_ns(path: str) -> float:
-    """Return the unit of a duration at ``path`` in nanoseconds, 0 if it is not a duration."""
-    tokens = measure_path(path).rpartition(".")[2].split("_")
+    """Return the nanoseconds per unit of the metric at ``path``, such as 1e6 for milliseconds.
+
+    Returns 0 if the metric is not a duration.
+    """
+    tokens = metric_path(path).rpartition(".")[2].split("_")
     return next((_UNITS_NS[token] for token in tokens if token in _UNITS_NS), 0)
 
 
 def is_fraction(name: str) -> bool:
     """Return whether the metric with this name or path is a fraction from 0 to 1."""
-    measure = find_measure(name)
+    measure = find_metric(name)
     if measure is not None:
         return measure.unit is Unit.SHARE
     return "share" in name.rpartition(".")[2].split("_")
 
 
-def measure_words(name: str) -> str:
+def metric_label(name: str) -> str:
     """Return the label of a metric, or ``name`` itself if it is not in the catalogue."""
-    metric = find_measure(name)
+    metric = find_metric(name)
     if metric is None:
         return name
     position = _POSITION.search(name)
@@ -423,23 +442,23 @@ def measure_words(name: str) -> str:
 
 SYSTEM = "system"
 LEADER_REGION = "leader-region"
-EACH_SIDE = re.compile(r"\[([^\[\]]*)\]")
-FIELD = re.compile(r"\{([^{}:]+)(?::([^{}]+))?\}")
+PER_SIDE_CLAUSE = re.compile(r"\[([^\[\]]*)\]")
+PLACEHOLDER = re.compile(r"\{([^{}:]+)(?::([^{}]+))?\}")
 
 
-def metrics_in(template: str) -> list[Measure]:
-    """Return the metrics that an answer template names, each once."""
-    metrics = (find_measure(name) for name, _ in FIELD.findall(template))
+def metrics_in_template(template: str) -> list[Metric]:
+    """Return the metrics that appear as placeholders in ``template``, without duplicates."""
+    metrics = (find_metric(name) for name, _ in PLACEHOLDER.findall(template))
     return list(dict.fromkeys(metric for metric in metrics if metric is not None))
 
 
-def answer_problems(template: str) -> Iterator[str]:
+def answer_template_errors(template: str) -> Iterator[str]:
     """Yield the errors in the answer template of a scenario."""
-    outside = EACH_SIDE.sub("", template)
+    outside = PER_SIDE_CLAUSE.sub("", template)
     if "[" in outside or "]" in outside:
-        yield "its brackets do not match"
-    for name, _ in FIELD.findall(outside):
+        yield "the square brackets in the template do not match"
+    for name, _ in PLACEHOLDER.findall(outside):
         yield f"{{{name}}} is outside brackets; enclose it in [...] to repeat it for each side"
-    for name, _ in FIELD.findall(template):
-        if name not in (SYSTEM, LEADER_REGION) and find_measure(name) is None:
-            yield f"{{{name}}} is not a metric{suggest_measure(name)}"
+    for name, _ in PLACEHOLDER.findall(template):
+        if name not in (SYSTEM, LEADER_REGION) and find_metric(name) is None:
+            yield f"{{{name}}} is not a metric{suggest_metric(name)}"

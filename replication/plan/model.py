@@ -11,7 +11,7 @@ from typing import Any
 
 from replication.history import OperationKind
 from replication.node.clock import ClockFault as ClockFault
-from replication.node.link_faults import Fault
+from replication.node.link_faults import MessageFault
 from replication.plan.fault_kinds import FaultKind as FaultKind
 from replication.protocol import Family, NodeId
 
@@ -42,7 +42,10 @@ class PlannedClient:
 
 
 class Update(StrEnum):
-    """How a write changes the values that its client has just read (see ``client.requests``)."""
+    """How a read-modify-write computes the new value from the values that it has read.
+
+    ``client.requests`` implements the computation.
+    """
 
     REPLACE = "replace"  # replace them by a new value
     COUNT = "count"  # the greatest number plus one
@@ -54,7 +57,7 @@ class Update(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class PlannedOperation:
-    """One operation of the plan; its write id is (client, sequence)."""
+    """One client operation of the plan. A write is identified by (client, sequence)."""
 
     client: str
     sequence: int  # from 1, without gaps, reads included
@@ -75,8 +78,8 @@ class PlannedOperation:
     stays_open: bool = False  # the store keeps its transaction open from the reads to the writes
 
     @property
-    def only_checks(self) -> bool:
-        """Whether it is only a precondition for the writes in the same request."""
+    def is_precondition(self) -> bool:
+        """Whether this operation only checks a value, as a condition for its request's writes."""
         return self.expects_last and not self.kind.is_write
 
 
@@ -93,7 +96,7 @@ class PartitionShape(StrEnum):
 
 
 class Direction(StrEnum):
-    """The direction of the target's messages that a one-way partition drops."""
+    """Which messages a one-way partition drops: those to the target, or those from it."""
 
     INBOUND = "inbound"  # it can send but not receive
     OUTBOUND = "outbound"  # it can receive but not send
@@ -114,14 +117,14 @@ class DiskFault:
 
 
 @dataclass(frozen=True, slots=True)
-class PlannedFault(Fault):
+class PlannedFault(MessageFault):
     """One fault: its timing, kind and targets.
 
     ``targets`` has a target expression for each affected family: both, or the one that the scenario
     names. "all" means every node or link, and is also used for a shape or command without a target.
     If the scenario has one target for both sides, the side that runs first resolves it and the
-    other side uses the same nodes. The effects on messages are inherited from ``Fault``; a node
-    fault with a ``delay`` key also has it in ``delay_ns``.
+    other side uses the same nodes. The effects on messages are inherited from ``MessageFault``; a
+    node fault with a ``delay`` key also has it in ``delay_ns``.
     """
 
     number: int  # from 1, in order of time
@@ -141,7 +144,7 @@ class PlannedFault(Fault):
 
     @property
     def takes_down(self) -> bool:
-        """Whether its nodes are down until it is healed, or permanently."""
+        """Whether this fault keeps its nodes down, either until it is healed or permanently."""
         downs = (DiskEffect.FULL, DiskEffect.LOSE_UNSYNCED)
         ends = self.disk is not None and self.disk.effect in downs
         kinds = (FaultKind.KILL, FaultKind.STOP, FaultKind.WIPE, FaultKind.REPLACE)
@@ -149,19 +152,19 @@ class PlannedFault(Fault):
 
     @property
     def deafens(self) -> bool:
-        """Whether its nodes can send but not receive."""
+        """Whether this is a one-way partition whose nodes can send but not receive."""
         return self.shape is PartitionShape.ONE_WAY and self.direction is Direction.INBOUND
 
 
 @dataclass(frozen=True, slots=True)
-class LinkRule(Fault):
+class LinkRule(MessageFault):
     """The effects on messages from ``source`` to ``destination``, each a node or a client."""
 
     source: str
     destination: str
 
     @property
-    def verb(self) -> str:
+    def effect_name(self) -> str:
         """The rule's effect on a message as one word, such as "dropped"."""
         if self.loss:
             return "dropped"
@@ -174,7 +177,7 @@ class LinkRule(Fault):
 
 @dataclass(frozen=True, slots=True)
 class ResolvedFault:
-    """A planned fault with its roles resolved to nodes, as injected and recorded in the history."""
+    """A planned fault whose target, such as "leader", has been resolved to nodes and links."""
 
     planned: PlannedFault
     nodes: tuple[NodeId, ...]  # the affected nodes, or the targets of a link fault
@@ -187,7 +190,7 @@ class ResolvedFault:
 
 @dataclass(frozen=True, slots=True)
 class ClusterView:
-    """The cluster state needed to resolve roles at the moment a fault is due."""
+    """A snapshot of the cluster, used to resolve a fault's target, such as "leader", to nodes."""
 
     family: Family
     has_leader: bool  # whether the design has a single leader for all keys
@@ -212,7 +215,7 @@ class Timing:
 
 @dataclass(frozen=True, slots=True)
 class BackendChoice:
-    """The backend of a side, and its settings."""
+    """The backend selected for one cluster of a comparison, and its settings."""
 
     name: str  # as given: "raft", or "package.module:attribute"
     path: str  # "package.module:attribute"

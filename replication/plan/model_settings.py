@@ -1,14 +1,15 @@
-"""Applies the settings that a scenario gives a backend to a model based on that backend.
+"""Passes a scenario's backend settings on to a model, a preset that imitates a real database.
 
-``[leaderless.dynamo]`` applies to ``like:cassandra``, unless the scenario also runs Dynamo itself.
-Then the table belongs to that run, and must not replace the documented values of the model.
+For example, ``[leaderless.dynamo]`` also applies to the model ``like:cassandra``, which is based on
+Dynamo. The exception is a scenario that also runs Dynamo itself. The table then belongs to that
+run, and must not replace the documented values of the model.
 """
 
 from collections.abc import Mapping
 from copy import deepcopy
 from typing import Any
 
-from replication.backends.models import models
+from replication.backends.models import load_models
 from replication.backends.registry import LIKE, load_backend
 from replication.plan.schema import ClusterSection
 from replication.protocol import Family
@@ -17,33 +18,37 @@ Tables = Mapping[str, Any]  # of a scenario, not validated yet
 
 
 def system_name(tables: Tables, family: str) -> str:
-    """Return the system that the tables choose for a side."""
+    """Return the name of the system that the scenario selects for the side ``family``."""
     default: str = getattr(ClusterSection(), family)
     return str(subtable(tables, "cluster").get(family, default))
 
 
 def subtable(tables: object, *path: str) -> dict[str, Any]:
-    """Return the table at ``path``; an empty one if that is missing or not a table."""
+    """Return the nested table at ``path``, or an empty dict if there is no table at that path."""
     for name in path:
         tables = tables.get(name) if isinstance(tables, Mapping) else None
     return tables if isinstance(tables, dict) else {}
 
 
-def model_tables(tables: Tables) -> dict[tuple[str, str], str]:
-    """Return the name of each chosen model by its side and the name of its backend."""
+def selected_models(tables: Tables) -> dict[tuple[str, str], str]:
+    """Return the database models that the scenario selects, such as "like:cassandra".
+
+    Each model name is keyed by (side, name of the backend that the model is based on).
+    """
     chosen = {}
     for family in Family:
         name = system_name(tables, family).lower()
-        model = models().get(name.removeprefix(LIKE)) if name.startswith(LIKE) else None
+        model = load_models().get(name.removeprefix(LIKE)) if name.startswith(LIKE) else None
         if model is not None:
             chosen[family.value, load_backend(model.backend).name] = name
     return chosen
 
 
-def inherit(tables: Tables, family: str, backend: str, model: str) -> dict[str, Any]:
-    """Return a copy with the settings and ``when`` conditions of ``backend`` moved to ``model``.
+def move_settings_to_model(tables: Tables, family: str, backend: str, model: str) -> dict[str, Any]:
+    """Return a copy of ``tables`` with the settings of ``backend`` moved to those of ``model``.
 
-    The model's own table takes precedence.
+    The ``when`` conditions of expectations are moved likewise. A setting that the model's table
+    already has takes precedence.
     """
     changed = deepcopy(dict(tables))
     expectations = changed.get("expect")

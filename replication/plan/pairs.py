@@ -1,50 +1,53 @@
-"""Workloads on pairs of keys: an order and its items, two on-call doctors, or two posts."""
+"""Transactional workloads on pairs of keys: orders and their items, on-call doctors, posts."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from replication.history import OperationKind
 from replication.plan.model import PlannedOperation, Update
-from replication.plan.transfers import read_together, together
-from replication.plan.workload import DrawnWorkload, WorkloadKind, dues, stream
+from replication.plan.transfers import combine_operations, transaction_reads
+from replication.plan.workload import GeneratedWorkload, WorkloadKind, due_times_ns, named_rng
 
 
 @dataclass(frozen=True, slots=True)
-class Pairs(DrawnWorkload):
-    """Transactions that read a pair of keys, or write to it (on-call: after reading it)."""
+class KeyPairWorkload(GeneratedWorkload):
+    """A workload whose transactions each read or write one pair of keys.
 
-    of: WorkloadKind = WorkloadKind.ORDERS
+    In the on-call workload, a transaction reads both keys before it writes one of them.
+    """
+
+    pair_kind: WorkloadKind = WorkloadKind.ORDERS
     check_all: bool = True  # reject a write if any key that its transaction read has changed
 
     @property
     def kind(self) -> str:
-        return self.of.value
+        return self.pair_kind.value
 
     def operations(self, seed: int, client: int, duration_ns: int) -> Iterator[PlannedOperation]:
-        """See ``DrawnWorkload``."""
+        """Yield the transactions of the client with the zero-based index ``client``."""
         name, sequence = f"c{client + 1}", 0
-        draw = stream(seed, "workload", name, "what").random
+        draw = named_rng(seed, "workload", name, "what").random
         keys = self.key_names()
         read_fraction = dict(self.mix).get(OperationKind.GET, 0.0)
-        for due_ns in dues(self.arrival, self.clients, seed, client, duration_ns):
+        for due_ns in due_times_ns(self.arrival, self.clients, seed, client, duration_ns):
             read_only, position, swapped = draw() < read_fraction, draw(), draw() < 0.5
             first = 2 * int(position * (len(keys) // 2))
             pair = keys[first : first + 2]
-            if self.of is WorkloadKind.POSTS and swapped:  # either post may come first
+            if self.pair_kind is WorkloadKind.POSTS and swapped:  # either post may come first
                 pair = pair[::-1]
             transaction = f"{name}:{sequence + 1}"
             if read_only or self.update is Update.SHIFT:
-                yield read_together(name, sequence, due_ns, pair)
+                yield transaction_reads(name, sequence, due_ns, pair)
                 sequence, due_ns = sequence + 2, None
             if read_only:
                 continue
             if self.update is Update.SHIFT:
                 mine, other = pair[:: -1 if swapped else 1]
-                yield self._shift(name, sequence + 1, transaction, mine, other)
+                yield self._on_call_write(name, sequence + 1, transaction, mine, other)
                 sequence += 1
                 continue
-            written = pair[:1] if self.of is WorkloadKind.POSTS else pair
-            yield together(
+            written = pair[:1] if self.pair_kind is WorkloadKind.POSTS else pair
+            yield combine_operations(
                 [
                     PlannedOperation(
                         name,
@@ -60,7 +63,7 @@ class Pairs(DrawnWorkload):
             )
             sequence += len(written)
 
-    def _shift(
+    def _on_call_write(
         self, client: str, sequence: int, transaction: str, mine: str, other: str
     ) -> PlannedOperation:
         write = PlannedOperation(
@@ -75,16 +78,23 @@ class Pairs(DrawnWorkload):
             transaction=transaction,
         )
         if not self.check_all:
-            return together([write])
+            return combine_operations([write])
         check = PlannedOperation(client, 0, None, OperationKind.GET, other, expects_last=True)
-        return together([write, check])
+        return combine_operations([write, check])
 
 
-def shifted(mine: Sequence[str], other: Sequence[str], name: str) -> str:
-    """Return a doctor's new value after reading both keys: "off" if both are on call."""
+def next_on_call_value(mine: Sequence[str], other: Sequence[str], name: str) -> str:
+    """Return a doctor's next status in the on-call workload, followed by the write id ``name``.
+
+    ``mine`` and ``other`` are the values read for this doctor and for the colleague. The status is
+    "off" if both are on call, and "on" otherwise.
+    """
     return f"{'off' if is_on_call(mine) and is_on_call(other) else 'on'} {name}"
 
 
 def is_on_call(values: Sequence[str]) -> bool:
-    """Return whether a doctor is on call, given the live values. All start on call."""
+    """Return whether the ``values`` read from a doctor's key say that the doctor is on call.
+
+    A doctor whose key has no value yet is on call.
+    """
     return not values or not values[0].startswith("off")

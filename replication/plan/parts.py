@@ -7,15 +7,15 @@ from itertools import cycle, groupby
 from math import ceil
 
 from replication.history import OperationKind
-from replication.plan.faults import ALL, parse_target
+from replication.plan.faults import ALL_TARGETS, parse_target
 from replication.plan.hardware import (
     ClockSettings,
-    Constant,
+    ConstantDelay,
     Delay,
-    Exponential,
-    Lognormal,
+    ExponentialDelay,
+    LognormalDelay,
     SimulationSettings,
-    Uniform,
+    UniformDelay,
 )
 from replication.plan.model import (
     ClockFault,
@@ -28,8 +28,13 @@ from replication.plan.model import (
     PlannedOperation,
     Update,
 )
-from replication.plan.pairs import Pairs
-from replication.plan.regions import ROUND_TRIPS, longest_round_trip_ns, places, round_trips
+from replication.plan.pairs import KeyPairWorkload
+from replication.plan.regions import (
+    ROUND_TRIPS_PER_OPERATION_MAX,
+    assign_regions,
+    longest_round_trip_ns,
+    merge_round_trips,
+)
 from replication.plan.schema import (
     CLIENTS_MAX,
     DelayTable,
@@ -38,16 +43,16 @@ from replication.plan.schema import (
     SimulationTable,
     TargetTable,
 )
-from replication.plan.transfers import Transfers, together
+from replication.plan.transfers import TransferWorkload, combine_operations
 from replication.plan.units import duration_text
 from replication.plan.workload import (
     Arrival,
     ClosedArrival,
-    DrawnWorkload,
     ExplicitWorkload,
-    Keys,
+    GeneratedWorkload,
+    KeyDistribution,
+    KeySpace,
     OpenArrival,
-    Pick,
     Spacing,
     Workload,
     WorkloadKind,
@@ -57,13 +62,13 @@ from replication.protocol import MILLISECOND_NS, Family
 
 SECOND_NS = 1_000 * MILLISECOND_NS
 ELECTION_ROUND_TRIPS = 5  # etcd's tuning guide asks for ten
-CLIENTS = 10  # default if the workload has no arrival rate
+DEFAULT_CLIENT_COUNT = 10  # default if the workload has no arrival rate
 ANSWERS_PER_TIMEOUT = 4  # clients are provisioned for a latency of the timeout divided by this
-HOLD_NS = 5_000_000  # default ``hold`` of duplicate and reorder faults
-MIX: Mapping[str, float] = {OperationKind.GET: 0.5, OperationKind.PUT: 0.5}
-ADD = "add"  # in the mix of a workload that updates
-TYPE = "type"  # server-side update method; see UpdateTable
-UPDATES: Mapping[WorkloadKind, Update] = {
+DEFAULT_HOLD_NS = 5_000_000  # default ``hold`` of duplicate and reorder faults
+DEFAULT_MIX: Mapping[str, float] = {OperationKind.GET: 0.5, OperationKind.PUT: 0.5}
+ADD_OPERATION = "add"  # in the mix of a workload that updates
+NATIVE_TYPE_UPDATE = "type"  # server-side update method; see UpdateTable
+UPDATE_BY_WORKLOAD: Mapping[WorkloadKind, Update] = {
     WorkloadKind.COUNTER: Update.COUNT,
     WorkloadKind.SET: Update.ADD,
     WorkloadKind.APPEND: Update.APPEND,
@@ -72,19 +77,21 @@ UPDATES: Mapping[WorkloadKind, Update] = {
     WorkloadKind.ON_CALL: Update.SHIFT,
 }
 # Workloads with multi-key transactions.
-TRANSACTIONS = (
+TRANSACTIONAL_WORKLOADS = (
     WorkloadKind.TRANSFERS,
     WorkloadKind.ORDERS,
     WorkloadKind.ON_CALL,
     WorkloadKind.POSTS,
 )
 # YCSB's core workloads: key distributions and operation mixes.
-YCSB: Mapping[WorkloadKind, Pick] = {
-    **dict.fromkeys((kind for kind in WorkloadKind if kind.startswith("ycsb-")), Pick.ZIPFIAN),
-    WorkloadKind.YCSB_D: Pick.LATEST,
+YCSB_KEY_DISTRIBUTIONS: Mapping[WorkloadKind, KeyDistribution] = {
+    **dict.fromkeys(
+        (kind for kind in WorkloadKind if kind.startswith("ycsb-")), KeyDistribution.ZIPFIAN
+    ),
+    WorkloadKind.YCSB_D: KeyDistribution.LATEST,
 }
 YCSB_MIXES: Mapping[WorkloadKind, Mapping[str, float]] = {
-    WorkloadKind.YCSB_A: MIX,
+    WorkloadKind.YCSB_A: DEFAULT_MIX,
     WorkloadKind.YCSB_B: {OperationKind.GET: 0.95, OperationKind.PUT: 0.05},
     WorkloadKind.YCSB_C: {OperationKind.GET: 1.0},
     WorkloadKind.YCSB_D: {OperationKind.GET: 0.95, OperationKind.PUT: 0.05},
@@ -92,50 +99,54 @@ YCSB_MIXES: Mapping[WorkloadKind, Mapping[str, float]] = {
 YCSB_VALUE_BYTES = 1000
 
 
-def nodes_of(document: Document) -> tuple[str, ...]:
+def member_names(document: Document) -> tuple[str, ...]:
     """Return the names of the nodes: n1, n2 ..."""
     return tuple(f"n{number + 1}" for number in range(document.cluster.nodes))
 
 
-def spares_of(document: Document) -> tuple[str, ...]:
+def spare_names(document: Document) -> tuple[str, ...]:
     """Return the names of the spare nodes, numbered after the members."""
     members, spares = document.cluster.nodes, document.cluster.spares
     return tuple(f"n{members + number + 1}" for number in range(spares))
 
 
-def clients_needed(document: Document) -> int | None:
-    """Return the number of clients needed to sustain the arrival rate; None without a rate.
+def required_client_count(document: Document) -> int | None:
+    """Return how many clients are needed to sustain the arrival rate, or None if no rate is set.
 
-    No client is late for its next operation while latency stays within a quarter of the operation
-    timeout or, if longer, the latency expected between the regions. With fewer clients, the clients
-    rather than the cluster limit throughput.
+    This many clients keep to their schedule while latency stays within a quarter of the operation
+    timeout, or within the latency expected between the regions if that is longer. With fewer
+    clients, the clients rather than the cluster limit throughput.
     """
     arrival = document.workload.arrival
     if arrival is None or arrival.rate is None:
         return None
     answer_ns = max(
-        document.run.operation_timeout // ANSWERS_PER_TIMEOUT, ROUND_TRIPS * farthest_ns(document)
+        document.run.operation_timeout // ANSWERS_PER_TIMEOUT,
+        ROUND_TRIPS_PER_OPERATION_MAX * longest_node_round_trip_ns(document),
     )
     needed = ceil(arrival.rate * (answer_ns + (arrival.think or 0)) / SECOND_NS)
     return min(max(needed, document.cluster.nodes), CLIENTS_MAX)
 
 
-def farthest_ns(document: Document) -> int:
-    """Return the longest round trip between two nodes, by their regions."""
+def longest_node_round_trip_ns(document: Document) -> int:
+    """Return the longest round-trip time between the regions of any two nodes."""
     used_regions = document.cluster.regions[: document.cluster.nodes]
-    return longest_round_trip_ns(used_regions, round_trips(document.cluster.round_trips))
+    return longest_round_trip_ns(used_regions, merge_round_trips(document.cluster.round_trips))
 
 
-def clients_of(document: Document) -> tuple[str, ...]:
-    """Return the names of the clients, c1, c2 ...: as many as needed, or as the scenario says."""
-    count = document.workload.clients or clients_needed(document) or CLIENTS
+def client_names(document: Document) -> tuple[str, ...]:
+    """Return the names of the clients: c1, c2 ...
+
+    Unless the scenario sets their number, there are as many as the arrival rate needs.
+    """
+    count = document.workload.clients or required_client_count(document) or DEFAULT_CLIENT_COUNT
     return tuple(f"c{number + 1}" for number in range(count))
 
 
-def keys_of(document: Document) -> tuple[str, ...]:
+def workload_keys(document: Document) -> tuple[str, ...]:
     """Return every key that an operation may touch."""
     if document.workload.kind is not WorkloadKind.EXPLICIT:
-        return key_choice(document).names()
+        return build_key_space(document).names()
     return tuple(
         sorted(
             {
@@ -147,22 +158,24 @@ def keys_of(document: Document) -> tuple[str, ...]:
     )
 
 
-def value_bytes_of(document: Document) -> int:
+def value_size_bytes(document: Document) -> int:
     """Return the size of a written value; YCSB workloads have their own default."""
     table = document.workload
-    if table.kind in YCSB and "value_bytes" not in table.model_fields_set:
+    if table.kind in YCSB_KEY_DISTRIBUTIONS and "value_bytes" not in table.model_fields_set:
         return YCSB_VALUE_BYTES
     return table.value_bytes
 
 
-def clients(document: Document) -> tuple[PlannedClient, ...]:
-    """Return the clients, each located at its home node."""
+def build_clients(document: Document) -> tuple[PlannedClient, ...]:
+    """Return the clients of the plan, assigned to their home nodes round-robin."""
     workload = document.workload
-    homes = nodes_of(document) if isinstance(workload.placement, str) else workload.placement
+    homes = member_names(document) if isinstance(workload.placement, str) else workload.placement
     think_ns = workload.arrival.think or 0 if workload.arrival is not None else 0
-    names, far_ns = clients_of(document), farthest_ns(document)
+    names, far_ns = client_names(document), longest_node_round_trip_ns(document)
     stays_local = LOCAL_QUORUM in workload.consistency.leaderless.values()
-    regions = places(document.cluster.regions, nodes_of(document), {}) if stays_local else {}
+    regions = (
+        assign_regions(document.cluster.regions, member_names(document), {}) if stays_local else {}
+    )
     local = {
         home: tuple(node for node in regions if regions[node] == regions[home]) for home in homes
     }
@@ -172,21 +185,21 @@ def clients(document: Document) -> tuple[PlannedClient, ...]:
     )
 
 
-def workload(document: Document) -> Workload:
+def build_workload(document: Document) -> Workload:
     table = document.workload
     if table.kind is WorkloadKind.EXPLICIT:
-        return ExplicitWorkload(tuple(_listed(document)))
-    update = UPDATES.get(table.kind)
-    mix = table.mix or YCSB_MIXES.get(table.kind, MIX)
+        return ExplicitWorkload(tuple(_explicit_operations(document)))
+    update = UPDATE_BY_WORKLOAD.get(table.kind)
+    mix = table.mix or YCSB_MIXES.get(table.kind, DEFAULT_MIX)
     if update is not None:
-        updates = 0.5 if table.mix is None else table.mix.get(ADD, 0.0)
+        updates = 0.5 if table.mix is None else table.mix.get(ADD_OPERATION, 0.0)
         mix = {OperationKind.PUT: updates, OperationKind.GET: 1 - updates}
-    drawn = DrawnWorkload(
+    drawn = GeneratedWorkload(
         mix=tuple((OperationKind(kind), share) for kind, share in mix.items() if share > 0),
-        keys=key_choice(document),
-        arrival=_arrival(document),
-        clients=len(clients_of(document)),
-        value_bytes=value_bytes_of(document),
+        keys=build_key_space(document),
+        arrival=_build_arrival(document),
+        clients=len(client_names(document)),
+        value_bytes=value_size_bytes(document),
         with_context=update is not None or table.context,
         update=update,
         read_before_write=table.read_before_write,
@@ -194,56 +207,60 @@ def workload(document: Document) -> Workload:
     given = {field.name: getattr(drawn, field.name) for field in fields(drawn)}
     match table.kind:
         case WorkloadKind.TRANSFERS:
-            return Transfers(**given)
+            return TransferWorkload(**given)
         case WorkloadKind.ORDERS | WorkloadKind.ON_CALL | WorkloadKind.POSTS:
-            return Pairs(**given, of=table.kind, check_all=table.check == "all")
+            return KeyPairWorkload(**given, pair_kind=table.kind, check_all=table.check == "all")
     return drawn
 
 
 def update_kinds(
     document: Document, held_open: Sequence[Family] = ()
 ) -> dict[Family, OperationKind]:
-    """Return the kind of write that an update uses on each side; empty without updates.
+    """Return, for each side, the kind of operation that writes in a read-modify-write.
 
-    On ``held_open`` sides a put is enough: the store's open transaction detects conflicting writes.
+    The result is empty if the workload has no read-modify-writes. ``held_open`` lists the sides
+    that keep a transaction open from the read to the write. A put is enough on those sides, because
+    the transaction detects conflicting writes.
     """
-    table, plain = document.workload, (*updates_applied(document), *held_open)
+    table, plain = document.workload, (*server_side_update_families(document), *held_open)
     return {
         family: OperationKind.PUT
         if family in plain
         else OperationKind(getattr(table.update, family))
         for family in Family
-        if table.kind in UPDATES
+        if table.kind in UPDATE_BY_WORKLOAD
     }
 
 
-def updates_applied(document: Document) -> tuple[Family, ...]:
-    """Return the sides whose store applies the updates itself."""
+def server_side_update_families(document: Document) -> tuple[Family, ...]:
+    """Return the sides (leader, leaderless) that update counters or sets on the server."""
     table = document.workload
     return tuple(
         family
         for family in Family
-        if table.kind in UPDATES and getattr(table.update, family) == TYPE
+        if table.kind in UPDATE_BY_WORKLOAD and getattr(table.update, family) == NATIVE_TYPE_UPDATE
     )
 
 
-def transacting(document: Document, promises: Mapping[Family, Promises]) -> tuple[Family, ...]:
-    """Return the sides whose store executes the workload's transactions atomically."""
+def transactional_families(
+    document: Document, promises: Mapping[Family, Promises]
+) -> tuple[Family, ...]:
+    """Return the sides (leader, leaderless) that run the workload's transactions atomically."""
     table = document.workload
     listed = any(operation.transaction is not None for operation in table.operation)
-    wanted = table.atomic and (listed or table.kind in TRANSACTIONS)
+    wanted = table.atomic and (listed or table.kind in TRANSACTIONAL_WORKLOADS)
     return tuple(family for family in Family if wanted and promises[family].transactions)
 
 
-def key_choice(document: Document) -> Keys:
+def build_key_space(document: Document) -> KeySpace:
     table = document.workload.keys
     given = table.model_dump(exclude_none=True)
     if "pick" not in table.model_fields_set:
-        given["pick"] = YCSB.get(document.workload.kind, table.pick)
-    return Keys(**given)
+        given["pick"] = YCSB_KEY_DISTRIBUTIONS.get(document.workload.kind, table.pick)
+    return KeySpace(**given)
 
 
-def _arrival(document: Document) -> Arrival:
+def _build_arrival(document: Document) -> Arrival:
     arrival = document.workload.arrival
     assert arrival is not None
     if arrival.kind == "closed":
@@ -252,7 +269,7 @@ def _arrival(document: Document) -> Arrival:
     return OpenArrival(arrival.rate, arrival.spacing or Spacing.POISSON)
 
 
-def _listed(document: Document) -> Iterator[PlannedOperation]:
+def _explicit_operations(document: Document) -> Iterator[PlannedOperation]:
     sequences: Counter[str | None] = Counter()
     operations = []
     for table in document.workload.operation:
@@ -266,18 +283,21 @@ def _listed(document: Document) -> Iterator[PlannedOperation]:
             )
         )
     operations.sort(key=lambda operation: operation.client)  # only the order per client matters
-    for _, parts in groupby(operations, key=_request):
-        yield together([*parts])
+    for _, parts in groupby(operations, key=_request_grouping_key):
+        yield combine_operations([*parts])
 
 
-def _request(planned: PlannedOperation) -> tuple[object, ...]:
+def _request_grouping_key(planned: PlannedOperation) -> tuple[object, ...]:
     """Return a grouping key that is equal for operations of the same request."""
     alone = planned.sequence if planned.transaction is None else None
     return planned.client, planned.transaction, planned.kind.is_write, alone
 
 
-def shape_of(fault: FaultTable) -> PartitionShape | None:
-    """Return the explicit or implied shape of a partition; None if there is neither."""
+def partition_shape(fault: FaultTable) -> PartitionShape | None:
+    """Return the shape of a partition, as given or as implied by its ``sides`` or ``target``.
+
+    Returns None if the fault sets none of these three keys.
+    """
     if fault.shape is not None:
         return fault.shape
     if fault.sides is not None:
@@ -285,16 +305,20 @@ def shape_of(fault: FaultTable) -> PartitionShape | None:
     return PartitionShape.ISOLATE if fault.target is not None else None
 
 
-def faults(document: Document) -> tuple[PlannedFault, ...]:
-    """Return the faults in order of time, numbered from 1; at equal times in order of the file."""
+def build_faults(document: Document) -> tuple[PlannedFault, ...]:
+    """Return the planned faults, sorted by start time and numbered from 1.
+
+    Faults with equal start times keep their order in the file.
+    """
     ordered = sorted(document.fault, key=lambda fault: fault.at or 0)
-    spares = spares_that_join(document)
+    spares = assign_spares(document)
     return tuple(
-        _fault(number, fault, spares.get(id(fault))) for number, fault in enumerate(ordered, 1)
+        _build_fault(number, fault, spares.get(id(fault)))
+        for number, fault in enumerate(ordered, 1)
     )
 
 
-def spares_that_join(document: Document) -> dict[int, str]:
+def assign_spares(document: Document) -> dict[int, str]:
     """Return the spare node of each join or replace fault, keyed by the ``id`` of its table.
 
     A join without a target, and every replace, takes the next free spare. A fault for which no
@@ -303,23 +327,23 @@ def spares_that_join(document: Document) -> dict[int, str]:
     joins = [fault for fault in document.fault if fault.kind in (FaultKind.JOIN, FaultKind.REPLACE)]
     joins.sort(key=lambda fault: fault.at or 0)
     named = {
-        id(fault): target_text(fault.target)
+        id(fault): target_expression(fault.target)
         for fault in joins
         if fault.kind is FaultKind.JOIN
         and fault.target is not None
         and not isinstance(fault.target, TargetTable)
     }
-    free = [spare for spare in spares_of(document) if spare not in named.values()]
+    free = [spare for spare in spare_names(document) if spare not in named.values()]
     others = [id(fault) for fault in joins if id(fault) not in named]
     return named | dict(zip(others, free, strict=False))
 
 
-def _fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
+def _build_fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
     assert table.kind is not None
     assert table.at is not None
     replaces = table.kind is FaultKind.REPLACE
-    targets, shared = targets_of(table, None if replaces else spare)
-    parameters = {key: getattr(table, key) for key in table.kind.form.keys}
+    targets, shared = targets_by_family(table, None if replaces else spare)
+    parameters = {key: getattr(table, key) for key in table.kind.spec.keys}
     clock = disk = None
     if table.kind is FaultKind.CLOCK:
         clock = ClockFault(table.offset or 0, table.drift_ppm or 0, table.strobe or 0)
@@ -332,7 +356,7 @@ def _fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
         until_ns=table.until if table.for_ is None else table.at + table.for_,
         targets=targets,
         shared_target=shared,
-        shape=shape_of(table) if table.kind == "partition" else None,
+        shape=partition_shape(table) if table.kind == "partition" else None,
         sides=tuple(tuple(side) for side in table.sides or ()),
         direction=table.direction or Direction.INBOUND,
         delay_ns=(table.delay or 0) if disk is None else 0,
@@ -340,7 +364,7 @@ def _fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
         loss=table.loss or 0.0,
         duplicate=table.duplicate or 0.0,
         reorder=table.reorder or 0.0,
-        hold_ns=HOLD_NS if table.hold is None else table.hold,
+        hold_ns=DEFAULT_HOLD_NS if table.hold is None else table.hold,
         bytes_per_s=table.bandwidth or 0,
         spare=(spare or "") if replaces else "",
         clock=clock,
@@ -349,45 +373,50 @@ def _fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
     )
 
 
-def families_of(fault: FaultTable) -> tuple[Family, ...]:
-    """Return the sides that a fault affects. A leadership transfer affects only the leader side."""
+def affected_families(fault: FaultTable) -> tuple[Family, ...]:
+    """Return the sides (leader, leaderless) on which a fault is injected.
+
+    A leadership transfer affects only the leader side.
+    """
     if fault.side is not None:
         return (fault.side,)
     return (Family.LEADER,) if fault.kind is FaultKind.TRANSFER else tuple(Family)
 
 
-def target_text(target: str | list[str]) -> str:
-    """Return a target as one expression: a list of names is "n1,n2"."""
+def target_expression(target: str | list[str]) -> str:
+    """Return a fault's target as one string, joining a list of names with commas."""
     return target if isinstance(target, str) else ",".join(target)
 
 
-def targets_of(fault: FaultTable, spare: str | None = None) -> tuple[dict[Family, str], bool]:
-    """Return the target expression for each family, and whether both sides share the nodes.
+def targets_by_family(
+    fault: FaultTable, spare: str | None = None
+) -> tuple[dict[Family, str], bool]:
+    """Return a fault's target for each side, and whether both sides must use the same nodes.
 
-    "first-replica-of" and "coordinator-of" resolve to the leader if all keys have the same one.
-    That is no reason to target the same node on the leaderless side, so each side resolves them
-    separately. ``spare`` is the joining node, used if the fault has no target.
+    "first-replica-of" and "coordinator-of" resolve to the leader if one node leads all keys. That
+    is no reason to target the same node on the leaderless side, so each side resolves these targets
+    separately. ``spare`` is the joining node, which is the target if the fault names none.
     """
-    target, families = fault.target, families_of(fault)
+    target, families = fault.target, affected_families(fault)
     if isinstance(target, TargetTable):
         return {family: text for family in families if (text := getattr(target, family))}, False
     if target is None:
-        needs_leader = shape_of(fault) is PartitionShape.MINORITY_WITH_LEADER
-        target = "leader" if needs_leader else spare or ALL
-    text = target_text(target)
+        needs_leader = partition_shape(fault) is PartitionShape.MINORITY_WITH_LEADER
+        target = "leader" if needs_leader else spare or ALL_TARGETS
+    text = target_expression(target)
     shared = len(families) == len(Family) and parse_target(text).key is None
     return dict.fromkeys(families, text), shared
 
 
-def room(table: SimulationTable) -> SimulationSettings:
+def build_simulation_settings(table: SimulationTable) -> SimulationSettings:
     default = SimulationSettings()
     network = table.network
     given = {f"{name}_ns": ns for name, ns in table.processor if ns is not None}
     return SimulationSettings(
         network=replace(
             default.network,
-            within=_delay(network.delay, default.network.within),
-            clients=_delay(network.client_delay, default.network.clients),
+            within=_build_delay(network.delay, default.network.within),
+            clients=_build_delay(network.client_delay, default.network.clients),
             loss=network.loss,
             duplicate=network.duplicate,
             reorder=network.reorder,
@@ -395,30 +424,30 @@ def room(table: SimulationTable) -> SimulationSettings:
             replay=network.replay,
             bandwidth_bytes_per_second=network.bandwidth,
         ),
-        disk=replace(default.disk, commit=_delay(table.disk.commit, default.disk.commit)),
+        disk=replace(default.disk, commit=_build_delay(table.disk.commit, default.disk.commit)),
         processor=replace(default.processor, **given),
         clock=ClockSettings(table.clock.offset, table.clock.drift_ppm),
     )
 
 
-def _delay(value: int | DelayTable | None, default: Delay) -> Delay:
+def _build_delay(value: int | DelayTable | None, default: Delay) -> Delay:
     if value is None:
         return default
     if isinstance(value, int):
-        return Constant(value)
+        return ConstantDelay(value)
     if value.median is not None:
-        return Lognormal(value.median, value.sigma or 0.0)
+        return LognormalDelay(value.median, value.sigma or 0.0)
     if value.floor is not None:
-        return Exponential(value.floor, value.mean or 0)
-    return Uniform(value.low or 0, value.high or 0)
+        return ExponentialDelay(value.floor, value.mean or 0)
+    return UniformDelay(value.low or 0, value.high or 0)
 
 
-def cautions(document: Document, leader: Promises) -> Iterator[str]:
-    """Yield warnings about settings that may affect the result more than the designs do.
+def fairness_warnings(document: Document, leader: Promises) -> Iterator[str]:
+    """Yield warnings about settings that would distort the comparison, such as too few clients.
 
     ``leader`` holds the guarantees of the leader side.
     """
-    needed, clients = clients_needed(document), len(clients_of(document))
+    needed, clients = required_client_count(document), len(client_names(document))
     if needed is not None and clients < needed:
         assert document.workload.arrival is not None
         rate = document.workload.arrival.rate or 0
@@ -427,7 +456,7 @@ def cautions(document: Document, leader: Promises) -> Iterator[str]:
             f"{clients} client{'s' * (clients > 1)} can sustain {rate:g}/s only while latency is "
             f"below {answer}. Omit workload.clients to get {needed} clients."
         )
-    election, trip_ns = leader.election, farthest_ns(document)
+    election, trip_ns = leader.election, longest_node_round_trip_ns(document)
     if document.run.side is Family.LEADERLESS:
         return
     if election is not None and election.timeout_min_ns < ELECTION_ROUND_TRIPS * trip_ns:

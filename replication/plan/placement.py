@@ -4,9 +4,9 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from replication.plan.fault_kinds import FaultKind
-from replication.plan.parts import nodes_of
+from replication.plan.parts import member_names
 from replication.plan.problems import Path, Problems
-from replication.plan.regions import places
+from replication.plan.regions import assign_regions
 from replication.plan.schema import Document
 from replication.plan.validation import read_document
 from replication.promises import LOCAL_QUORUM
@@ -15,7 +15,7 @@ from replication.protocol import Family
 _MEMBERSHIP_CHANGES = (FaultKind.JOIN, FaultKind.LEAVE, FaultKind.REPLACE)
 
 
-def places_per_region(tables: dict[str, Any]) -> bool:
+def uses_per_region_placement(tables: dict[str, Any]) -> bool:
     """Return whether the tables of a valid scenario ask for per-region placement."""
     document = read_document(tables, Problems(""))
     return LOCAL_QUORUM in document.workload.consistency.leaderless.values() or any(
@@ -23,7 +23,7 @@ def places_per_region(tables: dict[str, Any]) -> bool:
     )
 
 
-def with_placement(
+def add_region_placement_settings(
     document: Document,
     family: Family,
     table: Mapping[str, Any],
@@ -33,8 +33,9 @@ def with_placement(
 ) -> Mapping[str, Any]:
     """Return the settings ``table`` with ``per_region`` and ``region_members`` filled in.
 
-    LOCAL_QUORUM implies ``per_region``. ``names`` are the settings that the backend has; one
-    without ``per_region`` is left alone, since it refuses the level.
+    They are filled in if the table sets ``per_region`` or the workload uses LOCAL_QUORUM. ``names``
+    are the settings that the backend has. If ``per_region`` is not among them, the table is
+    returned unchanged, because such a backend rejects LOCAL_QUORUM.
     """
     levels = getattr(document.workload.consistency, family.value)
     local = [kind for kind, level in levels.items() if level == LOCAL_QUORUM]
@@ -58,7 +59,9 @@ def with_placement(
             reason = f'is not supported with per-region placement (per_region, "{LOCAL_QUORUM}")'
             problems.add(("fault", index, "kind"), f'"{fault.kind}" {reason}')
     members: dict[str, list[str]] = {}
-    for node, region in places(document.cluster.regions, nodes_of(document), {}).items():
+    for node, region in assign_regions(
+        document.cluster.regions, member_names(document), {}
+    ).items():
         members.setdefault(region, []).append(node)
     groups = ", ".join(" ".join(nodes) for nodes in members.values())
     return {"region_members": groups, **table, "per_region": True}

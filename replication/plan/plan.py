@@ -5,6 +5,7 @@ from dataclasses import asdict, dataclass, field, replace
 from random import Random
 from typing import Any
 
+from replication.compat import with_old_keywords, with_old_members
 from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.hardware import SimulationSettings
@@ -18,13 +19,14 @@ from replication.plan.model import (
     PlannedOperation,
     Timing,
 )
-from replication.plan.regions import RoundTrips, distances, places
-from replication.plan.workload import ClosedArrival, DrawnWorkload, Workload, stream
+from replication.plan.regions import RoundTrips, assign_regions, region_delay_rules
+from replication.plan.workload import ClosedArrival, GeneratedWorkload, Workload, named_rng
 from replication.protocol import Family, NodeId
 
 FORMAT = 1
 
 
+@with_old_members
 @dataclass(frozen=True, slots=True)
 class Plan:
     """The workload and faults for both clusters. Equal scenarios and seeds give equal plans."""
@@ -62,10 +64,11 @@ class Plan:
     preload: bool = False  # every key is written before the load starts
     omitted_faults: tuple[PlannedFault, ...] | None = None  # None: this is not a control run
 
-    def on_real_nodes(self) -> "Plan":
-        """Return the plan for real processes, whose CPU speed a scenario cannot set.
+    def for_real_processes(self) -> "Plan":
+        """Return this plan, adapted to run on real processes instead of in a simulation.
 
-        If the scenario sets one, its expectations on metrics are dropped and a caveat is added.
+        Only a simulation can set the CPU speed of nodes. If the scenario sets it, the expectations
+        on metrics are dropped and a caveat is added.
         """
         if self.room.processor.request_ns == SimulationSettings().processor.request_ns:
             return self
@@ -85,9 +88,9 @@ class Plan:
         return isinstance(getattr(self.workload, "arrival", None), ClosedArrival)
 
     def reads_before_writes(self, family: Family) -> bool:
-        """Return whether every write of a side is the second half of a read-modify-write."""
+        """Return whether the clients of the side ``family`` read a key before every write to it."""
         workload = self.workload
-        updates = type(workload) is DrawnWorkload and workload.reads_first
+        updates = type(workload) is GeneratedWorkload and workload.reads_before_each_write
         return updates and family not in self.updates_applied
 
     def as_control(self) -> "Plan":
@@ -98,7 +101,11 @@ class Plan:
         return replace(self, faults=(), omitted_faults=self.faults, expectations=(), moments=())
 
     def control_windows(self, family: Family) -> list[tuple[int, int, int]] | None:
-        """Return (number, start, end) of the faults that a control run omits; else None."""
+        """Return (fault number, start_ns, end_ns) for each fault that a control run omits.
+
+        A control run is the same plan without its faults. Returns None if this plan is not a
+        control run.
+        """
         if self.omitted_faults is None:
             return None
         return [
@@ -107,12 +114,16 @@ class Plan:
             if family in fault.targets and not fault.kind.is_momentary
         ]
 
-    def sides(self, asked: Sequence[str]) -> tuple[Family, ...]:
-        """Return the requested sides that this plan runs; raise ConfigError if there are none."""
-        if unknown := [name for name in asked if name not in [*Family]]:
+    @with_old_keywords
+    def sides(self, requested: Sequence[str]) -> tuple[Family, ...]:
+        """Return those ``requested`` sides ("leader", "leaderless") that this plan runs.
+
+        Raises ConfigError if a name is unknown, or if the plan runs none of them.
+        """
+        if unknown := [name for name in requested if name not in [*Family]]:
             expected = " or ".join(Family)
             raise ConfigError([f'"{name}" is not a side, expected {expected}' for name in unknown])
-        selected = tuple(family for family in map(Family, asked) if family in self.families)
+        selected = tuple(family for family in map(Family, requested) if family in self.families)
         if not selected:
             raise ConfigError([f"{self.name} runs only the {self.families[0].value} side"])
         return selected
@@ -131,18 +142,21 @@ class Plan:
         operations = self.workload.operations(
             self.seed, names.index(client_name), self.timing.duration_ns
         )
-        return operations if family is None else self.on_side(operations, family)
+        return operations if family is None else self.adapt_operations(operations, family)
 
-    def on_side(
+    def adapt_operations(
         self, operations: Iterator[PlannedOperation], family: Family
     ) -> Iterator[PlannedOperation]:
-        """Yield ``operations`` with the update method and consistency levels of a side."""
+        """Yield ``operations``, adapted to the cluster of the side ``family``.
+
+        This applies that side's update method, transaction support and consistency levels.
+        """
         if family in self.updates_applied:
-            operations = _without_reads_before(operations)
+            operations = _as_server_side_updates(operations)
         if family not in self.transacting:
-            operations = _one_by_one(operations)
+            operations = _split_transactions(operations)
         elif family in self.held_open:
-            operations = _held_open(operations)
+            operations = _mark_open_transactions(operations)
         update_kind = self.update_kinds.get(family, OperationKind.PUT)
         request_options = {
             kind: (kind, self.consistency(family, kind), self.replicas(family, kind))
@@ -163,21 +177,27 @@ class Plan:
             else:
                 yield shaped(operation)
 
-    def cuts_power(self, family: Family) -> bool:
+    def has_power_loss(self, family: Family) -> bool:
         """Return whether a side has a power loss fault, which discards unsynced writes."""
         disks = [fault.disk for fault in self.faults if family in fault.targets]
         return any(disk is not None and disk.effect is DiskEffect.LOSE_UNSYNCED for disk in disks)
 
     def keys(self) -> tuple[str, ...]:
-        """Return every key that an operation may touch: those to read back at the end."""
+        """Return every key that the workload may use. These keys are read back after the run."""
         return self.workload.key_names()
 
     def consistency(self, family: Family, kind: OperationKind) -> str | None:
-        """Return the level to ask for, lower case without prefix; None: the cluster's default."""
+        """Return the consistency level that operations of this ``kind`` request, such as "one".
+
+        Returns None if they use the cluster's default level.
+        """
         return self.levels.get(family, {}).get(kind)
 
     def replicas(self, family: Family, kind: OperationKind) -> int:
-        """Return the R of a read or the W of a write to request; 0: the cluster's default."""
+        """Return how many replicas (R or W) operations of this ``kind`` ask to wait for.
+
+        Returns 0 if they use the cluster's default.
+        """
         return self.replica_counts.get(kind, 0) if family is Family.LEADERLESS else 0
 
     @property
@@ -186,16 +206,21 @@ class Plan:
 
     @property
     def placement(self) -> dict[str, str]:
-        """The region of every node, spare and client; empty without regions."""
-        return places(self.regions, (*self.nodes, *self.spares), self.homes)
+        """The region of every node, spare and client. Empty if the plan has no regions."""
+        return assign_regions(self.regions, (*self.nodes, *self.spares), self.homes)
 
-    def distances(self) -> tuple[LinkRule, ...]:
+    def region_delay_rules(self) -> tuple[LinkRule, ...]:
         """Return the delay rules for links between regions, for nodes and clients."""
-        return distances(self.regions, (*self.nodes, *self.spares), self.homes, self.round_trips)
+        return region_delay_rules(
+            self.regions, (*self.nodes, *self.spares), self.homes, self.round_trips
+        )
 
-    def fault_random(self, fault: PlannedFault) -> Random:
-        """Return the generator that resolves the target of ``fault``, on either side."""
-        return stream(self.seed, "fault", fault.number)
+    def fault_rng(self, fault: PlannedFault) -> Random:
+        """Return the random generator for choosing the target of ``fault``.
+
+        Both clusters of a comparison get the same random sequence.
+        """
+        return named_rng(self.seed, "fault", fault.number)
 
     def to_json(self, versions: Mapping[str, str] | None = None) -> dict[str, Any]:
         """Return the contents of plan.json, from which ``load.read_plan`` rebuilds an equal plan.
@@ -213,17 +238,17 @@ class Plan:
         }
 
 
-def _one_by_one(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
-    """Yield the parts of each transaction as operations of their own."""
+def _split_transactions(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
+    """Yield ``operations`` with each multi-key transaction split into separate operations."""
     for operation in operations:
         if operation.also:
             yield replace(operation, also=())
-            yield from (part for part in operation.also if not part.only_checks)
+            yield from (part for part in operation.also if not part.is_precondition)
         else:
             yield operation
 
 
-def _held_open(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
+def _mark_open_transactions(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
     """Set ``stays_open`` on the reads and the writes of each read-write transaction.
 
     Read-only and write-only transactions need not stay open.
@@ -240,7 +265,7 @@ def _held_open(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperat
         yield previous
 
 
-def _without_reads_before(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
+def _as_server_side_updates(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
     """Replace each read followed by an update with one server-side update, due at the same time."""
     read: PlannedOperation | None = None
     for operation in operations:

@@ -9,40 +9,45 @@ from typing import TypeAlias
 
 from replication.history import OperationKind
 from replication.plan.model import PlannedOperation, Update
-from replication.plan.pairs import Pairs
-from replication.plan.transfers import Transfers, together
-from replication.plan.workload import DrawnWorkload, Workload, WorkloadKind
+from replication.plan.pairs import KeyPairWorkload
+from replication.plan.transfers import TransferWorkload, combine_operations
+from replication.plan.workload import GeneratedWorkload, Workload, WorkloadKind
 
-KEYS_MAX = 10_000
-BYTES_MAX = 100_000_000  # of all preloaded values
+PRELOAD_KEYS_MAX = 10_000
+PRELOAD_BYTES_MAX = 100_000_000  # of all preloaded values
 
 KeyGroup: TypeAlias = tuple[str, ...]  # keys that one transaction must write
 
 
 def key_groups(workload: Workload) -> list[KeyGroup]:
-    """Return all keys of the workload. An order and its items form one group."""
+    """Return the workload's keys, in groups that must be preloaded by one transaction each.
+
+    In the orders workload, an order and its items form a group. In all other workloads, each key is
+    a group of its own.
+    """
     keys = workload.key_names()
     size = 2 if workload.kind == WorkloadKind.ORDERS else 1
     return [keys[first : first + size] for first in range(0, len(keys), size)]
 
 
-def group_operations(
+def preload_operations(
     workload: Workload, client: str, sequences: Iterator[int], keys: KeyGroup, *, retry: bool
 ) -> Iterator[PlannedOperation]:
-    """Yield the operations with which ``client`` writes ``keys``, numbered from ``sequences``.
+    """Yield the operations with which ``client`` writes the initial values of ``keys``.
 
-    A ``retry`` reads first, so that it replaces an earlier attempt instead of becoming its sibling.
+    ``sequences`` supplies their sequence numbers. With ``retry`` the client reads the keys first,
+    so that its write replaces an earlier attempt instead of becoming a sibling.
     """
-    update = workload.update if isinstance(workload, DrawnWorkload) else None
+    update = workload.update if isinstance(workload, GeneratedWorkload) else None
     if update is Update.SHIFT:
         update = Update.REPLACE  # every doctor starts on call
     reads = [(key, next(sequences)) for key in keys if retry or update is not None]
     writes = [(key, next(sequences)) for key in keys]
     transaction = None
-    if isinstance(workload, Transfers | Pairs):
+    if isinstance(workload, TransferWorkload | KeyPairWorkload):
         transaction = f"{client}:{(reads or writes)[0][1]}"
     if reads:
-        yield together(
+        yield combine_operations(
             [
                 PlannedOperation(
                     client, sequence, None, OperationKind.GET, key, transaction=transaction
@@ -50,7 +55,7 @@ def group_operations(
                 for key, sequence in reads
             ]
         )
-    yield together(
+    yield combine_operations(
         [
             PlannedOperation(
                 client,
@@ -69,10 +74,10 @@ def group_operations(
 
 def _initial_value(workload: Workload, client: str, sequence: int) -> str:
     name = f"{client}-{sequence}"
-    if isinstance(workload, Transfers):
+    if isinstance(workload, TransferWorkload):
         return f"0 {name}"  # the change of the opening balance
     if workload.kind == WorkloadKind.ON_CALL:
         return f"on {name}"
-    if isinstance(workload, DrawnWorkload) and not isinstance(workload, Pairs):
+    if isinstance(workload, GeneratedWorkload) and not isinstance(workload, KeyPairWorkload):
         return workload.written_value(client, sequence)
     return name

@@ -17,8 +17,8 @@ _SECTIONS = (
 )
 
 
-def path_text(path: Path) -> str:
-    """Return a path as messages show it: "fault[2].at"."""
+def format_path(path: Path) -> str:
+    """Format a path for an error message, such as "fault[2].at". List indexes start at 1."""
     text = ""
     for part in path:
         if isinstance(part, int):
@@ -28,22 +28,22 @@ def path_text(path: Path) -> str:
     return text
 
 
-_WORDS = re.compile(r"[-_. ]")  # separators between the words of a name
-NAMED_MAX = 10  # most keys that a message lists when none resembles the unknown key
+_WORD_SEPARATOR = re.compile(r"[-_. ]")  # separators between the words of a name
+SUGGESTED_KEYS_MAX = 10  # most keys that a message lists when none resembles the unknown key
 
 
 class Problems:
-    """The errors found so far, each with its path in the file.
+    """Collects the validation errors of a scenario file, each with its path in the file.
 
-    A check that depends on several values first tests whether they are ``sound``: a value that
+    A check that depends on several values first tests whether they are ``is_valid``: a value that
     already has an error was replaced by its default, and would only cause a follow-on error.
     """
 
     def __init__(self, source: str) -> None:
         self.source = source
         self._table: Path = ()  # paths are relative to this table
-        self._found: list[tuple[Path, str]] = []
-        self._unsound: list[Path] = []
+        self._errors: list[tuple[Path, str]] = []
+        self._invalid_paths: list[Path] = []
 
     def at(self, *table: str | int) -> "Problems":
         """Return a view of the same errors with paths relative to ``table``."""
@@ -52,94 +52,104 @@ class Problems:
         return view
 
     @property
-    def top(self) -> "Problems":
+    def at_root(self) -> "Problems":
         """A view of the same errors with paths relative to the top of the file."""
         view = copy(self)
         view._table = ()
         return view
 
-    def _whole(self, path: Path | str | int) -> Path:
+    def _absolute_path(self, path: Path | str | int) -> Path:
         return (*self._table, *(path if isinstance(path, tuple) else (path,)))
 
-    def add(self, path: Path | str | int, words: str) -> None:
+    def add(self, path: Path | str | int, message: str) -> None:
         """Report an error for the value at ``path``."""
-        place = path_text(self._whole(path))
-        self.add_sentence(path, f"{place}: {words}" if place else words)
+        place = format_path(self._absolute_path(path))
+        self.add_full_message(path, f"{place}: {message}" if place else message)
 
-    def missing(self, path: Path | str, expected: str = "") -> None:
-        """Report a missing value, unless it was dropped because of another error."""
-        if self.sound(path):
+    def add_missing(self, path: Path | str, expected: str = "") -> None:
+        """Report that the value at ``path`` is missing, unless that path already has an error."""
+        if self.is_valid(path):
             self.add(path, f"missing, expected {expected}" if expected else "missing")
 
-    def add_sentence(self, path: Path | str | int, sentence: str) -> None:
+    def add_full_message(self, path: Path | str | int, sentence: str) -> None:
         """Report an error whose message already names the location."""
-        self._found.append((self._whole(path), sentence))
-        self.excuse(path)
+        self._errors.append((self._absolute_path(path), sentence))
+        self.mark_invalid(path)
 
-    def excuse(self, path: Path | str | int) -> None:
+    def mark_invalid(self, path: Path | str | int) -> None:
         """Mark the value at ``path`` as invalid without a message: another error explains it."""
-        self._unsound.append(self._whole(path))
+        self._invalid_paths.append(self._absolute_path(path))
 
-    def sound(self, *paths: Path | str) -> bool:
-        """Return whether these values, their parts and their parents are free of errors."""
+    def is_valid(self, *paths: Path | str) -> bool:
+        """Return whether no error was reported at, inside or above any of these ``paths``.
+
+        Without arguments, the current table is tested.
+        """
         return not any(
             path[: len(bad)] == bad or bad[: len(path)] == path
-            for path in map(self._whole, paths or ((),))
-            for bad in self._unsound
+            for path in map(self._absolute_path, paths or ((),))
+            for bad in self._invalid_paths
         )
 
     def lines(self) -> list[str]:
         """Return the error messages in the order of the sections of a scenario file."""
-        ordered = sorted(self._found, key=lambda problem: _position(problem[0]))
+        ordered = sorted(self._errors, key=lambda problem: _sort_key(problem[0]))
         return [f"{self.source}: {line}" for line in dict.fromkeys(line for _, line in ordered)]
 
     def raise_if_any(self) -> None:
         """Raise a ConfigError with all errors, if there are any."""
-        if self._found:
+        if self._errors:
             raise ConfigError(self.lines())
 
 
-def _position(path: Path) -> tuple[int, int]:
+def _sort_key(path: Path) -> tuple[int, int]:
     if not path or path[0] not in _SECTIONS:
         return len(_SECTIONS), 0
     index = path[1] if len(path) > 1 and isinstance(path[1], int) else 0
     return _SECTIONS.index(str(path[0])), index
 
 
-def one_of(words: Iterable[object]) -> str:
-    """Return alternatives as a sentence lists them: ``"a", "b" or "c"``."""
-    quoted = [f'"{word}"' for word in words]
+def format_alternatives(choices: Iterable[object]) -> str:
+    """Format ``choices`` as a quoted list for a message: ``"a", "b" or "c"``."""
+    quoted = [f'"{word}"' for word in choices]
     if len(quoted) < 2:
         return "".join(quoted)
     return f"{', '.join(quoted[:-1])} or {quoted[-1]}"
 
 
-def closest(word: str, known: Iterable[str]) -> str | None:
-    """Return the known name that resembles ``word`` or contains it as a word, if any."""
+def closest_name(word: str, known: Iterable[str]) -> str | None:
+    """Return the ``known`` name that is most similar to ``word``, for a spelling suggestion.
+
+    If no name is similar, returns the first one that contains ``word`` as a whole word, or None.
+    """
     names = list(known)
     similar = get_close_matches(word, names, n=1)
     return next(
-        iter([*similar, *(name for name in names if word.lower() in _WORDS.split(name))]), None
+        iter([*similar, *(name for name in names if word.lower() in _WORD_SEPARATOR.split(name))]),
+        None,
     )
 
 
-def unknown_key(key: str, known: Sequence[str]) -> str:
-    """Return the error message for a key that a table does not have."""
-    meant = closest(key, known)
+def unknown_key_error(key: str, known: Sequence[str]) -> str:
+    """Return the error message for an unknown ``key``, with a suggestion from ``known``."""
+    meant = closest_name(key, known)
     if meant is not None:
         return f'unknown key; did you mean "{meant}"?'
-    if len(known) > NAMED_MAX:
-        return "unknown key; replication settings lists them all"
-    return f"unknown key, expected {one_of(known)}" if known else "unknown key"
+    if len(known) > SUGGESTED_KEYS_MAX:
+        return "unknown key; run `replication settings` to list all keys"
+    return f"unknown key, expected {format_alternatives(known)}" if known else "unknown key"
 
 
-def key_called(name: str, keys: Iterable[str]) -> str | None:
-    """Return the path that ends in ``name``, the shortest if there are several."""
+def find_key_path(name: str, keys: Iterable[str]) -> str | None:
+    """Return the dotted path among ``keys`` whose last part is ``name``, or None.
+
+    If several paths match, the least deeply nested one is returned.
+    """
     matches = [key for key in keys if key.rpartition(".")[2] == name]
     return min(matches, key=lambda key: key.count("."), default=None)
 
 
-def hint_at(word: str, known: Iterable[str]) -> str:
-    """Return "; did you mean ...?" when ``word`` resembles something known, else nothing."""
-    meant = closest(word, known)
+def did_you_mean(word: str, known: Iterable[str]) -> str:
+    """Return a "; did you mean ...?" hint if ``word`` resembles a ``known`` name, or else ""."""
+    meant = closest_name(word, known)
     return f'; did you mean "{meant}"?' if meant else ""

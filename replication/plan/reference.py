@@ -14,8 +14,8 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 from pydantic import BeforeValidator, create_model
 from pydantic.fields import FieldInfo
 
-from replication.plan.schema import Duration, ScenarioDocument, Section, entry
-from replication.plan.units import fraction, percentile, toml_value
+from replication.plan.schema import Duration, ScenarioDocument, Section, schema_field
+from replication.plan.units import parse_fraction, parse_percentile, toml_value
 from replication.protocol import Backend, Settings
 
 WIDTH = 99
@@ -23,30 +23,30 @@ ASSIGNMENT_WIDTH_MAX = 44  # of the ``key = value`` column, left of the descript
 
 
 @dataclass(frozen=True, slots=True)
-class Key:
+class ReferenceKey:
     name: str
     value: Any  # the default, or an example
-    is_set: bool  # whether ``value`` is the default
-    meaning: str
+    is_default: bool  # whether ``value`` is the default
+    description: str
 
     @property
     def assignment(self) -> str:
         """The key and its value as a line of TOML."""
-        return f"{'' if self.is_set else '# '}{self.name} = {toml_value(self.value)}"
+        return f"{'' if self.is_default else '# '}{self.name} = {toml_value(self.value)}"
 
 
 @dataclass(frozen=True, slots=True)
-class Table:
+class ReferenceTable:
     path: str  # "workload.arrival"; empty for the top level
-    meaning: str
-    keys: tuple[Key, ...]
+    description: str
+    keys: tuple[ReferenceKey, ...]
     is_list: bool = False
 
     def lines(self) -> Iterator[str]:
         """Yield the table as lines of TOML, with each key's description as a comment."""
         heading = f"[[{self.path}]]" if self.is_list else f"[{self.path}]"
-        rows = [(heading, self.meaning)] if self.path else []
-        rows += [(key.assignment, key.meaning) for key in self.keys]
+        rows = [(heading, self.description)] if self.path else []
+        rows += [(key.assignment, key.description) for key in self.keys]
         column = max(len(left) for left, _ in rows if len(left) <= ASSIGNMENT_WIDTH_MAX)
         for left, meaning in rows:
             width = max(column, len(left))
@@ -55,87 +55,102 @@ class Table:
             yield from (f"{'':{width}}  #   {line}" for line in more)
 
 
-def all_tables(backends: Iterable[Backend]) -> list[Table]:
-    """Return the tables of a scenario file, and the settings of each backend."""
+def all_reference_tables(backends: Iterable[Backend]) -> list[ReferenceTable]:
+    """Return the reference for all tables of a scenario file, including backend settings."""
     ordered = sorted(backends, key=lambda backend: (backend.family, backend.name))
-    return [*scenario_tables(), *map(backend_table, ordered)]
+    return [*scenario_reference_tables(), *map(backend_reference_table, ordered)]
 
 
-def scenario_tables() -> list[Table]:
-    """Return the tables of a scenario file without the settings of backends."""
-    return list(_tables(ScenarioDocument, "", is_list=False))
+def scenario_reference_tables() -> list[ReferenceTable]:
+    """Return the reference for all tables of a scenario file, excluding backend settings."""
+    return list(_reference_tables(ScenarioDocument, "", is_list=False))
 
 
 @cache
 def scenario_keys() -> tuple[str, ...]:
-    """Return the path of every key of a scenario file in order: "run.seed", "fault[1].at"."""
+    """Return the paths of all keys that a scenario can have, such as "run.seed"."""
     return tuple(
         f"{table.path}{'[1]' if table.is_list else ''}.{key.name}".removeprefix(".")
-        for table in scenario_tables()
+        for table in scenario_reference_tables()
         for key in table.keys
     )
 
 
-def _tables(model: type[Section], path: str, *, is_list: bool) -> Iterator[Table]:
-    keys: list[Key] = []
-    inner: list[Table] = []
+def _reference_tables(
+    model: type[Section], path: str, *, is_list: bool
+) -> Iterator[ReferenceTable]:
+    keys: list[ReferenceKey] = []
+    inner: list[ReferenceTable] = []
     defaults = model.model_construct().model_dump(mode="json", by_alias=True, warnings=False)
-    for name, key in keys_of(model).items():
-        table = table_in(key.annotation)
+    for name, key in schema_fields(model).items():
+        table = nested_section_type(key.annotation)
         if table is not None and not key.examples:
             below = f"{path}.{name}" if path else name
-            inner += _tables(table, below, is_list=get_origin(key.annotation) is list)
+            inner += _reference_tables(table, below, is_list=get_origin(key.annotation) is list)
             continue
         value = key.examples[0] if key.examples else defaults[name]
-        if value != {}:  # the settings of backends: see ``backend_table``
-            meaning = _with_choices(key.description or "", key.annotation)
-            keys.append(Key(name, value, not key.examples, meaning))
+        if value != {}:  # the settings of backends: see ``backend_reference_table``
+            meaning = _append_choices(key.description or "", key.annotation)
+            keys.append(ReferenceKey(name, value, not key.examples, meaning))
     if keys:
         description = (model.__doc__ or "").partition("\n")[0].partition(": ")[2]
-        yield Table(path, description.rstrip(".").replace("``", ""), tuple(keys), is_list)
+        yield ReferenceTable(path, description.rstrip(".").replace("``", ""), tuple(keys), is_list)
     yield from inner
 
 
-def keys_of(model: type[Section]) -> dict[str, FieldInfo]:
-    """Return the keys of a table by their names in a file."""
+def schema_fields(model: type[Section]) -> dict[str, FieldInfo]:
+    """Return the fields of a schema class, keyed by the names that a scenario file uses."""
     return {field.alias or name: field for name, field in model.model_fields.items()}
 
 
-def table_in(annotation: Any) -> type[Section] | None:
+def nested_section_type(annotation: Any) -> type[Section] | None:
     """Return the ``Section`` type in a key's annotation, at any depth; None if there is none."""
     if isinstance(annotation, type) and issubclass(annotation, Section):
         return annotation
-    return next(filter(None, map(table_in, get_args(annotation))), None)
+    return next(filter(None, map(nested_section_type, get_args(annotation))), None)
 
 
-def backend_table(backend: Backend) -> Table:
-    """Return the settings of a backend; for a model, only its documented or fitted presets."""
+def backend_reference_table(backend: Backend) -> ReferenceTable:
+    """Return the reference table that documents the settings of a backend.
+
+    For a model of a real database, the table lists only the settings that the model presets. Each
+    is marked as documented or as fitted.
+    """
     model, keys = backend.model, setting_keys(backend.settings_type)
     if model is None:
-        return Table(f"{backend.family}.{backend.name}", backend.title, keys)
+        return ReferenceTable(f"{backend.family}.{backend.name}", backend.title, keys)
     source = dict.fromkeys(model.fitted, "fitted") | dict.fromkeys(model.documented, "documented")
     preset = tuple(
-        Key(key.name, model.presets[key.name], True, f"{key.meaning} ({source[key.name]})")
+        ReferenceKey(
+            key.name, model.presets[key.name], True, f"{key.description} ({source[key.name]})"
+        )
         for key in keys
         if key.name in model.presets
     )
-    return Table(f'{backend.family}."{backend.name}"', backend.title, preset)
+    return ReferenceTable(f'{backend.family}."{backend.name}"', backend.title, preset)
 
 
-def setting_keys(kind: type[Settings]) -> tuple[Key, ...]:
-    return next((table.keys for table in _tables(settings_table(kind), "", is_list=False)), ())
+def setting_keys(kind: type[Settings]) -> tuple[ReferenceKey, ...]:
+    return next(
+        (table.keys for table in _reference_tables(settings_schema(kind), "", is_list=False)), ()
+    )
 
 
-_PERCENTAGE_PARSERS = {"fraction": fraction, "percentile": percentile}  # by unit of a setting
+_PERCENTAGE_PARSERS = {
+    "fraction": parse_fraction,
+    "percentile": parse_percentile,
+}  # by unit of a setting
 
 
 @cache
-def settings_table(kind: type[Settings]) -> type[Section]:
+def settings_schema(kind: type[Settings]) -> type[Section]:
     defaults, hints = kind(), get_type_hints(kind)
     keys: dict[str, Any] = {}
     for setting in fields(kind):
         default = getattr(defaults, setting.name)
-        value = entry(default, setting.metadata.get("meaning", ""), setting.metadata.get("example"))
+        value = schema_field(
+            default, setting.metadata.get("meaning", ""), setting.metadata.get("example")
+        )
         is_duration = setting.name.endswith("_ns")
         hint = Duration | None if is_duration else hints[setting.name]
         if unit := setting.metadata.get("unit"):
@@ -144,46 +159,46 @@ def settings_table(kind: type[Settings]) -> type[Section]:
     return create_model(kind.__name__, __base__=Section, **keys)
 
 
-def _with_choices(meaning: str, hint: Any) -> str:
+def _append_choices(meaning: str, hint: Any) -> str:
     """Return ``meaning`` followed by the allowed values, unless it already names them all."""
-    choices = list(_choices(hint))
+    choices = list(_allowed_values(hint))
     if all(choice in meaning for choice in choices):
         return meaning
     return f"{meaning} ({', '.join(choices)})"
 
 
-def _choices(hint: Any) -> Iterator[str]:
+def _allowed_values(hint: Any) -> Iterator[str]:
     if isinstance(hint, type) and issubclass(hint, Enum):
         yield from (str(member.value) for member in hint)
     elif get_origin(hint) is Literal:
         yield from map(str, get_args(hint))
     else:
         for argument in get_args(hint):
-            yield from _choices(argument)
+            yield from _allowed_values(argument)
 
 
-_POSITION = re.compile(r"\[[0-9]+\]")
+_LIST_INDEX = re.compile(r"\[[0-9]+\]")
 
 
-def part_of(tables: Sequence[Table], part: str) -> list[Table]:
+def select_tables(tables: Sequence[ReferenceTable], part: str) -> list[ReferenceTable]:
     """Return the tables whose path equals or ends in ``part``, and their subtables.
 
     If there are none, ``part`` is taken as a key: return the tables that have it, reduced to that
     key. It may be a path as shown in error messages: "fault[2].at", "workload.mix.get".
     """
-    part = _POSITION.sub("", part)
+    part = _LIST_INDEX.sub("", part)
     named = [table.path for table in tables if f".{table.path}".endswith(f".{part}")]
     matches = [
         table for table in tables if any(f"{table.path}.".startswith(f"{name}.") for name in named)
     ]
     return matches or [
-        Table(table.path, table.meaning, (key,), table.is_list)
+        ReferenceTable(table.path, table.description, (key,), table.is_list)
         for table in tables
         for key in table.keys
-        if _is_called(f"{table.path}.{key.name}".removeprefix("."), part)
+        if _matches_key_path(f"{table.path}.{key.name}".removeprefix("."), part)
     ]
 
 
-def _is_called(key: str, part: str) -> bool:
+def _matches_key_path(key: str, part: str) -> bool:
     """Return whether ``part`` is the path of ``key``, a suffix of it, or a path into its value."""
     return f".{key}".endswith(f".{part}") or part.startswith(f"{key}.")

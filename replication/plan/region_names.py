@@ -7,10 +7,10 @@ All other mentions are rewritten to that spelling before the scenario is validat
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations
 
-from replication.plan.faults import Role, parse_target
-from replication.plan.parts import clients_of, nodes_of, spares_of
-from replication.plan.problems import closest
-from replication.plan.regions import CALLED, region_called, round_trips
+from replication.plan.faults import TargetRole, parse_target
+from replication.plan.parts import client_names, member_names, spare_names
+from replication.plan.problems import closest_name
+from replication.plan.regions import REGION_ALIASES, find_region, merge_round_trips
 from replication.plan.schema import ClusterSection, FaultTable, ScenarioDocument, TargetTable
 
 
@@ -18,75 +18,84 @@ def with_resolved_regions(document: ScenarioDocument) -> ScenarioDocument:
     """Return the scenario with one spelling per region. Unknown names stay as they are."""
     if not document.cluster.regions:
         return document
-    regions = _unified(document.cluster)
-    trips = _round_trips(regions, document.cluster.round_trips)
+    regions = _unify_aliases(document.cluster)
+    trips = _complete_round_trips(regions, document.cluster.round_trips)
     cluster = document.cluster.model_copy(update={"regions": regions, "round_trips": trips})
-    endpoints = {*nodes_of(document), *spares_of(document), *clients_of(document)}
-    faults = [_resolved_fault(fault, regions, endpoints) for fault in document.fault]
+    endpoints = {*member_names(document), *spare_names(document), *client_names(document)}
+    faults = [_resolve_fault_regions(fault, regions, endpoints) for fault in document.fault]
     return document.model_copy(update={"cluster": cluster, "fault": faults})
 
 
 def closest_region(name: str, regions: Iterable[str]) -> str | None:
-    """Return the name of one of ``regions`` that ``name`` is probably a misspelling of."""
+    """Return the region name or alias that ``name`` is probably a misspelling of, or None."""
     spellings = {
         spelling.casefold(): spelling
         for region in regions
-        for spelling in (_identity(region), *CALLED.get(_identity(region), ()), region)
+        for spelling in (
+            _canonical_name(region),
+            *REGION_ALIASES.get(_canonical_name(region), ()),
+            region,
+        )
     }
-    match = closest(name.casefold(), spellings)
+    match = closest_name(name.casefold(), spellings)
     return None if match is None else spellings[match]
 
 
-def _identity(name: str) -> str:
-    """Return a key that is equal for all names of one region."""
-    return region_called(name) or name.casefold()
+def _canonical_name(name: str) -> str:
+    """Return the canonical name of a region, which is the same for all of its aliases."""
+    return find_region(name) or name.casefold()
 
 
-def _unified(cluster: ClusterSection) -> list[str]:
+def _unify_aliases(cluster: ClusterSection) -> list[str]:
     """Return ``cluster.regions`` with each alias replaced by the region's first spelling.
 
     Two names with an explicit round trip between them are different regions.
     """
-    explicit = round_trips(cluster.round_trips)
+    explicit = merge_round_trips(cluster.round_trips)
     spellings: dict[str, str] = {}
     for name in dict.fromkeys(cluster.regions):
         aliases = (
             other
             for other in spellings.values()
-            if _identity(other) == _identity(name) and (other, name) not in explicit
+            if _canonical_name(other) == _canonical_name(name) and (other, name) not in explicit
         )
         spellings[name] = next(aliases, name)
     return [spellings[name] for name in cluster.regions]
 
 
-def _round_trips(
-    regions: Sequence[str], own: Mapping[str, Mapping[str, int]]
+def _complete_round_trips(
+    regions: Sequence[str], configured: Mapping[str, Mapping[str, int]]
 ) -> dict[str, dict[str, int]]:
-    """Return the scenario's ``own`` round trips, completed for ``regions`` as they are spelled.
+    """Return the ``configured`` round-trip times, plus those known for other pairs of ``regions``.
 
-    Its entry for an alias takes precedence over the built-in table.
+    Added entries use the spelling in ``regions``. A time that is configured under an alias of a
+    region takes precedence over the built-in table.
     """
-    entries = [(one, other, ns) for one, row in own.items() for other, ns in row.items()]
+    entries = [(one, other, ns) for one, row in configured.items() for other, ns in row.items()]
     explicit = {frozenset((one, other)) for one, other, _ in entries}
-    aliased = {frozenset(pair): ns for pair, ns in round_trips({}).items()}
-    aliased |= {frozenset(map(_identity, (one, other))): ns for one, other, ns in entries}
-    trips = {one: dict(row) for one, row in own.items()}
+    aliased = {frozenset(pair): ns for pair, ns in merge_round_trips({}).items()}
+    aliased |= {frozenset(map(_canonical_name, (one, other))): ns for one, other, ns in entries}
+    trips = {one: dict(row) for one, row in configured.items()}
     for pair in combinations(dict.fromkeys(regions), 2):
-        trip_ns = aliased.get(frozenset(map(_identity, pair)))
+        trip_ns = aliased.get(frozenset(map(_canonical_name, pair)))
         if trip_ns is not None and frozenset(pair) not in explicit:
             trips.setdefault(pair[0], {})[pair[1]] = trip_ns
     return trips
 
 
-def _resolved_fault(fault: FaultTable, regions: Sequence[str], endpoints: set[str]) -> FaultTable:
+def _resolve_fault_regions(
+    fault: FaultTable, regions: Sequence[str], endpoints: set[str]
+) -> FaultTable:
     def spelled(name: str) -> str:
         if name in endpoints or name in regions:
             return name
-        return next((region for region in regions if _identity(region) == _identity(name)), name)
+        return next(
+            (region for region in regions if _canonical_name(region) == _canonical_name(name)), name
+        )
 
     def expression(text: str) -> str:
         target = parse_target(text)
-        return ",".join(map(spelled, target.arguments)) if target.role is Role.NAMED else text
+        return ",".join(map(spelled, target.arguments)) if target.role is TargetRole.NAMED else text
 
     changes: dict[str, object] = {}
     if isinstance(fault.target, TargetTable):

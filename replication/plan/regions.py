@@ -3,7 +3,7 @@
 Medians between regions of Microsoft Azure over the 30 days to 2 July 2026, the two directions
 averaged. Source: "Azure network round-trip latency statistics" (learn.microsoft.com/azure/
 networking/azure-network-latency; CC BY 4.0). Other providers are in or near the same cities and
-use similar routes. A scenario can give its own values in ``round_trips``.
+use similar routes. A scenario can give its own values in ``cluster.round_trips``.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -13,7 +13,7 @@ from typing import TypeAlias
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId
 
-SOURCE = "medians that Microsoft measured between Azure regions in June 2026"
+ROUND_TRIP_SOURCE = "medians that Microsoft measured between Azure regions in June 2026"
 
 # Round trips in milliseconds from each region to those listed above it. One way takes half.
 ROUND_TRIP_MS: dict[str, tuple[int, ...]] = {
@@ -33,7 +33,7 @@ ROUND_TRIP_MS: dict[str, tuple[int, ...]] = {
 }
 
 # Aliases of each region: the city, then its names at Amazon, Google and Microsoft.
-CALLED: dict[str, tuple[str, ...]] = {
+REGION_ALIASES: dict[str, tuple[str, ...]] = {
     "us-east": ("Virginia", "us-east-1", "us-east4", "eastus"),
     "us-west": ("Oregon", "us-west-2", "us-west1", "westus2"),
     "eu-west": ("Ireland", "eu-west-1", "northeurope", "Dublin"),
@@ -50,39 +50,39 @@ CALLED: dict[str, tuple[str, ...]] = {
 }
 
 
-def regions() -> list[str]:
+def builtin_regions() -> list[str]:
     """Return the built-in regions, sorted."""
     return sorted(ROUND_TRIP_MS)
 
 
-def region_called(name: str) -> str | None:
+def find_region(name: str) -> str | None:
     """Return the built-in region with this name or alias; None if there is none."""
-    wanted = _plain(name)
-    for region, names in CALLED.items():
-        if wanted in map(_plain, (region, *names)):
+    wanted = _normalize_name(name)
+    for region, names in REGION_ALIASES.items():
+        if wanted in map(_normalize_name, (region, *names)):
             return region
     return None
 
 
-def _plain(name: str) -> str:
+def _normalize_name(name: str) -> str:
     return "".join(char for char in name.casefold() if char.isalnum())
 
 
 # Most round trips per operation: one from client to node and two between nodes, since a leader
 # confirms a read with a round of messages, which may have to wait for the round in progress.
-ROUND_TRIPS = 3
+ROUND_TRIPS_PER_OPERATION_MAX = 3
 
 RoundTrips: TypeAlias = Mapping[tuple[str, str], int]  # nanoseconds, by pair of regions
 
 
-def round_trips(own: Mapping[str, Mapping[str, int]]) -> RoundTrips:
-    """Return the built-in round trips merged with a scenario's ``own``, which take precedence."""
+def merge_round_trips(configured: Mapping[str, Mapping[str, int]]) -> RoundTrips:
+    """Return the built-in round trips, overridden by a scenario's ``configured`` ones."""
     built_in = {
         (one, other): ms * 1_000_000
         for one, row in ROUND_TRIP_MS.items()
         for other, ms in zip(ROUND_TRIP_MS, row, strict=False)
     }
-    given = {(one, other): ns for one, others in own.items() for other, ns in others.items()}
+    given = {(one, other): ns for one, others in configured.items() for other, ns in others.items()}
     return _in_both_directions(built_in) | _in_both_directions(given)
 
 
@@ -90,20 +90,26 @@ def _in_both_directions(trips: RoundTrips) -> dict[tuple[str, str], int]:
     return {**trips, **{(other, one): ns for (one, other), ns in trips.items()}}
 
 
-def unknown_pairs(named: Sequence[str], known: RoundTrips) -> Iterator[tuple[str, str]]:
-    """Return the pairs of different regions between which no round trip is known."""
+def region_pairs_without_round_trip(
+    named: Sequence[str], known: RoundTrips
+) -> Iterator[tuple[str, str]]:
+    """Return the pairs of regions in ``named`` that have no round-trip time in ``known``."""
     return (pair for pair in combinations(dict.fromkeys(named), 2) if pair not in known)
 
 
 def longest_round_trip_ns(named: Sequence[str], known: RoundTrips) -> int:
-    """Return the longest round trip between two of the regions, ignoring unknown pairs."""
+    """Return the longest ``known`` round-trip time between any two regions in ``named``."""
     return max((known.get(pair, 0) for pair in combinations(dict.fromkeys(named), 2)), default=0)
 
 
-def places(
+def assign_regions(
     named: Sequence[str], nodes: Sequence[NodeId], clients: Mapping[str, NodeId]
 ) -> dict[str, str]:
-    """Return the region of every node (assigned round-robin) and client (that of its home node)."""
+    """Return a mapping from each node and client to its region.
+
+    The regions in ``named`` are assigned to the nodes round-robin. A client is in the region of its
+    home node.
+    """
     if not named:
         return {}
     node_regions = {node: named[number % len(named)] for number, node in enumerate(nodes)}
@@ -111,7 +117,7 @@ def places(
 
 
 def is_region(name: str, placement: Mapping[str, str]) -> bool:
-    """Return whether ``name`` is a region in ``placement``, the result of ``places``.
+    """Return whether ``name`` is a region in ``placement``, the result of ``assign_regions``.
 
     A node or client takes precedence over a region of the same name.
     """
@@ -131,11 +137,11 @@ def expand_regions(
     return tuple(dict.fromkeys(expanded))
 
 
-def distances(
+def region_delay_rules(
     named: Sequence[str], nodes: Sequence[NodeId], clients: Mapping[str, NodeId], known: RoundTrips
 ) -> tuple[LinkRule, ...]:
-    """Return a rule for every link between regions, which delays by half the round trip."""
-    region = places(named, nodes, clients)
+    """Return a delay rule for every link between regions. The delay is half the round trip."""
+    region = assign_regions(named, nodes, clients)
     return tuple(
         LinkRule(one, other, delay_ns=known[region[one], region[other]] // 2)
         for one, other in permutations(region, 2)

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 from replication.backends.registry import load_backend
 from replication.plan import parts
-from replication.plan.check import check_room, check_run, check_workload
+from replication.plan.check import check_round_trips, check_run, check_workload
 from replication.plan.check_faults import check_faults
 from replication.plan.expectations import read_expectations
 from replication.plan.metrics import unit_ns
@@ -16,17 +16,20 @@ from replication.plan.model import Timing
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems
 from replication.plan.region_names import with_resolved_regions
-from replication.plan.regions import round_trips
+from replication.plan.regions import merge_round_trips
 from replication.plan.schema import SEED_MAX, FaultTable, ScenarioDocument, Section
-from replication.plan.settings import Chosen, FindBackend, read_backends
-from replication.plan.unused_settings import SettingPath, warnings
+from replication.plan.settings import FindBackend, SelectedBackend, read_backends
+from replication.plan.unused_settings import SettingPath, unused_setting_warnings
 from replication.plan.validation import read_document
 from replication.protocol import Family
 
 
 @dataclass(frozen=True, slots=True)
 class Scenario:
-    """A validated scenario. ``plan`` has the scenario's own seed; see ``make_plan``."""
+    """A validated scenario, with the plan compiled for the seed in its file.
+
+    Use ``make_plan`` to get the plan for another seed.
+    """
 
     name: str
     plan: Plan
@@ -38,8 +41,8 @@ class Scenario:
 
     @property
     def warnings(self) -> list[str]:
-        """One sentence for each group of settings that has no effect."""
-        return warnings(self.unused)
+        """The warnings about settings that have no effect, one sentence per table and reason."""
+        return unused_setting_warnings(self.unused)
 
     @property
     def title(self) -> str:
@@ -81,7 +84,7 @@ def read_scenario(
     problems = Problems(source)
     document = with_resolved_regions(read_document(raw, problems))
     check_run(document, problems)
-    check_room(document, problems)
+    check_round_trips(document, problems)
     backends = read_backends(document, problems, find)
     check_workload(document, problems, backends)
     check_faults(document, problems)
@@ -95,11 +98,11 @@ def read_scenario(
     problems.raise_if_any()
     leader = backends[Family.LEADER]
     promises = {family: backends[family].promises for family in Family}
-    transacting = parts.transacting(document, promises)
+    transacting = parts.transactional_families(document, promises)
     held_open = tuple(family for family in transacting if promises[family].open_transactions)
-    times = factor(leader, document.fault)
+    times = failover_slowdown_factor(leader, document.fault)
     if times > 1:
-        document = stretched(document, times)
+        document = slow_down_scenario(document, times)
     if times > 1 and leader.backend.engine is not None:
         # The scenario's bounds on durations assume a faster failover.
         expectations = tuple(
@@ -115,34 +118,34 @@ def read_scenario(
         title=document.title,
         question=document.question,
         seed=run.seed,
-        nodes=parts.nodes_of(document),
-        clients=parts.clients(document),
-        faults=parts.faults(document),
+        nodes=parts.member_names(document),
+        clients=parts.build_clients(document),
+        faults=parts.build_faults(document),
         timing=Timing(run.warmup, run.duration, run.settle, run.operation_timeout),
         sync=document.cluster.sync,
         backends={family: backends[family].choice for family in Family},
         expectations=expectations,
-        workload=parts.workload(document),
+        workload=parts.build_workload(document),
         preload=document.workload.preload,
         scenario=deepcopy(dict(raw)),
         levels={family: getattr(document.workload.consistency, family) for family in Family},
         replica_counts=document.workload.replicas,
         update_kinds=parts.update_kinds(document, held_open),
-        updates_applied=parts.updates_applied(document),
+        updates_applied=parts.server_side_update_families(document),
         transacting=transacting,
         held_open=held_open,
-        spares=parts.spares_of(document),
+        spares=parts.spare_names(document),
         regions=tuple(document.cluster.regions),
-        round_trips=round_trips(document.cluster.round_trips),
+        round_trips=merge_round_trips(document.cluster.round_trips),
         families=tuple(Family) if run.side is None else (run.side,),
         answer=document.answer,
-        remark=remark(leader, times),
+        remark=failover_caveat(leader, times),
         measures=tuple(document.measures),
         moments=tuple(
             sorted((moment.at, moment.say, moment.ask, moment.show) for moment in document.moment)
         ),
-        room=parts.room(document.simulation),
-        cautions=tuple(parts.cautions(document, leader.promises)),
+        room=parts.build_simulation_settings(document.simulation),
+        cautions=tuple(parts.fairness_warnings(document, leader.promises)),
     )
     if run.control:
         plan = plan.as_control()
@@ -155,13 +158,13 @@ def read_scenario(
 # the same, as do client timeouts, delays and clocks, so a simulation takes hardly any longer.
 SECOND_NS = 1_000_000_000
 FAILOVER_NS = 2_500_000_000  # the failover time that scenarios allow
-PAUSE_NS = 10_000_000  # between two operations of a client in a closed loop, at least
+THINK_TIME_NS_MIN = 10_000_000  # between two operations of a client in a closed loop, at least
 _Section = TypeVar("_Section", bound=Section)
 
 
-def factor(leader: Chosen, faults: Sequence[FaultTable]) -> int:
-    """Return the factor by which the scenario must be stretched for a failover to complete."""
-    needed_ns = replaced_ns(leader)
+def failover_slowdown_factor(leader: SelectedBackend, faults: Sequence[FaultTable]) -> int:
+    """Return the factor by which to lengthen a scenario so that a slow failover can complete."""
+    needed_ns = longest_failover_ns(leader)
     if leader.backend.model is not None:
         return max(1, ceil(needed_ns / FAILOVER_NS))
     # A real database does not fail over at all if its leader returns before ``needed_ns``.
@@ -171,22 +174,28 @@ def factor(leader: Chosen, faults: Sequence[FaultTable]) -> int:
     )
 
 
-def replaced_ns(leader: Chosen) -> int:
-    """Return the longest failover time of a real or modelled database; 0 if not applicable."""
+def longest_failover_ns(leader: SelectedBackend) -> int:
+    """Return the longest time that a failover of a real or modelled database may take.
+
+    Returns 0 for any other backend, and for a model without elections.
+    """
     if leader.backend.engine is not None:
-        return int(leader.backend.engine.replaced_ns(leader.choice.settings))
+        return int(leader.backend.engine.failover_time_ns(leader.choice.settings))
     election = leader.promises.election
     return 0 if leader.backend.model is None or election is None else election.failover_ns
 
 
-def remark(leader: Chosen, times: int) -> str:
-    """Return a caveat to show with the results, or an empty string."""
+def failover_caveat(leader: SelectedBackend, times: int) -> str:
+    """Return a note for the report if the system's failover is slow or manual, or else "".
+
+    ``times`` is the factor by which the scenario was lengthened to allow for the failover.
+    """
     election, model = leader.promises.election, leader.backend.model
     if times > 1:
-        known = f" (the real system: {model.outage_words})" if model and model.outage else ""
+        known = f" (the real system: {model.outage_description})" if model and model.outage else ""
         return (
             f"Load and faults last {times} times as long as in the scenario, since a failover of "
-            f"this system takes up to {replaced_ns(leader) / SECOND_NS:g} s{known}."
+            f"this system takes up to {longest_failover_ns(leader) / SECOND_NS:g} s{known}."
         )
     if election is not None and election.manual:
         return (
@@ -196,26 +205,32 @@ def remark(leader: Chosen, times: int) -> str:
     return ""
 
 
-def stretched(document: ScenarioDocument, times: int) -> ScenarioDocument:
-    """Return the scenario stretched by the factor ``times``, with as many operations."""
+def slow_down_scenario(document: ScenarioDocument, times: int) -> ScenarioDocument:
+    """Return the scenario slowed down by the factor ``times``.
+
+    The workload and the faults last longer and the rate is lower, so the number of operations stays
+    the same.
+    """
     workload = document.workload
     arrival = workload.arrival
     if arrival is not None and arrival.rate is not None:
         arrival = arrival.model_copy(update={"rate": arrival.rate / times})
     elif arrival is not None:
-        think_ns = max(arrival.think or 0, PAUSE_NS) * times
+        think_ns = max(arrival.think or 0, THINK_TIME_NS_MIN) * times
         arrival = arrival.model_copy(update={"think": think_ns})
-    operations = [_longer(operation, times, "at") for operation in workload.operation]
+    operations = [_scale_durations(operation, times, "at") for operation in workload.operation]
     changed = {
-        "run": _longer(document.run, times, "duration", "warmup"),
+        "run": _scale_durations(document.run, times, "duration", "warmup"),
         "workload": workload.model_copy(update={"arrival": arrival, "operation": operations}),
-        "fault": [_longer(fault, times, "at", "for_", "until") for fault in document.fault],
-        "moment": [_longer(moment, times, "at") for moment in document.moment],
+        "fault": [
+            _scale_durations(fault, times, "at", "for_", "until") for fault in document.fault
+        ],
+        "moment": [_scale_durations(moment, times, "at") for moment in document.moment],
     }
     return document.model_copy(update=changed)
 
 
-def _longer(section: _Section, times: int, *names: str) -> _Section:
+def _scale_durations(section: _Section, times: int, *names: str) -> _Section:
     spans = {name: getattr(section, name) for name in names}
     longer = {name: ns * times for name, ns in spans.items() if ns is not None}
     return section.model_copy(update=longer)

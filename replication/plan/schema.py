@@ -20,16 +20,16 @@ from pydantic import (
 from replication.history import OperationKind
 from replication.plan.model import Direction, DiskEffect, FaultKind, PartitionShape, Route
 from replication.plan.units import (
-    bandwidth_bytes_per_s,
-    duration_ns,
     duration_text,
-    fraction,
-    rate_per_s,
+    format_for_message,
+    parse_bandwidth,
+    parse_duration_ns,
+    parse_fraction,
+    parse_rate,
+    parse_signed_duration_ns,
     rate_text,
-    shown,
-    signed_duration_ns,
 )
-from replication.plan.workload import Pick, Spacing, WorkloadKind
+from replication.plan.workload import KeyDistribution, Spacing, WorkloadKind
 from replication.protocol import VALUE_BYTES_MAX, Family
 
 NODES_MAX = 1000  # in a simulation
@@ -40,89 +40,110 @@ CLIENTS_MAX = 10_000  # one request in flight each: enough for 3,000/s between t
 KEYS_MAX = 100_000
 SEED_MAX = 2**63 - 1
 
-Duration: TypeAlias = Annotated[int, BeforeValidator(duration_ns), PlainSerializer(duration_text)]
-SignedDuration: TypeAlias = Annotated[int, BeforeValidator(signed_duration_ns)]
-Rate: TypeAlias = Annotated[float, BeforeValidator(rate_per_s), PlainSerializer(rate_text)]
-Bandwidth: TypeAlias = Annotated[int, BeforeValidator(bandwidth_bytes_per_s)]
-Share: TypeAlias = Annotated[float, Field(ge=0, le=1), BeforeValidator(fraction)]
-Word: TypeAlias = Annotated[str, Field(min_length=1)]
+Duration: TypeAlias = Annotated[
+    int, BeforeValidator(parse_duration_ns), PlainSerializer(duration_text)
+]
+SignedDuration: TypeAlias = Annotated[int, BeforeValidator(parse_signed_duration_ns)]
+Rate: TypeAlias = Annotated[float, BeforeValidator(parse_rate), PlainSerializer(rate_text)]
+Bandwidth: TypeAlias = Annotated[int, BeforeValidator(parse_bandwidth)]
+Fraction: TypeAlias = Annotated[float, Field(ge=0, le=1), BeforeValidator(parse_fraction)]
+NonEmptyText: TypeAlias = Annotated[str, Field(min_length=1)]
 
 
-def form_of(value: object) -> str:
+def value_type_name(value: object) -> str:
     """Return the type of a value as error messages name it, such as "text"."""
     forms: dict[type, str] = {str: "text", list: "a list", dict: "a table"}
     return forms.get(type(value), "a number")
 
 
-by_form = Discriminator(form_of)  # validates only the union member of the value's type
+by_value_type = Discriminator(
+    value_type_name
+)  # validates only the union member of the value's type
 
 
-def _placement(value: object) -> object:
+def _validate_placement(value: object) -> object:
     if value != "spread":
         raise ValueError(
-            f'{shown(value)} is unknown, expected "spread" or a list of nodes such as ["n1", "n3"]'
+            f"{format_for_message(value)} is unknown, "
+            'expected "spread" or a list of nodes such as ["n1", "n3"]'
         )
     return value
 
 
 class Section(BaseModel):
-    """One table of the file, read as JSON: values keep their type, unknown keys are refused."""
+    """Base class for the tables of a scenario file.
+
+    Validation is strict: values are not converted between types, and unknown keys are rejected.
+    """
 
     model_config = ConfigDict(strict=True, extra="forbid", frozen=True, validate_by_alias=True)
 
 
-def entry(default: Any, meaning: str, example: Any = None, **limits: Any) -> Any:
-    """Return the field for a key; give ``example`` if the default is not informative."""
+def schema_field(default: Any, description: str, example: Any = None, **limits: Any) -> Any:
+    """Return the pydantic field for one key of a scenario file.
+
+    If ``example`` is given, the reference shows it instead of the default.
+    """
     examples = None if example is None else [example]
-    return Field(default=default, description=meaning, examples=examples, **limits)
+    return Field(default=default, description=description, examples=examples, **limits)
 
 
 class RunSection(Section):
     """``[run]``: phase durations and other options of the run."""
 
-    duration: Duration = entry(10_000_000_000, "length of the load, warm-up included")
-    warmup: Duration = entry(1_000_000_000, "first part of the load, not measured")
-    settle: Duration = entry(
+    duration: Duration = schema_field(10_000_000_000, "length of the load, warm-up included")
+    warmup: Duration = schema_field(1_000_000_000, "first part of the load, not measured")
+    settle: Duration = schema_field(
         5_000_000_000, "longest wait for the replicas to converge after the load"
     )
-    operation_timeout: Duration = entry(
+    operation_timeout: Duration = schema_field(
         1_000_000_000, "client timeout per operation, retries included"
     )
-    seed: int = entry(1, "seed of all random choices", ge=0, le=SEED_MAX)
-    side: Family | None = entry(None, "run only this side", "leader")
-    control: bool = entry(False, "a control run: inject no fault, and measure the same windows")
+    seed: int = schema_field(1, "seed of all random choices", ge=0, le=SEED_MAX)
+    side: Family | None = schema_field(None, "run only this side", "leader")
+    control: bool = schema_field(
+        False, "a control run: inject no fault, and measure the same windows"
+    )
 
 
 class ClusterSection(Section):
     """``[cluster]``: the clusters of both sides."""
 
-    nodes: int = entry(5, "number of nodes on each side: n1, n2 ...", ge=1, le=NODES_MAX)
-    spares: int = entry(0, 'spare nodes for "join" and "replace" faults', ge=0, le=SPARES_MAX)
-    regions: list[Word] = entry(
+    nodes: int = schema_field(5, "number of nodes on each side: n1, n2 ...", ge=1, le=NODES_MAX)
+    spares: int = schema_field(
+        0, 'spare nodes for "join" and "replace" faults', ge=0, le=SPARES_MAX
+    )
+    regions: list[NonEmptyText] = schema_field(
         [],
         "regions or cities, assigned to the nodes round-robin; a client is in its node's region",
         ["us-east", "Frankfurt"],
     )
-    round_trips: dict[str, dict[str, Duration]] = entry(
+    round_trips: dict[str, dict[str, Duration]] = schema_field(
         {}, "round-trip times between custom regions", {"paris": {"tokyo": "220ms"}}
     )
-    sync: Literal["always", "off"] = entry(
+    sync: Literal["always", "off"] = schema_field(
         "always", "whether writes are synced to disk before they are acknowledged"
     )
-    leader: Word = entry("raft", "system on the leader side: a backend name, or module:attribute")
-    leaderless: Word = entry("dynamo", "system on the leaderless side")
+    leader: NonEmptyText = schema_field(
+        "raft", "system on the leader side: a backend name, or module:attribute"
+    )
+    leaderless: NonEmptyText = schema_field("dynamo", "system on the leaderless side")
 
 
 class KeysTable(Section):
     """``workload.keys``: number and distribution of keys."""
 
-    count: int = entry(100, "number of keys", ge=1, le=KEYS_MAX)
-    pick: Pick = entry(Pick.UNIFORM, "distribution of operations over keys")
-    theta: float | None = entry(
+    count: int = schema_field(100, "number of keys", ge=1, le=KEYS_MAX)
+    pick: KeyDistribution = schema_field(
+        KeyDistribution.UNIFORM, "distribution of operations over keys"
+    )
+    theta: float | None = schema_field(
         None, "zipfian, latest: the k-th key has weight 1 / k**theta", 0.99, ge=0, le=10
     )
-    hot_keys: Share | None = entry(None, "hotspot: fraction of the keys that are hot", 0.2)
-    hot_operations: Share | None = entry(
+    hot_keys: Fraction | None = schema_field(
+        None, "hotspot: fraction of the keys that are hot", 0.2
+    )
+    hot_operations: Fraction | None = schema_field(
         None, "hotspot: fraction of the operations on hot keys", 0.8
     )
 
@@ -130,33 +151,33 @@ class KeysTable(Section):
 class ArrivalTable(Section):
     """``workload.arrival``: when operations start."""
 
-    kind: Literal["open", "closed"] | None = entry(
+    kind: Literal["open", "closed"] | None = schema_field(
         None, "open: at a fixed rate; closed: after the client's previous operation", "open"
     )
-    rate: Rate | None = entry(None, "open: total rate of all clients", "400/s")
-    spacing: Spacing | None = entry(
+    rate: Rate | None = schema_field(None, "open: total rate of all clients", "400/s")
+    spacing: Spacing | None = schema_field(
         None, "open: distribution of the gaps between operations", "poisson"
     )
-    think: Duration | None = entry(
+    think: Duration | None = schema_field(
         None, "pause between two operations; open: between a read and its write", "10ms"
     )
 
 
-def level_spelling(value: object) -> object:
+def normalize_level_name(value: object) -> object:
     """Return the canonical spelling of a level: "local-quorum" for "LOCAL_QUORUM"."""
     return value.lower().replace("_", "-") if isinstance(value, str) else value
 
 
-Level: TypeAlias = Annotated[str, BeforeValidator(level_spelling)]
+Level: TypeAlias = Annotated[str, BeforeValidator(normalize_level_name)]
 
 
-class LevelsTable(Section):
+class ConsistencyLevelsTable(Section):
     """``workload.consistency``: consistency levels of requests."""
 
-    leader: dict[str, Level] = entry(
+    leader: dict[str, Level] = schema_field(
         {}, "leader side: level for each kind of operation", {"get": "lease"}
     )
-    leaderless: dict[str, Level] = entry(
+    leaderless: dict[str, Level] = schema_field(
         {}, "leaderless side: level for each kind", {"get": "one", "put": "quorum"}
     )
 
@@ -164,22 +185,22 @@ class LevelsTable(Section):
 class OperationTable(Section):
     """``[[workload.operation]]``: one operation of kind = "explicit"."""
 
-    client: Word | None = entry(None, "client that sends it", "c1")
-    at: Duration | None = entry(
+    client: NonEmptyText | None = schema_field(None, "client that sends it", "c1")
+    at: Duration | None = schema_field(
         None, "start time; default: after the client's previous operation", "1s"
     )
-    kind: OperationKind | None = entry(None, "kind of operation", "put")
-    key: Word | None = entry(None, "key to read or write", "k1")
-    value: str | None = entry(None, "value to write", "v1")
-    expected: str | None = entry(
+    kind: OperationKind | None = schema_field(None, "kind of operation", "put")
+    key: NonEmptyText | None = schema_field(None, "key to read or write", "k1")
+    value: str | None = schema_field(None, "value to write", "v1")
+    expected: str | None = schema_field(
         None, "compare-and-set: the expected value; default: no value", "v0"
     )
-    transaction: Word | None = entry(
+    transaction: NonEmptyText | None = schema_field(
         None, "transaction name; its reads are sent as one request, and so are its writes", "t1"
     )
 
 
-UpdateWay: TypeAlias = Literal["put", "compare-and-set", "type"]
+UpdateMethod: TypeAlias = Literal["put", "compare-and-set", "type"]
 
 
 class UpdateTable(Section):
@@ -188,19 +209,19 @@ class UpdateTable(Section):
     ``type``: the store's native counter or set, which is updated without a read.
     """
 
-    leader: UpdateWay = entry(
+    leader: UpdateMethod = schema_field(
         "compare-and-set", "leader side: kind of write; type uses the store's native counter or set"
     )
-    leaderless: UpdateWay = entry("put", "leaderless side: kind of write")
+    leaderless: UpdateMethod = schema_field("put", "leaderless side: kind of write")
 
 
 class WorkloadSection(Section):
     """``[workload]``: the clients and their operations."""
 
-    kind: WorkloadKind = entry(
+    kind: WorkloadKind = schema_field(
         WorkloadKind.REGISTER, "data type, transactional workload or YCSB workload"
     )
-    clients: int | None = entry(
+    clients: int | None = schema_field(
         None,
         "number of clients, each with one operation at a time; default: enough for the rate",
         10,
@@ -208,35 +229,41 @@ class WorkloadSection(Section):
         le=CLIENTS_MAX,
     )
     placement: Annotated[
-        Annotated[str, BeforeValidator(_placement), Tag("text")]
-        | Annotated[list[Word], Tag("a list")],
-        by_form,
-    ] = entry(
+        Annotated[str, BeforeValidator(_validate_placement), Tag("text")]
+        | Annotated[list[NonEmptyText], Tag("a list")],
+        by_value_type,
+    ] = schema_field(
         "spread",
         'home nodes of the clients, assigned round-robin: spread, or a list like ["n1", "n3"]',
     )
-    route: Route = entry(Route.FOLLOW, "how a client chooses the node for a request")
-    mix: dict[str, Share] | None = entry(
+    route: Route = schema_field(Route.FOLLOW, "how a client chooses the node for a request")
+    mix: dict[str, Fraction] | None = schema_field(
         None, "fraction of each kind of operation; must sum to 1", {"get": 0.5, "put": 0.5}
     )
     keys: KeysTable = KeysTable()
     arrival: ArrivalTable | None = None
-    value_bytes: int = entry(64, "size of a written value", ge=0, le=VALUE_BYTES_MAX)
-    preload: bool = entry(False, "write every key before the load starts; at most 10,000 keys")
-    context: bool = entry(True, "a write carries the causal context of its client's last read")
-    read_before_write: bool = entry(
+    value_bytes: int = schema_field(64, "size of a written value", ge=0, le=VALUE_BYTES_MAX)
+    preload: bool = schema_field(
+        False, "write every key before the load starts; at most 10,000 keys"
+    )
+    context: bool = schema_field(
+        True, "a write carries the causal context of its client's last read"
+    )
+    read_before_write: bool = schema_field(
         False, "register: read a key before each write, so that only concurrent writes conflict"
     )
-    retries: int = entry(0, "leader side: retries of a write with unknown outcome", ge=0, le=100)
+    retries: int = schema_field(
+        0, "leader side: retries of a write with unknown outcome", ge=0, le=100
+    )
     update: UpdateTable = UpdateTable()
-    consistency: LevelsTable = LevelsTable()
-    replicas: dict[str, int] = entry(
+    consistency: ConsistencyLevelsTable = ConsistencyLevelsTable()
+    replicas: dict[str, int] = schema_field(
         {}, "leaderless side: R and W of each request", {"get": 1, "put": 3}
     )
-    atomic: bool = entry(
+    atomic: bool = schema_field(
         True, "transfers, orders, on-call, posts: use transactions if the system has them"
     )
-    check: Literal["all", "written"] = entry(
+    check: Literal["all", "written"] = schema_field(
         "all", "on-call: at commit, validate all keys read or only the written key"
     )
     operation: list[OperationTable] = []
@@ -249,8 +276,10 @@ class MomentTable(Section):
     say: str = Field(
         min_length=1, description="explanation, in one or two sentences", examples=["Look at n3."]
     )
-    ask: str = entry("", "a question, shown before the explanation", "Which clients will wait?")
-    show: str = entry(
+    ask: str = schema_field(
+        "", "a question, shown before the explanation", "Which clients will wait?"
+    )
+    show: str = schema_field(
         "", "what the nodes display, starting at the previous moment: a key, or log", "log"
     )
 
@@ -258,74 +287,80 @@ class MomentTable(Section):
 class TargetTable(Section):
     """``fault.target`` with a separate target for each side."""
 
-    leader: Word | None = None
-    leaderless: Word | None = None
+    leader: NonEmptyText | None = None
+    leaderless: NonEmptyText | None = None
 
 
 class FaultTable(Section):
     """``[[fault]]``: a fault to inject, with its timing and target."""
 
-    kind: FaultKind | None = entry(None, "kind of fault", "kill")
-    at: Duration | None = entry(None, "start time, counted from the start of the load", "2s")
-    for_: Duration | None = entry(None, "duration", "3s", alias="for")
-    until: Duration | None = entry(
+    kind: FaultKind | None = schema_field(None, "kind of fault", "kill")
+    at: Duration | None = schema_field(None, "start time, counted from the start of the load", "2s")
+    for_: Duration | None = schema_field(None, "duration", "3s", alias="for")
+    until: Duration | None = schema_field(
         None, "end time, instead of for; default: the end of the load", "5s"
     )
-    side: Family | None = entry(None, "inject it only on this side", "leader")
+    side: Family | None = schema_field(None, "inject it only on this side", "leader")
     target: (
         Annotated[
-            Annotated[Word, Tag("text")]
-            | Annotated[list[Word], Tag("a list"), Field(min_length=1)]
+            Annotated[NonEmptyText, Tag("text")]
+            | Annotated[list[NonEmptyText], Tag("a list"), Field(min_length=1)]
             | Annotated[TargetTable, Tag("a table")],
-            by_form,
+            by_value_type,
         ]
         | None
-    ) = entry(
+    ) = schema_field(
         None,
         'nodes such as "n1" or ["n1", "n2"], regions, leader, follower, random, all, '
         "minority-with-leader, first-replica-of:KEY, coordinator-of:KEY; "
         'or one per side: { leader = "n1", leaderless = "n2" }',
         "leader",
     )
-    shape: PartitionShape | None = entry(None, "partition: how the nodes are divided", "halves")
-    sides: list[list[Word]] | None = entry(
+    shape: PartitionShape | None = schema_field(
+        None, "partition: how the nodes are divided", "halves"
+    )
+    sides: list[list[NonEmptyText]] | None = schema_field(
         None, "partition: explicit groups, as lists of nodes or regions", [["n1", "n2"]]
     )
-    direction: Direction | None = entry(
+    direction: Direction | None = schema_field(
         None, "one-way: which messages of the target are dropped", "inbound"
     )
-    delay: Duration | None = entry(
+    delay: Duration | None = schema_field(
         None,
         "delay: added to each message; disk: added to each sync; stutter: length of each pause",
         "50ms",
     )
-    jitter: Duration | None = entry(
+    jitter: Duration | None = schema_field(
         None, "delay, jitter: maximum random extra delay per message", "20ms"
     )
-    loss: Share | None = entry(None, "loss: fraction of messages that are lost", 0.05)
-    duplicate: Share | None = entry(None, "duplicate: fraction of messages that arrive twice", 0.05)
-    reorder: Share | None = entry(None, "reorder: fraction of messages that are held back", 0.05)
-    hold: Duration | None = entry(
+    loss: Fraction | None = schema_field(None, "loss: fraction of messages that are lost", 0.05)
+    duplicate: Fraction | None = schema_field(
+        None, "duplicate: fraction of messages that arrive twice", 0.05
+    )
+    reorder: Fraction | None = schema_field(
+        None, "reorder: fraction of messages that are held back", 0.05
+    )
+    hold: Duration | None = schema_field(
         None, "duplicate, reorder: maximum delay of these messages", "5ms"
     )
-    bandwidth: Bandwidth | None = entry(None, "bandwidth: limit of each link", "64KB/s")
-    offset: SignedDuration | None = entry(None, "clock: offset of the wall clock", "-500ms")
-    drift_ppm: int | None = entry(
+    bandwidth: Bandwidth | None = schema_field(None, "bandwidth: limit of each link", "64KB/s")
+    offset: SignedDuration | None = schema_field(None, "clock: offset of the wall clock", "-500ms")
+    drift_ppm: int | None = schema_field(
         None,
         "clock: drift in parts per million; negative is slow",
         -200,
         ge=-DRIFT_PPM_MAX,
         le=DRIFT_PPM_MAX,
     )
-    strobe: Duration | None = entry(
+    strobe: Duration | None = schema_field(
         None, "clock: switch the offset on and off at this interval", "1s"
     )
-    effect: DiskEffect | None = entry(None, "disk: kind of disk fault", "slow")
-    torn: bool = entry(False, "disk, lose-unsynced: leave a torn (partial) write")
+    effect: DiskEffect | None = schema_field(None, "disk: kind of disk fault", "slow")
+    torn: bool = schema_field(False, "disk, lose-unsynced: leave a torn (partial) write")
 
 
 for _kind in FaultKind:
-    if _unknown := [key for key in _kind.form.keys if key not in FaultTable.model_fields]:
+    if _unknown := [key for key in _kind.spec.keys if key not in FaultTable.model_fields]:
         raise NotImplementedError(
             f'fault kind "{_kind}" declares the key "{_unknown[0]}", which is not a field of '
             "FaultTable in replication/plan/schema.py; see docs/extend.md"
@@ -333,7 +368,7 @@ for _kind in FaultKind:
 
 
 Bound: TypeAlias = Annotated[
-    Annotated[str, Tag("text")] | Annotated[float, Tag("a number")], by_form
+    Annotated[str, Tag("text")] | Annotated[float, Tag("a number")], by_value_type
 ]
 
 
@@ -343,10 +378,10 @@ class VariantTable(Section):
     name: Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9-]*$")] = Field(
         description="lowercase letters, digits and -", examples=["one-replica"]
     )
-    set: list[Word] = Field(
+    set: list[NonEmptyText] = Field(
         min_length=1, description="overrides, in the syntax of --set", examples=[["w=1", "r=1"]]
     )
-    apart: bool = entry(False, "run it only when it is selected by name")
+    apart: bool = schema_field(False, "run it only when it is selected by name")
 
 
 class WhenTable(Section):
@@ -360,20 +395,22 @@ class WhenTable(Section):
 class ExpectTable(Section):
     """``[[expect]]``: a condition that the run has to meet."""
 
-    side: Literal["leader", "leaderless", "both"] = entry("both", "which side has to meet it")
-    check: Word | None = entry(
+    side: Literal["leader", "leaderless", "both"] = schema_field(
+        "both", "which side has to meet it"
+    )
+    check: NonEmptyText | None = schema_field(
         None, "name of a check; replication checks lists them", "linearizability"
     )
-    verdict: Literal["valid", "violated"] | None = entry(
+    verdict: Literal["valid", "violated"] | None = schema_field(
         None, "expected verdict of the check", "valid"
     )
-    measure: Word | None = entry(
+    measure: NonEmptyText | None = schema_field(
         None, "name of a metric, instead of a check; needs a bound", "write-outage"
     )
-    below: Bound | None = entry(None, "upper bound", "4s")
-    above: Bound | None = entry(None, "lower bound", "200ms")
-    equals: Bound | None = entry(None, "exact value", 0)
-    when: WhenTable | None = entry(
+    below: Bound | None = schema_field(None, "upper bound", "4s")
+    above: Bound | None = schema_field(None, "lower bound", "200ms")
+    equals: Bound | None = schema_field(None, "exact value", 0)
+    when: WhenTable | None = schema_field(
         None, "apply it only with these settings", {"leaderless": {"dynamo": {"w": 2}}}
     )
 
@@ -381,20 +418,24 @@ class ExpectTable(Section):
 class Document(Section):
     """A whole scenario file."""
 
-    title: Word | None = entry(None, "short title of the scenario", "The leader crashes")
-    question: Word | None = entry(
+    title: NonEmptyText | None = schema_field(
+        None, "short title of the scenario", "The leader crashes"
+    )
+    question: NonEmptyText | None = schema_field(
         None, "question that the run answers", "How long are writes unavailable?"
     )
-    answer: str = entry(
+    answer: str = schema_field(
         "",
         "headline: { } is a metric, [ ] repeats for each side",
         "[{system} was unavailable for writes for {write-outage}].",
     )
-    measures: list[Word] = entry([], "metrics shown first in tables", ["write-outage", "write-p50"])
+    measures: list[NonEmptyText] = schema_field(
+        [], "metrics shown first in tables", ["write-outage", "write-p50"]
+    )
     run: RunSection = RunSection()
     cluster: ClusterSection = ClusterSection()
-    leader: dict[str, dict[str, Any]] = entry({}, "settings, by backend name")
-    leaderless: dict[str, dict[str, Any]] = entry({}, "settings, by backend name")
+    leader: dict[str, dict[str, Any]] = schema_field({}, "settings, by backend name")
+    leaderless: dict[str, dict[str, Any]] = schema_field({}, "settings, by backend name")
     workload: WorkloadSection = WorkloadSection()
     fault: list[FaultTable] = []
     expect: list[ExpectTable] = []
@@ -405,15 +446,17 @@ class Document(Section):
 class DelayTable(Section):
     """A probability distribution of a delay."""
 
-    median: Duration | None = entry(None, "median of a lognormal distribution, with sigma")
+    median: Duration | None = schema_field(None, "median of a lognormal distribution, with sigma")
     sigma: Annotated[float, Field(ge=0, le=5)] | None = None
-    floor: Duration | None = entry(None, "minimum of an exponential distribution; mean is added")
+    floor: Duration | None = schema_field(
+        None, "minimum of an exponential distribution; mean is added"
+    )
     mean: Duration | None = None
-    low: Duration | None = entry(None, "minimum of a uniform distribution, with high")
+    low: Duration | None = schema_field(None, "minimum of a uniform distribution, with high")
     high: Duration | None = None
 
     @model_validator(mode="after")
-    def _one_shape(self) -> "DelayTable":
+    def _check_distribution(self) -> "DelayTable":
         shapes = ({"median", "sigma"}, {"floor", "mean"}, {"low", "high"})
         if self.model_fields_set not in shapes:
             raise ValueError(
@@ -421,47 +464,53 @@ class DelayTable(Section):
                 "{ low, high } (uniform)"
             )
         if self.low is not None and self.high is not None and self.low > self.high:
-            raise ValueError("low is greater than high")
+            raise ValueError("the lower bound `low` is greater than the upper bound `high`")
         return self
 
 
 DelayValue: TypeAlias = Annotated[
-    Annotated[Duration, Tag("text")] | Annotated[DelayTable, Tag("a table")], by_form
+    Annotated[Duration, Tag("text")] | Annotated[DelayTable, Tag("a table")], by_value_type
 ]
 
 
 class NetworkTable(Section):
     """``simulation.network``: baseline for all messages; faults add to it."""
 
-    delay: DelayValue | None = entry(
+    delay: DelayValue | None = schema_field(
         None, "one-way delay between nodes: a duration or a distribution", "90us"
     )
-    client_delay: DelayValue | None = entry(
+    client_delay: DelayValue | None = schema_field(
         None, "one-way delay between client and node", {"median": "120us", "sigma": 0.3}
     )
-    loss: Share = entry(0.0, "fraction of messages that are lost")
-    duplicate: Share = entry(0.0, "fraction of messages that arrive twice")
-    reorder: Share = entry(0.0, "fraction of messages that later ones overtake")
-    reorder_hold: Duration = entry(5_000_000, "maximum delay of a reordered message")
-    replay: Share = entry(0.0, "fraction of recent messages redelivered to a restarted node")
-    bandwidth: int = entry(0, "bytes per second on each link; 0: no limit", ge=0)
+    loss: Fraction = schema_field(0.0, "fraction of messages that are lost")
+    duplicate: Fraction = schema_field(0.0, "fraction of messages that arrive twice")
+    reorder: Fraction = schema_field(0.0, "fraction of messages that later ones overtake")
+    reorder_hold: Duration = schema_field(5_000_000, "maximum delay of a reordered message")
+    replay: Fraction = schema_field(
+        0.0, "fraction of recent messages redelivered to a restarted node"
+    )
+    bandwidth: int = schema_field(0, "bytes per second on each link; 0: no limit", ge=0)
 
 
 class DiskTable(Section):
     """``simulation.disk``: disk latency."""
 
-    commit: DelayValue | None = entry(None, "duration of one sync, regardless of its size", "500us")
+    commit: DelayValue | None = schema_field(
+        None, "duration of one sync, regardless of its size", "500us"
+    )
 
 
 class ProcessorTable(Section):
     """``simulation.processor``: the cost of each step on a node's single thread."""
 
-    turn: Duration | None = entry(None, "CPU time per event loop iteration", "100us")
-    message: Duration | None = entry(None, "CPU time per message from a peer", "10us")
-    request: Duration | None = entry(None, "CPU time per client request", "150us")
-    start: Duration | None = entry(None, "startup time of a restarted process", "350ms")
-    start_spread: Duration | None = entry(None, "interval within which all members start", "5ms")
-    reconnect: Duration | None = entry(
+    turn: Duration | None = schema_field(None, "CPU time per event loop iteration", "100us")
+    message: Duration | None = schema_field(None, "CPU time per message from a peer", "10us")
+    request: Duration | None = schema_field(None, "CPU time per client request", "150us")
+    start: Duration | None = schema_field(None, "startup time of a restarted process", "350ms")
+    start_spread: Duration | None = schema_field(
+        None, "interval within which all members start", "5ms"
+    )
+    reconnect: Duration | None = schema_field(
         None, "time for peers to reconnect to a restarted node", "80ms"
     )
 
@@ -469,8 +518,8 @@ class ProcessorTable(Section):
 class ClockTable(Section):
     """``simulation.clock``: clock skew and drift, drawn for each node."""
 
-    offset: Duration = entry(0, "maximum offset of a wall clock")
-    drift_ppm: int = entry(0, "maximum drift in parts per million", ge=0, le=DRIFT_PPM_MAX)
+    offset: Duration = schema_field(0, "maximum offset of a wall clock")
+    drift_ppm: int = schema_field(0, "maximum drift in parts per million", ge=0, le=DRIFT_PPM_MAX)
 
 
 class SimulationTable(Section):
@@ -482,10 +531,10 @@ class SimulationTable(Section):
     clock: ClockTable = ClockTable()
 
 
-Whole: TypeAlias = Annotated[int, Field(ge=0)]
-Span: TypeAlias = Annotated[list[Whole], Field(min_length=2, max_length=2)]
-Times: TypeAlias = Annotated[list[Duration], Field(min_length=2, max_length=2)]
-Rates: TypeAlias = Annotated[list[Rate], Field(min_length=2, max_length=2)]
+NonNegativeInt: TypeAlias = Annotated[int, Field(ge=0)]
+IntRange: TypeAlias = Annotated[list[NonNegativeInt], Field(min_length=2, max_length=2)]
+DurationRange: TypeAlias = Annotated[list[Duration], Field(min_length=2, max_length=2)]
+RateRange: TypeAlias = Annotated[list[Rate], Field(min_length=2, max_length=2)]
 Choices: TypeAlias = dict[str, Annotated[list[Any], Field(min_length=1)]]
 # Kinds are drawn by index, so append new kinds at the end.
 SwarmCommonKind: TypeAlias = Literal["kill", "restart", "pause", "partition", "delay", "loss"]
@@ -507,52 +556,58 @@ class SwarmTable(Section):
     The fuzzer draws one scenario per seed from these ranges. Both bounds are inclusive.
     """
 
-    nodes: list[Annotated[int, Field(ge=1, le=PROCESSES_MAX)]] = entry(
+    nodes: list[Annotated[int, Field(ge=1, le=PROCESSES_MAX)]] = schema_field(
         [3, 5], "cluster sizes to choose from", min_length=1
     )
-    clients: Span = entry([2, 6], "number of clients")
-    keys: Span = entry([1, 4], "number of keys")
-    rate: Rates = entry([50.0, 300.0], "total rate of all clients")
-    duration: Times = entry([1_000_000_000, 3_000_000_000], "length of the load")
-    settle: Duration | None = entry(
+    clients: IntRange = schema_field([2, 6], "number of clients")
+    keys: IntRange = schema_field([1, 4], "number of keys")
+    rate: RateRange = schema_field([50.0, 300.0], "total rate of all clients")
+    duration: DurationRange = schema_field([1_000_000_000, 3_000_000_000], "length of the load")
+    settle: Duration | None = schema_field(
         None, "longest wait for convergence; default: run.settle", "10s"
     )
-    faults: Span = entry([1, 6], "number of faults; [0, 0]: use the scenario's faults")
-    fault_kinds: list[SwarmFaultKind] = entry(
+    faults: IntRange = schema_field([1, 6], "number of faults; [0, 0]: use the scenario's faults")
+    fault_kinds: list[SwarmFaultKind] = schema_field(
         [kind for kind in get_args(SwarmFaultKind) if kind not in ("wipe", "replace")],
         "kinds of faults to inject; default: all but wipe and replace",
         ["kill", "partition"],
         min_length=1,
     )
-    fault_length: Times = entry([20_000_000, 1_200_000_000], "duration of each fault")
-    one_node: bool = entry(False, "whether all faults of a seed target the same node")
-    fault_loss: Share = entry(0.5, "maximum loss rate of a loss fault")
-    fault_delay: Duration = entry(100_000_000, "maximum delay of a delay fault")
-    loss: Share = entry(0.02, "maximum fraction of all messages that are lost")
-    duplicate: Share = entry(0.02, "maximum fraction of messages that are duplicated")
-    reorder: Share = entry(0.05, "maximum fraction of messages that are reordered")
-    replay: Share = entry(0.0, "maximum fraction of messages redelivered to a restarted node")
-    clock_offset: Duration = entry(50_000_000, "maximum offset of a wall clock")
-    clock_drift_ppm: int = entry(
+    fault_length: DurationRange = schema_field(
+        [20_000_000, 1_200_000_000], "duration of each fault"
+    )
+    one_node: bool = schema_field(False, "whether all faults of a seed target the same node")
+    fault_loss: Fraction = schema_field(0.5, "maximum loss rate of a loss fault")
+    fault_delay: Duration = schema_field(100_000_000, "maximum delay of a delay fault")
+    loss: Fraction = schema_field(0.02, "maximum fraction of all messages that are lost")
+    duplicate: Fraction = schema_field(0.02, "maximum fraction of messages that are duplicated")
+    reorder: Fraction = schema_field(0.05, "maximum fraction of messages that are reordered")
+    replay: Fraction = schema_field(
+        0.0, "maximum fraction of messages redelivered to a restarted node"
+    )
+    clock_offset: Duration = schema_field(50_000_000, "maximum offset of a wall clock")
+    clock_drift_ppm: int = schema_field(
         200, "maximum clock drift in parts per million", ge=0, le=DRIFT_PPM_MAX
     )
-    clock_jump: Duration = entry(2_000_000_000, "maximum offset of a clock-jump fault")
-    slow_disk: Duration = entry(50_000_000, "maximum time that a slow-disk fault adds to a sync")
-    workload: Choices = entry(
+    clock_jump: Duration = schema_field(2_000_000_000, "maximum offset of a clock-jump fault")
+    slow_disk: Duration = schema_field(
+        50_000_000, "maximum time that a slow-disk fault adds to a sync"
+    )
+    workload: Choices = schema_field(
         {}, "values to draw from, for keys of [workload]", {"value_bytes": [64, 4096]}
     )
-    simulation: dict[str, Choices] = entry(
+    simulation: dict[str, Choices] = schema_field(
         {}, "values to draw from, for [simulation]", {"network": {"delay": ["90us", "20ms"]}}
     )
-    leader: dict[str, Choices] = entry(
+    leader: dict[str, Choices] = schema_field(
         {}, "values to draw from, for leader backends", {"raft": {"pre_vote": [True, False]}}
     )
-    leaderless: dict[str, Choices] = entry(
+    leaderless: dict[str, Choices] = schema_field(
         {}, "values to draw from, for leaderless backends", {"dynamo": {"w": [1, 2]}}
     )
 
     @model_validator(mode="after")
-    def _in_order(self) -> "SwarmTable":
+    def _check_ranges(self) -> "SwarmTable":
         for name in ("clients", "keys", "rate", "duration", "faults", "fault_length"):
             low, high = getattr(self, name)
             if low > high:
@@ -563,7 +618,7 @@ class SwarmTable(Section):
 
 
 class ScenarioDocument(Document):
-    """A whole scenario file; without ``[swarm]`` its defaults apply."""
+    """A whole scenario file, including its optional ``[simulation]`` and ``[swarm]`` tables."""
 
     simulation: SimulationTable = SimulationTable()
     swarm: SwarmTable = SwarmTable()

@@ -1,16 +1,16 @@
-"""The backends of a scenario and their settings, each checked by the backend's own type."""
+"""Loads the backends that a scenario selects, and validates their settings."""
 
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
 from typing import Any, TypeAlias
 
-from replication.backends.registry import backend_path, on_side
+from replication.backends.registry import add_side_to_program_name, backend_path
 from replication.errors import ConfigError
 from replication.plan.model import BackendChoice
-from replication.plan.placement import with_placement
-from replication.plan.problems import Path, Problems, path_text
-from replication.plan.reference import settings_table
+from replication.plan.placement import add_region_placement_settings
+from replication.plan.problems import Path, Problems, format_path
+from replication.plan.reference import settings_schema
 from replication.plan.schema import Document
 from replication.plan.validation import read_table
 from replication.promises import Promises
@@ -20,8 +20,8 @@ FindBackend: TypeAlias = Callable[[str], Backend]
 
 
 @dataclass(frozen=True, slots=True)
-class Chosen:
-    """The backend chosen for a side, with its validated settings and its guarantees."""
+class SelectedBackend:
+    """The backend selected for one cluster, with its validated settings and its guarantees."""
 
     choice: BackendChoice
     backend: Backend
@@ -30,13 +30,14 @@ class Chosen:
 
 def read_backends(
     document: Document, problems: Problems, find: FindBackend
-) -> dict[Family, Chosen]:
-    """Return the backend of each side, if it can be found.
+) -> dict[Family, SelectedBackend]:
+    """Return the selected backend of each side (leader, leaderless), with its settings.
 
-    A side that does not run is not validated: if its backend is invalid, the default backend
-    is used instead.
+    A side whose backend is unknown or invalid is omitted, and the error is added to ``problems``. A
+    side that does not run is not validated: if its backend is invalid, the default backend is used
+    instead.
     """
-    chosen: dict[Family, Chosen] = {}
+    chosen: dict[Family, SelectedBackend] = {}
     for family in Family:
         if document.run.side in (None, family):
             backend = _read_backend(document, family, problems, find)
@@ -51,42 +52,44 @@ def read_backends(
 
 def _read_backend(
     document: Document, family: Family, problems: Problems, find: FindBackend
-) -> Chosen | None:
-    """Return the backend of one side.
+) -> SelectedBackend | None:
+    """Return the backend selected for the side ``family``, or None if it is unknown or invalid.
 
-    Settings of other backends are checked too, since ``--set cluster.leader=...`` may choose these.
-    But they need not fit the number of nodes, and neither need those of a side that does not run.
+    The settings of unselected backends are validated too, since ``--set cluster.leader=...`` may
+    select them. Settings are checked against the number of nodes only for a backend that runs.
     """
-    runs = document.run.side in (None, family) and problems.sound(("cluster", "nodes"))
+    runs = document.run.side in (None, family) and problems.is_valid(("cluster", "nodes"))
     tables: dict[str, dict[str, Any]] = dict(getattr(document, family.value))
     name: str = getattr(document.cluster, family.value)
-    backend, chosen = _find(name, family, ("cluster", family.value), problems, find), None
+    backend, chosen = _find_backend(name, family, ("cluster", family.value), problems, find), None
     if backend is not None:
         path: Path = (family.value, backend.name)
         members = document.cluster.nodes if runs else None
         own: Mapping[str, Any] = tables.pop(backend.name, {})
         if runs:
             names = setting_names(backend.settings_type)
-            own = with_placement(document, family, own, names, path, problems)
+            own = add_region_placement_settings(document, family, own, names, path, problems)
         settings = read_settings(backend, own, path, members, problems)
         if settings is not None:
-            choice = BackendChoice(name, backend_path(on_side(name, family)), settings)
+            choice = BackendChoice(
+                name, backend_path(add_side_to_program_name(name, family)), settings
+            )
             promises = backend.promises(settings, document.cluster.nodes)
-            chosen = Chosen(choice, backend, promises)
+            chosen = SelectedBackend(choice, backend, promises)
     for other, table in tables.items():
-        other_backend = _find(other, family, (family.value, other), problems, find)
+        other_backend = _find_backend(other, family, (family.value, other), problems, find)
         if other_backend is not None:
             read_settings(other_backend, table, (family.value, other), None, problems)
     return chosen
 
 
-def _find(
+def _find_backend(
     name: str, family: Family, path: Path, problems: Problems, find: FindBackend
 ) -> Backend | None:
-    if not problems.sound(path):
+    if not problems.is_valid(path):
         return None
     try:
-        backend = find(on_side(name, family))
+        backend = find(add_side_to_program_name(name, family))
     except ConfigError as error:
         for problem in error.problems:
             problems.add(path, problem)
@@ -98,40 +101,44 @@ def _find(
 
 
 def setting_names(kind: type[Settings]) -> dict[str, str]:
-    """Return the fields of settings by their names in a scenario."""
+    """Map each setting's name in a scenario file to its field name in the class ``kind``."""
     return {setting.name.removesuffix("_ns"): setting.name for setting in fields(kind)}
 
 
 def read_settings(
     backend: Backend, table: Mapping[str, Any], path: Path, members: int | None, problems: Problems
 ) -> Any | None:
-    """Return the settings of a backend in ``table``; see ``read_fields``."""
+    """Parse a backend's settings from ``table``, on top of the presets of its model, if any.
+
+    If the settings are invalid, adds the errors to ``problems`` and returns None.
+    """
     presets = backend.model.presets if backend.model else {}
-    return read_fields(backend.settings_type, {**presets, **table}, path, members, problems)
+    return parse_settings(backend.settings_type, {**presets, **table}, path, members, problems)
 
 
-def read_fields(
+def parse_settings(
     kind: type[Settings],
     table: Mapping[str, Any],
     path: Path,
     members: int | None,
     problems: Problems,
 ) -> Any | None:
-    """Return the settings in ``table``; if they are wrong, report problems and return None.
+    """Parse ``table`` into an instance of the settings class ``kind``.
 
-    ``members`` is the number of nodes, None if unknown.
+    If the settings are invalid, adds the errors to ``problems`` and returns None. ``members`` is
+    the number of nodes, or None if it is unknown.
     """
-    parsed = read_table(settings_table(kind), table, problems.at(*path))
+    parsed = read_table(settings_schema(kind), table, problems.at(*path))
     settings = kind(**{name: getattr(parsed, key) for key, name in setting_names(kind).items()})
     errors = [
         error
         for error in (() if members is None else settings.problems(members))
         # An unreadable setting has its default here, so conflicts with it mean nothing.
-        if all(problems.sound((*path, word)) for word in re.findall(r"\w+", error))
+        if all(problems.is_valid((*path, word)) for word in re.findall(r"\w+", error))
     ]
     for error in errors:
         if re.split(r"\W", error)[0] in setting_names(kind):
-            problems.add_sentence(path, path_text((*path, error)))
+            problems.add_full_message(path, format_path((*path, error)))
         else:  # the error is about the backend as a whole
             problems.add(path, error)
-    return settings if problems.sound(path) else None
+    return settings if problems.is_valid(path) else None

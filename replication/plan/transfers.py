@@ -5,15 +5,15 @@ from dataclasses import dataclass, replace
 
 from replication.history import OperationKind
 from replication.plan.model import PlannedOperation, Update
-from replication.plan.workload import DrawnWorkload, dues, stream
+from replication.plan.workload import GeneratedWorkload, due_times_ns, named_rng
 
-BALANCE = 100  # opening balance of an account that has not been written yet
+OPENING_BALANCE = 100  # opening balance of an account that has not been written yet
 AMOUNT_MAX = 9
 
 
 @dataclass(frozen=True, slots=True)
-class Transfers(DrawnWorkload):
-    """Transfers, and sums of all accounts. Each is a transaction: see ``PlannedOperation.also``.
+class TransferWorkload(GeneratedWorkload):
+    """The bank workload, whose transactions transfer money or read all accounts to sum them.
 
     A transfer reads two accounts, and then writes both on condition that they have not changed.
     Accounts may be overdrawn, so that only a fault of the system changes the total.
@@ -24,19 +24,19 @@ class Transfers(DrawnWorkload):
         return "transfers"
 
     def operations(self, seed: int, client: int, duration_ns: int) -> Iterator[PlannedOperation]:
-        """See ``DrawnWorkload``."""
+        """Yield the transactions of the client with the zero-based index ``client``."""
         name, sequence = f"c{client + 1}", 0
-        draw = stream(seed, "workload", name, "what").random
+        draw = named_rng(seed, "workload", name, "what").random
         accounts = self.key_names()
         sum_fraction = dict(self.mix).get(OperationKind.GET, 0.0)
-        for due_ns in dues(self.arrival, self.clients, seed, client, duration_ns):
+        for due_ns in due_times_ns(self.arrival, self.clients, seed, client, duration_ns):
             # Every iteration makes all four draws, so its kind does not affect later ones.
             is_sum, first, second, amount = draw() < sum_fraction, draw(), draw(), draw()
             payer = int(first * len(accounts))
             payee = (payer + 1 + int(second * (len(accounts) - 1))) % len(accounts)
             chosen = accounts if is_sum else (accounts[payer], accounts[payee])
             transaction = f"{name}:{sequence + 1}"
-            yield read_together(name, sequence, due_ns, chosen)
+            yield transaction_reads(name, sequence, due_ns, chosen)
             sequence += len(chosen)
             if is_sum:
                 continue
@@ -55,16 +55,19 @@ class Transfers(DrawnWorkload):
                 for offset, (key, change) in enumerate(zip(chosen, (-moved, moved), strict=True), 1)
             ]
             sequence += len(writes)
-            yield together(writes)
+            yield combine_operations(writes)
 
 
-def read_together(
+def transaction_reads(
     client: str, sequence: int, due_ns: int | None, keys: Sequence[str]
 ) -> PlannedOperation:
-    """Return reads of ``keys`` that begin a transaction, numbered after ``sequence``."""
+    """Return one request that begins a transaction by reading all ``keys``.
+
+    The reads get consecutive sequence numbers, starting at ``sequence + 1``.
+    """
     transaction = f"{client}:{sequence + 1}"
     dues = (due_ns, *(None for _ in keys[1:]))
-    return together(
+    return combine_operations(
         [
             PlannedOperation(client, number, due, OperationKind.GET, key, transaction=transaction)
             for number, (key, due) in enumerate(zip(keys, dues, strict=True), sequence + 1)
@@ -72,23 +75,26 @@ def read_together(
     )
 
 
-def together(parts: Sequence[PlannedOperation]) -> PlannedOperation:
+def combine_operations(parts: Sequence[PlannedOperation]) -> PlannedOperation:
     """Combine ``parts`` into one request: the first part, with the others in ``also``."""
     return replace(parts[0], also=tuple(parts[1:]))
 
 
-def moved(values: Sequence[str], change: str) -> str:
+def apply_balance_change(values: Sequence[str], change: str) -> str:
     """Return the account's value after a ``change`` such as "-5 c1-7" (amount and write id).
 
     An application has to choose one of several siblings; this workload takes the first.
     """
     amount, _, name = change.partition(" ")
-    return f"{balance(values) + int(amount)} {name}"
+    return f"{account_balance(values) + int(amount)} {name}"
 
 
-def balance(values: Sequence[str]) -> int:
-    """Return an account's balance from its live values; 0 if the value is not a number."""
+def account_balance(values: Sequence[str]) -> int:
+    """Return an account's balance, given the ``values`` that were read from its key.
+
+    An account without a value has the opening balance. A value that is not a number counts as 0.
+    """
     if not values:
-        return BALANCE
+        return OPENING_BALANCE
     amount = values[0].partition(" ")[0]
     return int(amount) if amount.removeprefix("-").isdecimal() else 0

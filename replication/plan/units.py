@@ -7,7 +7,7 @@ from decimal import Decimal
 from itertools import chain
 from typing import Any
 
-NANOSECONDS = {
+NANOSECONDS_PER_UNIT = {
     "ns": 1,
     "us": 1_000,
     "ms": 1_000_000,
@@ -17,8 +17,8 @@ NANOSECONDS = {
     "d": 86_400_000_000_000,
 }
 # Accepted spellings of the units. The micro sign and the Greek mu look the same.
-_UNITS = {
-    **{unit: unit for unit in NANOSECONDS},
+_UNIT_SPELLINGS = {
+    **{unit: unit for unit in NANOSECONDS_PER_UNIT},
     **dict.fromkeys(("µs", "μs"), "us"),
     **dict.fromkeys(("millisecond", "milliseconds"), "ms"),
     **dict.fromkeys(("sec", "secs", "second", "seconds"), "s"),
@@ -30,135 +30,162 @@ _UNITS = {
 _NUMBER = r"(-?(?:[0-9]{1,3}(?:[,_][0-9]{3})+|[0-9]+)(?:\.[0-9]+)?)"
 _DURATION = re.compile(rf"{_NUMBER} ?([a-zµμ]+)")
 _RATE = re.compile(rf"{_NUMBER} ?/ ?([a-z]+)")
-_THOUSANDS = re.compile(r"[1-9][0-9]{0,2}\.[0-9]{3}")  # "1.000" is 1 or 1000, depending on locale
+_AMBIGUOUS_THOUSANDS = re.compile(
+    r"[1-9][0-9]{0,2}\.[0-9]{3}"
+)  # "1.000" is 1 or 1000, depending on locale
 _BANDWIDTH = re.compile(r"([0-9]+(?:\.[0-9]+)?) ?(B|KB|MB|GB) ?/ ?s", re.ASCII)
 _PERCENTAGE = re.compile(r"([-+]?(?:[0-9]+(?:\.[0-9]+)?|\.[0-9]+))\s*%")
-BYTES = {"B": 1, "KB": 1_000, "MB": 1_000_000, "GB": 1_000_000_000}
-BANDWIDTH_MIN = BYTES["KB"]
-BANDWIDTH_MAX = 10 * BYTES["GB"]
-DURATION_NS_MAX = 365 * NANOSECONDS["d"]
+BYTES_PER_UNIT = {"B": 1, "KB": 1_000, "MB": 1_000_000, "GB": 1_000_000_000}
+BANDWIDTH_MIN = BYTES_PER_UNIT["KB"]
+BANDWIDTH_MAX = 10 * BYTES_PER_UNIT["GB"]
+DURATION_NS_MAX = 365 * NANOSECONDS_PER_UNIT["d"]
 RATE_PER_S_MAX = 1_000_000.0
 
 
-def shown(value: object) -> str:
+def format_for_message(value: object) -> str:
     """Return a value in TOML syntax, truncated for use in a message."""
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, dict):
         return "a table"
     if isinstance(value, list):
-        text = f"[{', '.join(shown(item) for item in value)}]"
+        text = f"[{', '.join(format_for_message(item) for item in value)}]"
     else:
         text = f'"{value}"' if isinstance(value, str) else str(value)
     return text if len(text) <= 60 else text[:57] + "..."
 
 
-def _amount(number: str) -> Decimal:
+def _parse_number(number: str) -> Decimal:
     return Decimal(number.replace(",", ""))
 
 
-def duration_ns(value: object) -> int:
+def parse_duration_ns(value: object) -> int:
     """Parse "200ms", "1.5s" or "2m" to nanoseconds; raise ValueError with a hint."""
     if isinstance(value, int | float) and not isinstance(value, bool):
-        raise ValueError(f'{shown(value)} has no unit, write "{value}s" or "{value}ms"')
-    if not isinstance(value, str):
-        raise ValueError(f'{shown(value)} is not a duration, expected text such as "200ms"')
-    match = _DURATION.fullmatch(value.strip().lower())
-    if match is None or match[2] not in _UNITS:
-        units = ", ".join(NANOSECONDS)
         raise ValueError(
-            f"{shown(value)} is not a duration, "
+            f'{format_for_message(value)} has no unit, write "{value}s" or "{value}ms"'
+        )
+    if not isinstance(value, str):
+        raise ValueError(
+            f'{format_for_message(value)} is not a duration, expected text such as "200ms"'
+        )
+    match = _DURATION.fullmatch(value.strip().lower())
+    if match is None or match[2] not in _UNIT_SPELLINGS:
+        units = ", ".join(NANOSECONDS_PER_UNIT)
+        raise ValueError(
+            f"{format_for_message(value)} is not a duration, "
             f'expected a number and a unit ({units}) such as "200ms"'
         )
-    amount, unit = _amount(match[1]), _UNITS[match[2]]
+    amount, unit = _parse_number(match[1]), _UNIT_SPELLINGS[match[2]]
     if amount < 0:
-        raise ValueError(f"{shown(value)} is negative, expected 0s or more")
-    parsed_ns = amount * NANOSECONDS[unit]
+        raise ValueError(f"{format_for_message(value)} is negative, expected 0s or more")
+    parsed_ns = amount * NANOSECONDS_PER_UNIT[unit]
     if parsed_ns > DURATION_NS_MAX:
         raise ValueError(
-            f"{shown(value)} is too long, expected at most {duration_text(DURATION_NS_MAX)}"
+            f"{format_for_message(value)} is too long, expected at most "
+            f"{duration_text(DURATION_NS_MAX)}"
         )
     return int(parsed_ns)
 
 
-def signed_duration_ns(value: object) -> int:
+def parse_signed_duration_ns(value: object) -> int:
     """Parse "2s" or "-500ms" to nanoseconds; raise ValueError with a hint."""
     if isinstance(value, str) and value.strip().startswith("-"):
-        return -duration_ns(value.strip()[1:])
-    return duration_ns(value)
+        return -parse_duration_ns(value.strip()[1:])
+    return parse_duration_ns(value)
 
 
 def duration_text(duration_ns: int) -> str:
     """Return a duration as a scenario would write it, such as "2.5s" or "200ms"."""
     if duration_ns == 0:
         return "0s"
-    whole = (name for name in ("d", "h", "m") if duration_ns % NANOSECONDS[name] == 0)
-    largest = (name for name in ("s", "ms", "us", "ns") if duration_ns >= NANOSECONDS[name])
+    whole = (name for name in ("d", "h", "m") if duration_ns % NANOSECONDS_PER_UNIT[name] == 0)
+    largest = (
+        name for name in ("s", "ms", "us", "ns") if duration_ns >= NANOSECONDS_PER_UNIT[name]
+    )
     unit = next(chain(whole, largest))
-    amount = Decimal(duration_ns) / NANOSECONDS[unit]
+    amount = Decimal(duration_ns) / NANOSECONDS_PER_UNIT[unit]
     return f"{amount.normalize():f}{unit}"
 
 
-def bandwidth_bytes_per_s(value: object) -> int:
+def parse_bandwidth(value: object) -> int:
     """Parse "64KB/s" to bytes per second; raise ValueError with a hint."""
     match = _BANDWIDTH.fullmatch(value.strip()) if isinstance(value, str) else None
     if match is None:
-        raise ValueError(f'{shown(value)} is not a bandwidth, expected text such as "64KB/s"')
-    bytes_per_s = int(Decimal(match[1]) * BYTES[match[2]])
+        raise ValueError(
+            f'{format_for_message(value)} is not a bandwidth, expected text such as "64KB/s"'
+        )
+    bytes_per_s = int(Decimal(match[1]) * BYTES_PER_UNIT[match[2]])
     if not BANDWIDTH_MIN <= bytes_per_s <= BANDWIDTH_MAX:
-        raise ValueError(f'{shown(value)} is out of range, expected "1KB/s" to "10GB/s"')
+        raise ValueError(
+            f'{format_for_message(value)} is out of range, expected "1KB/s" to "10GB/s"'
+        )
     return bytes_per_s
 
 
 def bandwidth_text(bytes_per_s: int) -> str:
     """Return a bandwidth as a scenario would write it, such as "64KB/s"."""
-    unit = next((name for name in ("GB", "MB", "KB") if bytes_per_s >= BYTES[name]), "B")
-    return f"{(Decimal(bytes_per_s) / BYTES[unit]).normalize():f}{unit}/s"
+    unit = next((name for name in ("GB", "MB", "KB") if bytes_per_s >= BYTES_PER_UNIT[name]), "B")
+    return f"{(Decimal(bytes_per_s) / BYTES_PER_UNIT[unit]).normalize():f}{unit}/s"
 
 
-def rate_per_s(value: object) -> float:
+def parse_rate(value: object) -> float:
     """Parse "400/s" to operations per second; raise ValueError with a hint."""
     if isinstance(value, int | float) and not isinstance(value, bool):
-        raise ValueError(f'{shown(value)} has no unit, write "{value}/s"')
+        raise ValueError(f'{format_for_message(value)} has no unit, write "{value}/s"')
     match = _RATE.fullmatch(value.strip().lower()) if isinstance(value, str) else None
-    if match is None or _UNITS.get(match[2]) not in ("s", "m"):
-        raise ValueError(f'{shown(value)} is not a rate, expected text such as "400/s"')
-    if _THOUSANDS.fullmatch(match[1]):
+    if match is None or _UNIT_SPELLINGS.get(match[2]) not in ("s", "m"):
+        raise ValueError(
+            f'{format_for_message(value)} is not a rate, expected text such as "400/s"'
+        )
+    if _AMBIGUOUS_THOUSANDS.fullmatch(match[1]):
         one, many = f"{float(match[1]):g}/{match[2]}", f"{match[1].replace('.', '')}/{match[2]}"
-        raise ValueError(f'{shown(value)} is ambiguous, write "{one}" or "{many}"')
-    rate = float(_amount(match[1])) / (60 if _UNITS[match[2]] == "m" else 1)
+        raise ValueError(f'{format_for_message(value)} is ambiguous, write "{one}" or "{many}"')
+    rate = float(_parse_number(match[1])) / (60 if _UNIT_SPELLINGS[match[2]] == "m" else 1)
     if not 0 < rate <= RATE_PER_S_MAX:
         raise ValueError(
-            f'{shown(value)} is out of range, expected more than 0 and at most "1000000/s"'
+            f"{format_for_message(value)} is out of range, "
+            'expected more than 0 and at most "1000000/s"'
         )
     return rate
 
 
-def percentage(text: str) -> float:
-    """Return "10%" as 0.1. Raises ValueError for other text and outside of 0% to 100%."""
-    return float(_percent(text) / 100)
+def parse_percentage(text: str) -> float:
+    """Parse a percentage into a fraction, such as "10%" into 0.1.
+
+    Raises ValueError unless ``text`` is a percentage from 0% to 100%.
+    """
+    return float(_parse_percent(text) / 100)
 
 
-def fraction(value: object) -> object:
-    """Return "10%" as 0.1, and anything but text as it is. Raises ValueError for other text."""
-    return percentage(value) if isinstance(value, str) else value
+def parse_fraction(value: object) -> object:
+    """Parse a percentage string into a fraction, such as "10%" into 0.1.
+
+    A value that is not a string is returned unchanged. Raises ValueError for a string that is not a
+    percentage.
+    """
+    return parse_percentage(value) if isinstance(value, str) else value
 
 
-def percentile(value: object) -> object:
-    """Return "95%" as 95.0, and anything but text as it is. Raises ValueError for other text."""
-    return float(_percent(value)) if isinstance(value, str) else value
+def parse_percentile(value: object) -> object:
+    """Parse a percentage string into a percentile, such as "95%" into 95.0.
+
+    A value that is not a string is returned unchanged. Raises ValueError for a string that is not a
+    percentage.
+    """
+    return float(_parse_percent(value)) if isinstance(value, str) else value
 
 
-def _percent(text: str) -> Decimal:
+def _parse_percent(text: str) -> Decimal:
     match = _PERCENTAGE.fullmatch(text.strip())
     if match is None:
         raise ValueError(
-            f'{shown(text)} is not a percentage, expected text such as "2.5%" or a number '
-            "without quotes"
+            f"{format_for_message(text)} is not a percentage, "
+            'expected text such as "2.5%" or a number without quotes'
         )
     percent = Decimal(match[1])
     if not 0 <= percent <= 100:
-        raise ValueError(f'{shown(text)} is out of range, expected "0%" to "100%"')
+        raise ValueError(f'{format_for_message(text)} is out of range, expected "0%" to "100%"')
     return percent
 
 
@@ -179,24 +206,24 @@ def to_toml(tables: Mapping[str, Any], comment: str = "") -> str:
     """
     lines = [f"# {line}".rstrip() for line in comment.splitlines()]
     lines += [""] if lines else []
-    lines += _table((), tables)
+    lines += _toml_table_lines((), tables)
     return "\n".join(lines).strip("\n") + "\n"
 
 
-def _table(path: tuple[str, ...], table: Mapping[str, Any]) -> Iterator[str]:
+def _toml_table_lines(path: tuple[str, ...], table: Mapping[str, Any]) -> Iterator[str]:
     values = {key: value for key, value in table.items() if not _is_section(path, value)}
     sections = {key: value for key, value in table.items() if _is_section(path, value)}
     for key, value in values.items():
-        yield f"{_key(key)} = {toml_value(value)}"
+        yield f"{_toml_key(key)} = {toml_value(value)}"
     for key, value in sections.items():
         inner = (*path, key)
-        name = ".".join(map(_key, inner))
+        name = ".".join(map(_toml_key, inner))
         if isinstance(value, list):
             for item in value:
                 yield f"\n[[{name}]]"
-                yield from _table(inner, item)
+                yield from _toml_table_lines(inner, item)
         else:
-            body = list(_table(inner, value))
+            body = list(_toml_table_lines(inner, value))
             if not body or not body[0].startswith("\n["):
                 yield f"\n[{name}]"
             yield from body
@@ -211,8 +238,8 @@ def _is_section(path: tuple[str, ...], value: Any) -> bool:
     return isinstance(value, list) and bool(value) and isinstance(value[0], Mapping)
 
 
-def _key(key: str) -> str:
-    return key if _BARE_KEY.fullmatch(key) else _text(key)
+def _toml_key(key: str) -> str:
+    return key if _BARE_KEY.fullmatch(key) else _toml_string(key)
 
 
 def toml_value(value: Any) -> str:
@@ -220,16 +247,16 @@ def toml_value(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, str):
-        return _text(value)
+        return _toml_string(value)
     if isinstance(value, list | tuple):
         return f"[{', '.join(toml_value(item) for item in value)}]"
     if isinstance(value, Mapping):
-        inner = ", ".join(f"{_key(key)} = {toml_value(item)}" for key, item in value.items())
+        inner = ", ".join(f"{_toml_key(key)} = {toml_value(item)}" for key, item in value.items())
         return f"{{ {inner} }}" if inner else "{}"
     assert isinstance(value, int | float), f"a scenario cannot contain a {type(value).__name__}"
     return f"{value:_}" if isinstance(value, int) else repr(value)
 
 
-def _text(text: str) -> str:
+def _toml_string(text: str) -> str:
     # JSON escapes are valid TOML, but TOML also requires escaping DEL.
     return json.dumps(text, ensure_ascii=False).replace("\x7f", "\\u007f")

@@ -14,15 +14,15 @@ _READ_LEVEL_SETTINGS = ("default_read", "read")  # behind ``Promises.read_level`
 
 
 class SettingPath(NamedTuple):
-    """One setting in a scenario: ``leaderless.dynamo.w``."""
+    """The location of a backend setting in a scenario, such as ``leaderless.dynamo.w``."""
 
     family: str
     system: str
     name: str
 
 
-def given_settings(tables: Tables) -> list[SettingPath]:
-    """Return every setting of a system that the tables contain."""
+def configured_setting_paths(tables: Tables) -> list[SettingPath]:
+    """Return the path of every backend setting that the scenario ``tables`` set."""
     return [
         SettingPath(family.value, system, name)
         for family in Family
@@ -34,8 +34,8 @@ def given_settings(tables: Tables) -> list[SettingPath]:
 def unused_settings(plan: Plan) -> dict[SettingPath, str]:
     """Return the settings that have no effect on this plan, each with the reason."""
     unused = {}
-    for path in given_settings(plan.scenario):
-        if reason := _reason(plan, path):
+    for path in configured_setting_paths(plan.scenario):
+        if reason := _unused_reason(plan, path):
             unused[path] = reason
     return unused
 
@@ -43,33 +43,38 @@ def unused_settings(plan: Plan) -> dict[SettingPath, str]:
 def used_settings(plans: Iterable[Plan]) -> set[SettingPath]:
     """Return the settings that have an effect on at least one of the plans."""
     return {
-        path for plan in plans for path in given_settings(plan.scenario) if not _reason(plan, path)
+        path
+        for plan in plans
+        for path in configured_setting_paths(plan.scenario)
+        if not _unused_reason(plan, path)
     }
 
 
-def warnings(unused: Mapping[SettingPath, str]) -> list[str]:
-    """Return one warning for each table and reason."""
+def unused_setting_warnings(unused: Mapping[SettingPath, str]) -> list[str]:
+    """Format warnings about ``unused`` settings, grouping those with the same table and reason."""
     grouped: dict[tuple[str, str], list[str]] = {}
     for path, reason in unused.items():
-        grouped.setdefault((_table(path.family, path.system), reason), []).append(path.name)
+        grouped.setdefault((_format_table_header(path.family, path.system), reason), []).append(
+            path.name
+        )
     return [
         f"{', '.join(names)} in {table} {'has' if len(names) == 1 else 'have'} no effect: {reason}"
         for (table, reason), names in grouped.items()
     ]
 
 
-def _table(family: str, system: str) -> str:
+def _format_table_header(family: str, system: str) -> str:
     return f'[{family}."{system}"]' if ":" in system else f"[{family}.{system}]"
 
 
-def _reason(plan: Plan, path: SettingPath) -> str | None:
+def _unused_reason(plan: Plan, path: SettingPath) -> str | None:
     family = Family(path.family)
     if family not in plan.families:
         return f"the {family} side does not run"
     choice = plan.backends[family]
     backend = load_backend(choice.path)
     if path.system != backend.name:
-        table = _table(family, backend.name)
+        table = _format_table_header(family, backend.name)
         return f"this run uses {choice.name}, which takes its settings from {table}"
     promises = backend.promises(choice.settings, len(plan.nodes))
     overridden = dict(_overridden_by_workload(plan, family, promises))
@@ -79,12 +84,12 @@ def _reason(plan: Plan, path: SettingPath) -> str | None:
 def _overridden_by_workload(
     plan: Plan, family: Family, promises: Promises
 ) -> Iterator[tuple[str, str]]:
-    """Yield (setting, reason) for the defaults that no request of the workload falls back on."""
-    kinds = plan.workload.asked
+    """Yield (setting name, reason) for each backend default that all requests override."""
+    kinds = plan.workload.operation_kinds
     if family in plan.update_kinds:
         kinds = {OperationKind.GET, plan.update_kinds[family]}
-    reads = _request_keys(plan, family, kinds & {OperationKind.GET})
-    writes = _request_keys(plan, family, kinds - {OperationKind.GET})
+    reads = _overriding_workload_keys(plan, family, kinds & {OperationKind.GET})
+    writes = _overriding_workload_keys(plan, family, kinds - {OperationKind.GET})
     if reads and promises.read_level:
         yield from ((name, f"{reads} overrides it") for name in _READ_LEVEL_SETTINGS)
     if reads and promises.n:
@@ -94,8 +99,12 @@ def _overridden_by_workload(
         yield "w", f"{writes} overrides it"
 
 
-def _request_keys(plan: Plan, family: Family, kinds: set[OperationKind]) -> str:
-    """Return the keys that set the level of these operations; "" if one of them has none."""
+def _overriding_workload_keys(plan: Plan, family: Family, kinds: set[OperationKind]) -> str:
+    """Describe the workload keys that set a consistency level or replica count for ``kinds``.
+
+    An example is "workload.replicas.get = 1". Returns "" if any of these kinds of operations uses
+    the backend's default.
+    """
     keys = []
     for kind in sorted(kinds):
         if count := plan.replicas(family, kind):

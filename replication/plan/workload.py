@@ -19,8 +19,10 @@ from replication.history import OperationKind
 from replication.plan.model import PlannedOperation, Update
 
 
-def stream(seed: int, *names: str | int) -> Random:
-    """Return the random generator with this name, identical across processes and versions.
+def named_rng(seed: int, *names: str | int) -> Random:
+    """Return a random generator that is determined by ``seed`` and ``names``.
+
+    Its sequence is the same in every process and every Python version.
 
     Streams with different names are independent: an additional draw from one changes no other.
     Plans must use only ``random()``, the one method whose sequence Python keeps stable.
@@ -32,7 +34,7 @@ def stream(seed: int, *names: str | int) -> Random:
 SECOND_NS = 1_000_000_000
 
 
-class Pick(StrEnum):
+class KeyDistribution(StrEnum):
     """The distribution from which keys are chosen."""
 
     UNIFORM = "uniform"
@@ -63,22 +65,23 @@ class WorkloadKind(StrEnum):
 
 
 class Spacing(StrEnum):
-    """The gaps between the operations of an open loop."""
+    """How the time between consecutive operations is distributed in an open-loop workload."""
 
     POISSON = "poisson"  # exponential, as for independent clients
     CONSTANT = "constant"
 
 
 @dataclass(frozen=True, slots=True)
-class Keys:
-    """The keys, and how one is chosen. k0001 is the most popular one, if any is.
+class KeySpace:
+    """The number of keys in a workload, and the distribution from which they are chosen.
 
-    YCSB hashes the ranks of its zipfian, because its stores are ordered by key. Ours hash keys onto
-    a ring, so the ranks can stay readable.
+    In a skewed distribution, k0001 is the most popular key. YCSB scrambles the popularity ranks
+    because its stores are ordered by key. That is unnecessary here, since keys are hashed onto a
+    ring.
     """
 
     count: int
-    pick: Pick = Pick.UNIFORM
+    pick: KeyDistribution = KeyDistribution.UNIFORM
     theta: float = (
         0.99  # zipfian, latest: 0 is uniform, YCSB's 0.99 gives the hottest of 100 keys 19 %
     )
@@ -91,19 +94,19 @@ class Keys:
 
 
 def key_name(rank: int) -> str:
-    """Return the key of a rank, counted from 0: "k0001"."""
+    """Return the name of the key with the zero-based ``rank``, such as "k0001" for rank 0."""
     return f"k{rank + 1:04d}"
 
 
 @lru_cache(maxsize=8)
-def _cumulative(keys: Keys) -> tuple[float, ...]:
-    """Return for each rank the total weight of all ranks up to it."""
+def _cumulative_weights(keys: KeySpace) -> tuple[float, ...]:
+    """Return the cumulative weights for choosing a key, in the order of ``keys.names()``."""
     match keys.pick:
-        case Pick.UNIFORM | Pick.OWN:
+        case KeyDistribution.UNIFORM | KeyDistribution.OWN:
             weights = [1.0] * keys.count
-        case Pick.ZIPFIAN | Pick.LATEST:
+        case KeyDistribution.ZIPFIAN | KeyDistribution.LATEST:
             weights = [(rank + 1) ** -keys.theta for rank in range(keys.count)]
-        case Pick.HOTSPOT:
+        case KeyDistribution.HOTSPOT:
             hot = min(keys.count, max(1, round(keys.count * keys.hot_keys)))
             cold = keys.count - hot
             weights = [keys.hot_operations / hot] * hot
@@ -113,7 +116,7 @@ def _cumulative(keys: Keys) -> tuple[float, ...]:
 
 @dataclass(frozen=True, slots=True)
 class OpenArrival:
-    """Operations start at planned times, even if earlier ones have not ended."""
+    """Open-loop arrivals: operations are due at planned times, regardless of earlier ones."""
 
     rate_per_s: float  # of all clients together
     spacing: Spacing = Spacing.POISSON
@@ -121,7 +124,7 @@ class OpenArrival:
 
 @dataclass(frozen=True, slots=True)
 class ClosedArrival:
-    """A client starts an operation ``think_ns`` after its last one has ended."""
+    """Closed-loop arrivals: a client starts an operation ``think_ns`` after its last one ends."""
 
     think_ns: int = 0
 
@@ -130,16 +133,16 @@ Arrival: TypeAlias = OpenArrival | ClosedArrival
 
 
 @dataclass(frozen=True, slots=True)
-class DrawnWorkload:
-    """Reads, writes and deletes of single keys; every value is written once.
+class GeneratedWorkload:
+    """A random workload of single-key reads, writes and deletes, with unique written values.
 
-    A compare-and-set expects the last value that its client knew. With an ``update`` each write is
-    two operations: a read, and a put that builds on its value. Which kind of write that becomes
-    depends on the side (``Plan.update_kinds``).
+    A compare-and-set expects the last value that its client knew. If ``update`` is set, each write
+    becomes a read followed by a put that is computed from the value read. ``Plan.update_kinds`` may
+    turn that put into a compare-and-set.
     """
 
     mix: tuple[tuple[OperationKind, float], ...]  # fractions that sum to 1
-    keys: Keys
+    keys: KeySpace
     arrival: Arrival
     clients: int
     value_bytes: int  # minimum; a value includes its write id
@@ -149,17 +152,17 @@ class DrawnWorkload:
 
     @property
     def kind(self) -> str:
-        """The workload kind as recorded in the history; it defines how to interpret values."""
+        """The workload's name in the history, which tells checkers how to interpret values."""
         named = {Update.COUNT: "counter", Update.ADD: "set", Update.APPEND: "append"}
         return "register" if self.update is None else named.get(self.update, "register")
 
     @property
-    def asked(self) -> set[OperationKind]:
+    def operation_kinds(self) -> set[OperationKind]:
         """The kinds of operations that the workload contains."""
         return {kind for kind, share in self.mix if share}
 
     @property
-    def reads_first(self) -> bool:
+    def reads_before_each_write(self) -> bool:
         """Whether every write follows a read of its key."""
         return self.update is not None or self.read_before_write
 
@@ -168,17 +171,20 @@ class DrawnWorkload:
         return self.keys.names()
 
     def operations(self, seed: int, client: int, duration_ns: int) -> Iterator[PlannedOperation]:
-        """Yield the operations of a client, counted from 0; endless in a closed loop."""
+        """Yield the operations of the client with the zero-based index ``client``.
+
+        In a closed-loop workload, the iterator never ends.
+        """
         name, sequence = f"c{client + 1}", 0
-        draw = stream(seed, "workload", name, "what").random
+        draw = named_rng(seed, "workload", name, "what").random
         kinds = [kind for kind, _ in self.mix]
         cumulative = list(accumulate(share for _, share in self.mix))
-        choice = _Choice(self.keys, self.clients, client)
-        for due_ns in dues(self.arrival, self.clients, seed, client, duration_ns):
+        choice = _KeyChooser(self.keys, self.clients, client)
+        for due_ns in due_times_ns(self.arrival, self.clients, seed, client, duration_ns):
             # Every operation makes both draws, so its kind does not affect later keys.
-            kind = kinds[_rank(cumulative, draw())]
-            key = choice.key(draw(), kind.is_write)
-            updates = self.reads_first and kind.is_write
+            kind = kinds[_choose_weighted_index(cumulative, draw())]
+            key = choice.choose_key(draw(), kind.is_write)
+            updates = self.reads_before_each_write and kind.is_write
             if updates:
                 sequence += 1
                 yield PlannedOperation(name, sequence, due_ns, OperationKind.GET, key)
@@ -192,12 +198,16 @@ class DrawnWorkload:
                 key=key,
                 value=self.written_value(name, sequence) if with_value else None,
                 with_context=self.with_context,
-                update=self._update(kind) if updates else None,
+                update=self._update_for_write(kind) if updates else None,
                 expects_last=kind is OperationKind.COMPARE_AND_SET,
             )
 
-    def _update(self, kind: OperationKind) -> Update | None:
-        """Return how a write builds on the read before it; a put is not sent if that failed."""
+    def _update_for_write(self, kind: OperationKind) -> Update | None:
+        """Return how a write of this ``kind`` derives its value from the preceding read.
+
+        Returns None if the write does not depend on the read. A put always does, so it is not sent
+        if the read failed.
+        """
         return self.update or (Update.REPLACE if kind is OperationKind.PUT else None)
 
     def written_value(self, client: str, sequence: int) -> str:
@@ -210,34 +220,39 @@ class DrawnWorkload:
         return f"{client}-{sequence}".ljust(self.value_bytes, ".")
 
 
-class _Choice:
+class _KeyChooser:
     """Chooses keys for one client."""
 
-    def __init__(self, keys: Keys, clients: int, client: int) -> None:
-        self._weights = _cumulative(keys)
-        self._latest = keys.pick is Pick.LATEST
-        self._own = client % keys.count if keys.pick is Pick.OWN else None
+    def __init__(self, keys: KeySpace, clients: int, client: int) -> None:
+        self._weights = _cumulative_weights(keys)
+        self._prefers_latest = keys.pick is KeyDistribution.LATEST
+        self._own_key_rank = client % keys.count if keys.pick is KeyDistribution.OWN else None
         self._count = keys.count
         self._clients = clients
-        self._turn = client  # LATEST: this client's next position in the round-robin of writes
+        self._next_write_position = (
+            client  # LATEST: this client's next position in the round-robin of writes
+        )
 
-    def key(self, draw: float, is_write: bool) -> str:
-        """Return the key of the next operation; ``draw`` is 0 to 1."""
-        if self._own is not None:
-            return key_name(self._own)
-        rank = _rank(self._weights, draw)
-        if self._latest and is_write:
-            rank = self._turn % self._count
-            self._turn += self._clients
-        elif self._latest:
-            rank = (self._turn - 1 - rank) % self._count
+    def choose_key(self, draw: float, is_write: bool) -> str:
+        """Return the key of the next operation, given a random number ``draw`` from 0 to 1."""
+        if self._own_key_rank is not None:
+            return key_name(self._own_key_rank)
+        rank = _choose_weighted_index(self._weights, draw)
+        if self._prefers_latest and is_write:
+            rank = self._next_write_position % self._count
+            self._next_write_position += self._clients
+        elif self._prefers_latest:
+            rank = (self._next_write_position - 1 - rank) % self._count
         return key_name(rank)
 
 
-def dues(
+def due_times_ns(
     arrival: Arrival, clients: int, seed: int, client: int, duration_ns: int
 ) -> Iterator[int | None]:
-    """Yield the start time of each of a client's operations; None: after the previous one."""
+    """Yield the scheduled start time of each operation of one client.
+
+    In a closed-loop workload it yields None forever, which means "after the previous operation".
+    """
     match arrival:
         case ClosedArrival():
             while True:
@@ -250,7 +265,7 @@ def dues(
                     return
                 yield due_ns
         case OpenArrival(rate_per_s=rate):
-            draw = stream(seed, "workload", f"c{client + 1}", "when").random
+            draw = named_rng(seed, "workload", f"c{client + 1}", "when").random
             mean_gap_ns = clients * SECOND_NS / rate
             time_ns = 0.0
             while True:
@@ -260,34 +275,41 @@ def dues(
                 yield int(time_ns)
 
 
-def _rank(cumulative: list[float] | tuple[float, ...], draw: float) -> int:
-    """Return the first rank whose cumulative weight exceeds the ``draw``, 0 to 1, of the total."""
+def _choose_weighted_index(cumulative: list[float] | tuple[float, ...], draw: float) -> int:
+    """Return an index chosen by weight, given ``cumulative`` weights and a random ``draw``.
+
+    ``draw`` is a number from 0 to 1.
+    """
     return min(bisect_right(cumulative, draw * cumulative[-1]), len(cumulative) - 1)
 
 
 @dataclass(frozen=True, slots=True)
 class ExplicitWorkload:
-    """Operations listed in the scenario, for example those of a shrunk failure."""
+    """A workload whose operations are listed in the scenario, such as a minimized failure."""
 
-    listed: tuple[PlannedOperation, ...]  # in each client's order, sequences from 1 without gaps
+    planned_operations: tuple[
+        PlannedOperation, ...
+    ]  # in each client's order, sequences from 1 without gaps
 
     @property
     def kind(self) -> str:
-        """The workload kind as recorded in the history; it defines how to interpret values."""
+        """The workload's name in the history, which tells checkers how to interpret values."""
         return "register"
 
     @property
-    def asked(self) -> set[OperationKind]:
+    def operation_kinds(self) -> set[OperationKind]:
         """The kinds of operations that the workload contains."""
-        return {operation.kind for operation in self.listed}
+        return {operation.kind for operation in self.planned_operations}
 
     def key_names(self) -> tuple[str, ...]:
-        parts = (part for operation in self.listed for part in (operation, *operation.also))
+        parts = (
+            part for operation in self.planned_operations for part in (operation, *operation.also)
+        )
         return tuple(sorted({part.key for part in parts}))
 
     def operations(self, seed: int, client: int, duration_ns: int) -> Iterator[PlannedOperation]:
         name = f"c{client + 1}"
-        return (operation for operation in self.listed if operation.client == name)
+        return (operation for operation in self.planned_operations if operation.client == name)
 
 
-Workload: TypeAlias = DrawnWorkload | ExplicitWorkload
+Workload: TypeAlias = GeneratedWorkload | ExplicitWorkload

@@ -1,4 +1,6 @@
-"""Database results: data loss, downtime and anomalies per system, with a command for each cell.
+"""Runs fault tests on real databases, and publishes their data loss, downtime and anomalies.
+
+The results form a table, in which each cell has a command that reproduces it. The modules are:
 
 columns  the columns: one metric of one scenario each
 rows     the systems, with their settings, and what their documentation says

@@ -1,35 +1,38 @@
-"""The columns of the database results: the metrics collected for every system."""
+"""The columns of the database results table: the metrics collected for every system."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-SMALL = ("cluster.nodes=3", "workload.arrival.rate=30/s")  # a load that a laptop can sustain
+LIGHT_LOAD_SETTINGS = (
+    "cluster.nodes=3",
+    "workload.arrival.rate=30/s",
+)  # a load that a laptop can sustain
 
 
 @dataclass(frozen=True, slots=True)
-class Question:
-    """A column: one metric of a scenario."""
+class Column:
+    """A column of the database results table, which shows one metric of one scenario."""
 
     name: str  # used in rows.toml and in page names
     heading: str
     scenario: str
     measure: str
-    right: float | None  # the correct value; None: any value is acceptable
-    finding: str  # "{system} lost {value} ..."
-    witness: str = ""  # the check that provides an example
-    judge: str = ""  # an independent check that confirms the finding
+    expected_value: float | None  # the correct value; None: any value is acceptable
+    finding_template: str  # "{system} lost {value} ..."
+    witness_check: str = ""  # the check that provides an example
+    confirming_check: str = ""  # an independent check that confirms the finding
     settings: Sequence[str] = ()
-    timed: bool = False  # it measures time, so an overloaded machine invalidates it
+    measures_time: bool = False  # it measures time, so an overloaded machine invalidates it
     command_label: str = ""  # comment after its scenario's command; needed in its first column
 
-    def is_wrong(self, value: float) -> bool:
-        """Return whether this value of the metric is an anomaly."""
-        return self.right is not None and value != self.right
+    def is_anomaly(self, value: float) -> bool:
+        """Return whether ``value`` differs from the column's expected value, if it has one."""
+        return self.expected_value is not None and value != self.expected_value
 
 
 _LOST = "{system} lost {value} acknowledged writes"
-QUESTIONS = (
-    Question(
+COLUMNS = (
+    Column(
         "crash",
         "Leader crash: lost writes",
         "real-crash",
@@ -40,8 +43,10 @@ QUESTIONS = (
         "linearizability",
         command_label="Leader crash",
     ),
-    Question("outage", "… write downtime", "real-crash", "write-outage", None, "", timed=True),
-    Question(
+    Column(
+        "outage", "… write downtime", "real-crash", "write-outage", None, "", measures_time=True
+    ),
+    Column(
         "cut",
         "Leader isolated: lost writes",
         "real-partition",
@@ -52,7 +57,7 @@ QUESTIONS = (
         "linearizability",
         command_label="Leader isolated",
     ),
-    Question(
+    Column(
         "stale",
         "… stale reads",
         "real-partition",
@@ -62,7 +67,7 @@ QUESTIONS = (
         "freshness",
         "linearizability",
     ),
-    Question(
+    Column(
         "power",
         "Power loss: lost writes",
         "power-cut",
@@ -73,7 +78,7 @@ QUESTIONS = (
         "linearizability",
         command_label="Power loss",
     ),
-    Question(
+    Column(
         "money",
         "Total balance after transfers (should be 1,000)",
         "transfers",
@@ -82,16 +87,16 @@ QUESTIONS = (
         "{system} ended with a total balance of {value} instead of 1,000 after transfers",
         "money",
         "isolation",
-        SMALL,
+        LIGHT_LOAD_SETTINGS,
         command_label="Transfers",
     ),
-    Question(
+    Column(
         "level",
         "… observed isolation level",
         "transfers",
         "isolation-level",
         None,
         "",
-        settings=SMALL,
+        settings=LIGHT_LOAD_SETTINGS,
     ),
 )

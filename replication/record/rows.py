@@ -1,4 +1,4 @@
-"""The rows of the database results: the systems and settings in ``rows.toml``."""
+"""The rows of the database results table: the systems and settings listed in ``rows.toml``."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -12,20 +12,20 @@ from replication.backends.registry import load_backend
 from replication.engines.engine import Host
 from replication.engines.install import packages
 from replication.protocol import Family
-from replication.record.columns import QUESTIONS, Question
-from replication.report.run_file import versions_here
+from replication.record.columns import COLUMNS, Column
+from replication.report.run_file import installed_versions
 
 FILE = Path(__file__).with_suffix(".toml")
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One system with one choice of settings."""
+    """A row of the database results table: one system with one choice of settings."""
 
     system: str
     words: str = ""  # describes its settings; "" if it has none
     set: Sequence[str] = ()
-    asks: Sequence[str] = tuple(question.name for question in QUESTIONS)
+    asks: Sequence[str] = tuple(question.name for question in COLUMNS)
     says: Mapping[str, Sequence[str]] = field(default_factory=dict)  # a sentence and its source
 
     @property
@@ -40,15 +40,17 @@ class Row:
 
     @property
     def side(self) -> str:
-        """The side that the system runs on."""
+        """The system's replication family: "leader" or "leaderless"."""
         return load_backend(self.system).family.value
 
     def version(self) -> str:
-        """Return the version that would run here; "" if none can."""
+        """Return the installed version of the system, or "" if it is not installed."""
         engine = load_backend(self.system).engine
         if engine is None:
-            return versions_here()["replication"]
-        return packages.version(engine.package, packages.find(self.system, engine.package))
+            return installed_versions()["replication"]
+        return packages.detect_version(
+            engine.package, packages.find_installation(self.system, engine.package)
+        )
 
     @property
     def options(self) -> str:
@@ -72,13 +74,13 @@ class Row:
         return description.removeprefix(f"{self.title}: ")
 
 
-def command(question: Question, options: str, seeds: str = "--seeds 1-5") -> str:
-    """Return the command line that runs the scenario of a question."""
+def reproduce_command(question: Column, options: str, seeds: str = "--seeds 1-5") -> str:
+    """Return the command that reproduces a column's results for the system in ``options``."""
     settings = [f"--set {setting}" for setting in question.settings]
     return " ".join(["replication run", question.scenario, options, *settings, seeds])
 
 
 @cache
-def rows() -> Sequence[Row]:
-    """Return all rows, in order."""
+def load_rows() -> Sequence[Row]:
+    """Load the rows of the database results table from ``rows.toml``, in file order."""
     return [Row(**table) for table in loads(FILE.read_text(encoding="utf-8"))["row"]]

@@ -10,22 +10,22 @@ from multiprocessing import get_context
 from pathlib import Path
 
 from replication.analysis.findings import METRIC_DEFINITIONS, SideFindings, Verdict
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.lookup import metric_value
 from replication.api import load_scenario, run
 from replication.errors import ConfigError, ReplicationError, check_format
 from replication.host.parent_watch import die_with_launcher
-from replication.record.columns import QUESTIONS, Question
-from replication.record.rows import Row, command
+from replication.record.columns import COLUMNS, Column
+from replication.record.rows import Row, reproduce_command
 
 FORMAT = 2
 FILE = "record.json"
-TRIES = 2  # attempts at a run with incomplete results, for example on an overloaded machine
+ATTEMPTS_MAX = 2  # attempts at a run with incomplete results, for example on an overloaded machine
 ACKNOWLEDGED = "acknowledged-writes"
 
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """One run to execute."""
+    """A planned run for the database results: one system, one scenario and one seed."""
 
     row: Row
     scenario: str
@@ -38,15 +38,15 @@ class Job:
         return self.row.name, self.scenario, self.seed
 
     @property
-    def questions(self) -> list[Question]:
-        """The columns that this run provides results for."""
-        row_questions = (question for question in QUESTIONS if question.name in self.row.asks)
+    def columns(self) -> list[Column]:
+        """The columns of the results table that this run provides values for."""
+        row_questions = (question for question in COLUMNS if question.name in self.row.asks)
         return [question for question in row_questions if question.scenario == self.scenario]
 
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """The results of one run."""
+    """The stored results of running one scenario on one system with one seed."""
 
     row: str
     scenario: str
@@ -63,16 +63,19 @@ class Run:
 
     @property
     def key(self) -> tuple[str, str, int]:
-        """See ``Job.key``."""
+        """The unique identifier of the run: row name, scenario and seed."""
         return self.row, self.scenario, self.seed
 
-    def answers(self, question: Question) -> bool:
-        """Return whether the run has a valid result for a question of its scenario."""
-        return not self.doubt and not (self.busy and question.timed)
+    def has_valid_result(self, question: Column) -> bool:
+        """Return whether this run is valid for the table column ``question``.
+
+        A run on an overloaded machine is not valid for columns that measure time.
+        """
+        return not self.doubt and not (self.busy and question.measures_time)
 
 
-def read(folder: Path) -> list[Run]:
-    """Return the runs stored in a folder; none if it has no ``record.json`` yet."""
+def read_runs(folder: Path) -> list[Run]:
+    """Return the runs stored in ``folder``'s ``record.json``, or [] if that file does not exist."""
     path = folder / FILE
     try:
         record = json.loads(path.read_text(encoding="utf-8"))
@@ -86,8 +89,8 @@ def read(folder: Path) -> list[Run]:
         ) from None
 
 
-def write(folder: Path, runs: Iterable[Run]) -> None:
-    """Store the runs atomically."""
+def write_runs(folder: Path, runs: Iterable[Run]) -> None:
+    """Write the runs to ``record.json`` in ``folder``, replacing the file atomically."""
     path = folder / FILE
     records = [asdict(run) for run in sorted(runs, key=lambda run: run.key)]
     temporary = path.with_suffix(".part")
@@ -95,8 +98,8 @@ def write(folder: Path, runs: Iterable[Run]) -> None:
     os.replace(temporary, path)
 
 
-def missing(rows: Iterable[Row], runs: Iterable[Run], seeds: Sequence[int]) -> list[Job]:
-    """Return the runs that are missing, inconclusive or from another version of the system.
+def missing_jobs(rows: Iterable[Row], runs: Iterable[Run], seeds: Sequence[int]) -> list[Job]:
+    """Return a job for each run that is missing, inconclusive or from another system version.
 
     Runs whose outages were measured under an earlier metric definition are repeated too.
     """
@@ -104,30 +107,32 @@ def missing(rows: Iterable[Row], runs: Iterable[Run], seeds: Sequence[int]) -> l
     jobs: dict[tuple[str, str, int], Job] = {}
     for row in rows:
         version = row.version()
-        for question in (column for column in QUESTIONS if column.name in row.asks):
+        for question in (column for column in COLUMNS if column.name in row.asks):
             for seed in seeds:
                 job = Job(row, question.scenario, question.settings, seed)
                 run = existing.get(job.key)
                 if (
                     run is None
                     or run.version != version
-                    or not run.answers(question)
-                    or (question.timed and run.metric_definitions < METRIC_DEFINITIONS)
+                    or not run.has_valid_result(question)
+                    or (question.measures_time and run.metric_definitions < METRIC_DEFINITIONS)
                 ):
                     jobs.setdefault(job.key, job)
     return [*jobs.values()]
 
 
-def perform(job: Job) -> Run:
-    """Execute a run. If it fails on this machine, ``doubt`` says why and there are no metrics.
+def execute_job(job: Job) -> Run:
+    """Run one job's scenario, and return its results.
 
-    The run is kept in ``runs/`` like any other: only the node logs can explain a rare finding.
+    If the run fails on this machine, the result has no metrics and its ``doubt`` field gives the
+    reason. The run's folder is kept in ``runs/``, because only the node logs can explain a rare
+    anomaly.
     """
     row, version = job.row, job.row.version()
     date = datetime.now(UTC).date().isoformat()
     changes = [f"cluster.{row.side}={row.system}", *row.set, *job.settings]
     scenario = load_scenario(job.scenario, changes, [row.side])
-    rerun_command = command(job.questions[0], row.options, f"--seed {job.seed}")
+    rerun_command = reproduce_command(job.columns[0], row.options, f"--seed {job.seed}")
     try:
         side = run(scenario, [row.side], job.seed, again=rerun_command).sides[row.side]
     except ReplicationError as error:
@@ -136,14 +141,17 @@ def perform(job: Job) -> Run:
         *job.key,
         version,
         date,
-        {name: measure(side, name) for name in (ACKNOWLEDGED, *_measures(job.scenario))},
+        {
+            name: metric_value(side, name)
+            for name in (ACKNOWLEDGED, *_scenario_metrics(job.scenario))
+        },
         [
             finding.check
             for finding in side.findings.values()
             if finding.verdict is Verdict.VIOLATED
         ],
         [fault.words for fault in side.faults if fault.words],
-        _doubt(side),
+        _inconclusive_reason(side),
         side.machine.too_busy,
         {
             finding.check: finding.witnesses[0].words
@@ -154,12 +162,15 @@ def perform(job: Job) -> Run:
     )
 
 
-def _measures(scenario: str) -> Iterator[str]:
-    return (question.measure for question in QUESTIONS if question.scenario == scenario)
+def _scenario_metrics(scenario: str) -> Iterator[str]:
+    return (question.measure for question in COLUMNS if question.scenario == scenario)
 
 
-def _doubt(side: SideFindings) -> str:
-    """Return why a run is inconclusive, or "". A fault without a confirmed effect is a reason."""
+def _inconclusive_reason(side: SideFindings) -> str:
+    """Return why a run is inconclusive, or "" if it is conclusive.
+
+    One possible reason is an injected fault that had no confirmed effect.
+    """
     ineffective = [
         f"fault {fault.number} had no effect" for fault in side.faults if not fault.effective
     ]
@@ -167,11 +178,11 @@ def _doubt(side: SideFindings) -> str:
     return next(filter(None, [*reasons, *ineffective]), "")
 
 
-def done(jobs: Sequence[Job], workers: int) -> Iterator[Run]:
-    """Execute jobs on ``workers`` processes; yield each run as it ends.
+def execute_jobs(jobs: Sequence[Job], workers: int) -> Iterator[Run]:
+    """Execute the jobs on ``workers`` processes, and yield each result as its run ends.
 
-    A run that has metrics but does not answer all its questions is retried, up to ``TRIES``
-    attempts in total.
+    A run is retried if it produced metrics but is not valid for all of its table columns, for
+    example because the machine was overloaded. Each job gets at most ``ATTEMPTS_MAX`` attempts.
     """
     # One process per run, so that leftover state cannot affect the next run.
     pool = ProcessPoolExecutor(
@@ -179,14 +190,14 @@ def done(jobs: Sequence[Job], workers: int) -> Iterator[Run]:
     )
     with pool:
         pending = [*jobs]
-        for _ in range(TRIES):
-            futures = {pool.submit(perform, job): job for job in pending}
+        for _ in range(ATTEMPTS_MAX):
+            futures = {pool.submit(execute_job, job): job for job in pending}
             pending = []
             try:
                 for future in as_completed(futures):
                     result = future.result()
                     job = futures[future]
-                    if result.figures and not all(map(result.answers, job.questions)):
+                    if result.figures and not all(map(result.has_valid_result, job.columns)):
                         pending.append(job)
                     yield result
             except BaseException:
@@ -194,12 +205,15 @@ def done(jobs: Sequence[Job], workers: int) -> Iterator[Run]:
                 raise
 
 
-def counted(runs: Iterable[Run], row: Row, question: Question, *, busy: bool = False) -> list[Run]:
-    """Return the valid runs for a cell; with ``busy`` also those on an overloaded machine."""
+def valid_runs(runs: Iterable[Run], row: Row, question: Column, *, busy: bool = False) -> list[Run]:
+    """Return the runs that have a valid result for the table cell at ``row`` and ``question``.
+
+    With ``busy``, runs made on an overloaded machine are included too.
+    """
     return [
         stored
         for stored in runs
         if (stored.row, stored.scenario) == (row.name, question.scenario)
-        and (stored.answers(question) or (busy and not stored.doubt))
+        and (stored.has_valid_result(question) or (busy and not stored.doubt))
         and stored.figures.get(question.measure) is not None
     ]

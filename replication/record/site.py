@@ -28,7 +28,7 @@ CHAPTERS = {  # pages in menu order; missing pages are skipped
     "Findings": ("docs/record/*",),
 }
 # An HTML link, because the live page is not built by Sphinx.
-LIVE = '<a href="live/index.html">Inject faults into both clusters</a> in your browser.'
+LIVE_PAGE_LINK = '<a href="live/index.html">Inject faults into both clusters</a> in your browser.'
 ICON = """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">
 <circle cx="5" cy="8" r="4.5" fill="#3f4fb5"/><circle cx="11" cy="8" r="4.5" fill="#2fa084"/>
 </svg>
@@ -54,10 +54,11 @@ SETTINGS: dict[str, Any] = {
 }
 
 
-def publish(root: Path, folder: Path, pyodide: str = "") -> list[str]:
-    """Build the site from the clone at ``root`` into ``folder``; return Sphinx's warnings.
+def build_site(root: Path, folder: Path, pyodide: str = "") -> list[str]:
+    """Build the website from the repository at ``root`` into ``folder``; return Sphinx's warnings.
 
-    The live page needs ``pyodide``, see ``live.site.export``.
+    The interactive live page is included only if ``pyodide`` gives the location of Pyodide (see
+    ``live.site.export``).
     """
     if not (root / "docs").is_dir():
         raise ConfigError([f"{root}: docs/ not found; run this in a clone of the repository"])
@@ -69,7 +70,7 @@ def publish(root: Path, folder: Path, pyodide: str = "") -> list[str]:
         ) from None
     with TemporaryDirectory() as temporary:
         source = Path(temporary) / "source"
-        _gather(root, source, live=bool(pyodide))
+        _collect_sources(root, source, live=bool(pyodide))
         warnings = Path(temporary) / "warnings"
         with warnings.open("w+") as log:
             Sphinx(
@@ -89,7 +90,7 @@ def publish(root: Path, folder: Path, pyodide: str = "") -> list[str]:
     return problems
 
 
-def _gather(root: Path, source: Path, *, live: bool) -> None:
+def _collect_sources(root: Path, source: Path, *, live: bool) -> None:
     """Copy all pages into one source tree, so that the links between them work."""
     ignored = shutil.ignore_patterns("*.toml", "*.json")
     for name in ("docs", "scenarios"):
@@ -106,12 +107,12 @@ def _gather(root: Path, source: Path, *, live: bool) -> None:
         text = page.read_text(encoding="utf-8")
         page.write_text(re.sub(r"(\]\([./]*)README\.md", r"\1index.md", text), encoding="utf-8")
     readme = (root / "README.md").read_text(encoding="utf-8")
-    menu = "\n".join(_menu(source))
-    parts = [readme, *([LIVE] if live else []), menu]
+    menu = "\n".join(_toctree_lines(source))
+    parts = [readme, *([LIVE_PAGE_LINK] if live else []), menu]
     (source / "index.md").write_text("\n\n".join(parts), encoding="utf-8")
 
 
-def _menu(source: Path) -> Iterator[str]:
+def _toctree_lines(source: Path) -> Iterator[str]:
     for chapter, names in CHAPTERS.items():
         pages = [path for name in names for path in sorted(source.glob(f"{name}.md"))]
         if pages:

@@ -1,11 +1,11 @@
-"""Remarks on clients: how they differed between the sides, and what caused slow requests."""
+"""Report notes on how the clients of the compared systems differed and why requests were slow."""
 
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.plan import client_policy
 
-_TO_EQUALISE = {
+_HINTS_BY_POLICY = {
     client_policy.READ_MODIFY_WRITE: "Set workload.update to choose each side's method.",
     client_policy.TRANSACTIONS: "Set workload.atomic = false to remove the difference.",
     client_policy.WRITE_RETRIES: "Set workload.retries = 0 to remove the difference.",
@@ -13,12 +13,12 @@ _TO_EQUALISE = {
 
 
 def client_remarks(runs: Sequence[RunFindings]) -> list[str]:
-    """Return the client differences between the systems of ``runs``, then the latency causes."""
+    """Return report notes on how the systems' clients differed and on why requests were slow."""
     sides = [side for run in runs for side in run.sides.values()]
-    return [*_differences(sides), *_causes(runs)]
+    return [*_policy_differences(sides), *_latency_causes(runs)]
 
 
-def _differences(sides: Sequence[SideFindings]) -> Iterator[str]:
+def _policy_differences(sides: Sequence[SideFindings]) -> Iterator[str]:
     values: dict[str, dict[str, dict[str, None]]] = {}  # by subject and system; ordered sets
     for side in sides:
         for subject, value in side.client_policy.items():
@@ -28,11 +28,14 @@ def _differences(sides: Sequence[SideFindings]) -> Iterator[str]:
             listed = "; ".join(
                 f"{' or '.join(used)} with {title}" for title, used in by_system.items()
             )
-            yield f"{subject}: {listed}. {_TO_EQUALISE.get(subject, '')}".rstrip()
+            yield f"{subject}: {listed}. {_HINTS_BY_POLICY.get(subject, '')}".rstrip()
 
 
-def _causes(runs: Sequence[RunFindings]) -> Iterator[str]:
-    """Yield the causes of each variant and side, from the first seed that has any."""
+def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[str]:
+    """Yield sentences that explain slow or failed requests, for each variant and system.
+
+    If there are several seeds, only the first seed that has such explanations is used.
+    """
     several_variants = len({run.name for run in runs if not run.control}) > 1
     several_seeds = len({run.seed for run in runs}) > 1
     reported: set[tuple[str, str]] = set()

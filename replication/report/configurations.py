@@ -1,4 +1,4 @@
-"""Layout of a side's configuration (``SideFindings.configuration``) in table headings."""
+"""Formats the description of a system's configuration for the headings of terminal tables."""
 
 from textwrap import wrap
 
@@ -7,8 +7,8 @@ from rich.text import Text
 _SEPARATOR = ", "
 
 
-def fold(configuration: str, width: int) -> list[str]:
-    """Return lines of at most ``width`` characters, broken between phrases where possible."""
+def wrap_configuration(configuration: str, width: int) -> list[str]:
+    """Wrap a configuration text to ``width`` characters, breaking at commas where possible."""
     lines: list[str] = []
     for phrase in configuration.split(_SEPARATOR):
         if lines and len(lines[-1] + _SEPARATOR + phrase) <= width:
@@ -18,18 +18,19 @@ def fold(configuration: str, width: int) -> list[str]:
     return lines
 
 
-def terminal_head(title: str, configuration: str, width: int, height: int = 0) -> Text:
-    """Return ``title`` above its configuration, padded to ``height`` lines of configuration.
+def terminal_heading(title: str, configuration: str, width: int, height: int = 0) -> Text:
+    """Return a column heading that shows ``title`` with the configuration text below it.
 
-    Rich aligns headings at the bottom, so equal heights keep the titles on one line.
+    The configuration is padded to ``height`` lines. Rich aligns headings at the bottom, so equal
+    heights keep the titles of adjacent columns on one line.
     """
-    lines = fold(configuration, width)
+    lines = wrap_configuration(configuration, width)
     lines += [""] * (height - len(lines))
     return Text.assemble(title, *((f"\n{line}", "not bold dim") for line in lines))
 
 
-def terminal_heads(titles: list[str], configurations: list[str], width: int) -> list[Text]:
-    """Return the headings of adjacent columns, all with equally many configuration lines."""
-    height = max((len(fold(text, width)) for text in configurations), default=0)
+def terminal_headings(titles: list[str], configurations: list[str], width: int) -> list[Text]:
+    """Return a heading (title and configuration) per column, all padded to the same height."""
+    height = max((len(wrap_configuration(text, width)) for text in configurations), default=0)
     pairs = zip(titles, configurations, strict=True)
-    return [terminal_head(title, text, width, height) for title, text in pairs]
+    return [terminal_heading(title, text, width, height) for title, text in pairs]

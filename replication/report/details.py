@@ -1,4 +1,4 @@
-"""Detailed tables and text for each side: conflicts, convergence and failovers.
+"""Builds the report's detailed tables and text on conflicts, convergence and failovers.
 
 Values that are already reported as metrics are not repeated here.
 """
@@ -20,7 +20,12 @@ DIFFERING_KEYS_MAX = 50
 VERSIONS_MAX = 10
 ROWS_MAX = 100
 NAMES_MAX = 100
-_SPANS = ("duration_ns", "outage_ns", "age_ns", "after_fault_ns")  # other _ns are timestamps
+_DURATION_FIELDS = (
+    "duration_ns",
+    "outage_ns",
+    "age_ns",
+    "after_fault_ns",
+)  # other _ns are timestamps
 # Labels of the repair counters whose stored names are not self-explanatory.
 _COUNTER_LABELS = {
     "stand_ins_asked": "requests to fallback nodes",
@@ -32,7 +37,7 @@ _COUNTER_LABELS = {
 }
 
 
-def _table(
+def _record_table(
     origin_ns: int,
     title: str,
     records: Sequence[Any],
@@ -48,11 +53,11 @@ def _table(
     specs = [spec.strip().partition(" = ") for spec in columns.split(";")]
     fields = [field or heading for heading, _, field in specs]
     rows = [
-        [_shown(field, attrgetter(field)(record), origin_ns) for field in fields]
+        [_format_field(field, attrgetter(field)(record), origin_ns) for field in fields]
         for record in records[:ROWS_MAX]
     ]
     if rows:
-        left_out = formats.shown_of(len(rows), len(records) if total is None else total)
+        left_out = formats.truncation_note(len(rows), len(records) if total is None else total)
         non_empty = [
             any(cell != formats.DASH for cell in column) for column in zip(*rows, strict=True)
         ]
@@ -61,7 +66,7 @@ def _table(
         yield Table(title, lines[0], lines[1:], " ".join(filter(None, [note, left_out])))
 
 
-def _shown(field: str, value: Any, origin_ns: int) -> str:
+def _format_field(field: str, value: Any, origin_ns: int) -> str:
     """Format a value according to its type and the unit in its field name."""
     name = field.rpartition(".")[2]
     match value:
@@ -70,30 +75,30 @@ def _shown(field: str, value: Any, origin_ns: int) -> str:
         case bool():
             return "yes" if value else "no"
         case list():
-            return _names(value)
+            return _join_names(value)
         case 0 if name.endswith("outage_ns"):
             return NO_OUTAGE
-        case int() | float() if name.endswith(_SPANS):
-            return formats.duration_ns(value)
+        case int() | float() if name.endswith(_DURATION_FIELDS):
+            return formats.format_duration_ns(value)
         case int() if name.endswith("_ns"):
-            return formats.moment(value, origin_ns)
+            return formats.format_time(value, origin_ns)
         case int() | float() if name.endswith("_ms"):
-            return formats.duration_ns(value * 1_000_000)
+            return formats.format_duration_ns(value * 1_000_000)
         case int() if name.startswith("bytes"):
-            return formats.byte_count(value)
+            return formats.format_bytes(value)
         case int():
-            return formats.count(value)
+            return formats.format_count(value)
     return str(value)
 
 
-def _names(names: Sequence[str], most: int = NAMES_MAX) -> str:
-    shown = ", ".join(names[:most])
-    rest = len(names) - most
-    return f"{shown} and {formats.count(rest)} more" if rest > 0 else shown
+def _join_names(names: Sequence[str], limit: int = NAMES_MAX) -> str:
+    shown = ", ".join(names[:limit])
+    rest = len(names) - limit
+    return f"{shown} and {formats.format_count(rest)} more" if rest > 0 else shown
 
 
-def conflicts(run: RunFindings) -> list[Chapter]:
-    """Return the conflict report of every side."""
+def conflict_chapters(run: RunFindings) -> list[Chapter]:
+    """Return a report chapter for each system on its write conflicts and lost data."""
     return [
         Chapter(name, list(_conflict_sentences(side)), list(_conflict_tables(side)))
         for name, side in run.sides.items()
@@ -118,19 +123,22 @@ def _conflict_sentences(side: SideFindings) -> Iterable[str]:
         ("Sibling sets resolved, by client", report.resolvers),
         ("Repair and coordination counters", report.repairs),
     ):
-        parts = [_counted(name, count) for name, count in counts.items() if count]
+        parts = [_format_counter(name, count) for name, count in counts.items() if count]
         if parts:
             yield f"{label}: {', '.join(parts)}."
 
 
-def _counted(name: str, count: int) -> str:
+def _format_counter(name: str, count: int) -> str:
     label = _COUNTER_LABELS.get(name) or name.replace("_", " ")
-    return f"{label} ({formats.byte_count(count) if 'bytes' in name else formats.count(count)})"
+    return (
+        f"{label} "
+        f"({formats.format_bytes(count) if 'bytes' in name else formats.format_count(count)})"
+    )
 
 
 def _conflict_tables(side: SideFindings) -> Iterable[Table]:
     report, origin_ns = side.conflicts, side.load_start_ns
-    table = partial(_table, origin_ns)
+    table = partial(_record_table, origin_ns)
     yield from table(
         "Hinted handoff",
         side.handoffs,
@@ -145,9 +153,10 @@ def _conflict_tables(side: SideFindings) -> Iterable[Table]:
             side.gossip.spreads,
             "node; incarnation; announced = begun_ns; reached all = ended_ns; last node = last; "
             "rounds; nodes reached = heard; other live nodes = of",
-            f"A round takes {formats.setting_duration(side.gossip.round_ns)}; log2 of the node "
+            f"A round takes {formats.format_exact_duration(side.gossip.round_ns)}; log2 of the "
+            "node "
             "count is "
-            f"{formats.number(side.gossip.log2_nodes)}.",
+            f"{formats.format_number(side.gossip.log2_nodes)}.",
             side.gossip.count,
         )
     yield from table(
@@ -179,105 +188,111 @@ def _conflict_tables(side: SideFindings) -> Iterable[Table]:
         total=side.staleness.stale,
     )
     if report.space_time is not None:
-        yield space_time.story(report.space_time, origin_ns)
+        yield space_time.timeline_table(report.space_time, origin_ns)
     if report.conflicts:
         yield Table(
             "Concurrent versions and their resolution",
             ["key", "observed", "dot", "writer", "value", "coordinator", "outcome"],
             [row for conflict in report.conflicts for row in _conflict_rows(conflict, origin_ns)],
-            formats.shown_of(len(report.conflicts), report.sibling_sets),
+            formats.truncation_note(len(report.conflicts), report.sibling_sets),
         )
     if report.pairs:
         yield Table(
             "Pairs of concurrent writes",
             ["key", "writer", "coordinator", "time", "had read", "gap", "outcome"],
             [row for pair in report.pairs for row in _pair_rows(pair, origin_ns)],
-            formats.shown_of(len(report.pairs), report.pair_count),
+            formats.truncation_note(len(report.pairs), report.pair_count),
         )
 
 
 def _pair_rows(pair: ConcurrentPair, origin_ns: int) -> Iterable[list[str]]:
-    """Yield a row for each write; only the first row has the columns common to both."""
-    apart = "overlap" if pair.apart_ns is None else formats.duration_ns(pair.apart_ns)
+    """Yield two table rows for a pair of concurrent writes, one row for each write.
+
+    The key, the time gap and the resolution appear only in the first row.
+    """
+    apart = "overlap" if pair.apart_ns is None else formats.format_duration_ns(pair.apart_ns)
     shared = (pair.key, apart, pair.became)
     for write in (pair.first, pair.second):
         yield [
             shared[0],
-            _writer(write.write_id, write.outcome),
-            _text(write.node),
-            f"{formats.moment(write.begun_ns, origin_ns)} to "
-            f"{formats.moment(write.ended_ns, origin_ns)}",
-            _names(write.context) or "nothing",
+            _writer_label(write.write_id, write.outcome),
+            _text_or_dash(write.node),
+            f"{formats.format_time(write.begun_ns, origin_ns)} to "
+            f"{formats.format_time(write.ended_ns, origin_ns)}",
+            _join_names(write.context) or "nothing",
             *shared[1:],
         ]
         shared = ("", "", "")
 
 
 def _conflict_rows(conflict: Conflict, origin_ns: int) -> Iterable[list[str]]:
-    """Yield a row for each version; only the first row has the columns common to all."""
-    seen = formats.moment(conflict.at_ns, origin_ns)
+    """Yield a table row for each concurrent version in a conflict.
+
+    The key, the time and the resolution appear only in the first row.
+    """
+    seen = formats.format_time(conflict.at_ns, origin_ns)
     if conflict.node:
         seen += f" on {conflict.node}"
     ended = conflict.ended
     if conflict.ended_at_ns is not None:
-        ended += f" at {formats.moment(conflict.ended_at_ns, origin_ns)}"
+        ended += f" at {formats.format_time(conflict.ended_at_ns, origin_ns)}"
     shared = (conflict.key, seen, ended)
     for version in conflict.versions[:VERSIONS_MAX] or [{}]:
         yield [
             *shared[:2],
-            _text(version.get("dot")),
-            _writer(version.get("write_id") or version.get("client"), version.get("outcome")),
-            "tombstone" if version.get("tombstone") else _text(version.get("value")),
-            _text(version.get("node")),
+            _text_or_dash(version.get("dot")),
+            _writer_label(version.get("write_id") or version.get("client"), version.get("outcome")),
+            "tombstone" if version.get("tombstone") else _text_or_dash(version.get("value")),
+            _text_or_dash(version.get("node")),
             shared[2],
         ]
         shared = ("", "", "")
     hidden = len(conflict.versions) - VERSIONS_MAX
     if hidden > 0:
-        yield ["", "", f"and {formats.plural(hidden, 'more version')}", "", "", "", ""]
+        yield ["", "", f"and {formats.pluralize(hidden, 'more version')}", "", "", "", ""]
 
 
-def _text(value: object) -> str:
+def _text_or_dash(value: object) -> str:
     return formats.DASH if value is None else str(value)
 
 
-def _writer(name: str | None, outcome: str | None) -> str:
+def _writer_label(name: str | None, outcome: str | None) -> str:
     """Return the writer's name, with the outcome if the write was not acknowledged."""
     suffix = "" if outcome in (None, "ok") else f" ({outcome})"
-    return _text(name) + suffix
+    return _text_or_dash(name) + suffix
 
 
-def convergence(run: RunFindings) -> list[Chapter]:
-    """Return how each side's replicas converged after the faults were healed."""
-    return [Chapter(name, list(_convergence(side))) for name, side in run.sides.items()]
+def convergence_chapters(run: RunFindings) -> list[Chapter]:
+    """Return a report chapter for each system on how its replicas converged after the faults."""
+    return [Chapter(name, list(_convergence_sentences(side))) for name, side in run.sides.items()]
 
 
-def _convergence(side: SideFindings) -> Iterable[str]:
+def _convergence_sentences(side: SideFindings) -> Iterable[str]:
     report = side.convergence
     if not report.keys:
         yield "The replicas were not compared."
         return
-    healed = formats.moment(report.heal_ns, side.load_start_ns)
+    healed = formats.format_time(report.heal_ns, side.load_start_ns)
     if report.converged_ns is None:
-        yield f"Healed at {healed}; the replicas did not converge before the run ended."
+        yield f"The faults ended at {healed}; the replicas did not converge before the run ended."
     else:
-        after = formats.duration_ns(report.after_heal_ns)
-        yield f"Healed at {healed}; all replicas converged {after} later."
-    keys = f"{formats.plural(report.keys, 'key')} compared"
+        after = formats.format_duration_ns(report.after_heal_ns)
+        yield f"The faults ended at {healed}; all replicas converged {after} later."
+    keys = f"{formats.pluralize(report.keys, 'key')} compared"
     if report.differing_at_heal is not None:
-        keys += f", {formats.count(report.differing_at_heal)} differed when healed"
-    yield f"{keys}, {formats.count(len(report.differing_at_end))} differ at the end."
+        keys += f", {formats.format_count(report.differing_at_heal)} differed when healed"
+    yield f"{keys}, {formats.format_count(len(report.differing_at_end))} differ at the end."
     if report.watched and report.watched[0][0] >= report.heal_ns:
         yield (
             "Replicas were compared only after healing, because scanning real nodes would "
             "disturb the workload."
         )
     if report.differing_at_end:
-        yield f"Keys that differ: {_names(report.differing_at_end, DIFFERING_KEYS_MAX)}."
+        yield f"Keys that differ: {_join_names(report.differing_at_end, DIFFERING_KEYS_MAX)}."
 
 
-def failovers(run: RunFindings) -> list[Chapter]:
-    """Return the failover report of every side."""
+def failover_chapters(run: RunFindings) -> list[Chapter]:
+    """Return a report chapter for each system on its failovers."""
     none = ["This run had no fault that could cause a failover."]
     return [
         Chapter(name, [] if side.failovers else none, list(_failover_tables(side)))
@@ -286,7 +301,7 @@ def failovers(run: RunFindings) -> list[Chapter]:
 
 
 def _failover_tables(side: SideFindings) -> Iterable[Table]:
-    table = partial(_table, side.load_start_ns)
+    table = partial(_record_table, side.load_start_ns)
     for failover in side.failovers:
         yield from table(
             f"Fault {failover.fault}: {failover.words}",
@@ -325,7 +340,7 @@ def _failover_tables(side: SideFindings) -> Iterable[Table]:
         "node; from = sender; index; started = start_ns; duration = duration_ns; size = bytes; "
         "sent = bytes_sent; operations during = during.count; p99 during = during.p99_ms; "
         "p99 before any fault = before.p99_ms",
-        "Sent: bytes reported by the sender, including retransmissions.",
+        'The column "sent" gives the bytes reported by the sender, including retransmissions.',
     )
     yield from table(
         "Split brain: two leaders acknowledged writes in the same interval",
@@ -348,7 +363,7 @@ def _failover_sentences(failover: Failover) -> Iterable[str]:
     expected = failover.prediction
     if expected is not None:
         mean, low, high = (
-            formats.duration_ns(delay_ns)
+            formats.format_duration_ns(delay_ns)
             for delay_ns in (
                 expected.detected_ns,
                 expected.detected_low_ns,
@@ -356,25 +371,34 @@ def _failover_sentences(failover: Failover) -> Iterable[str]:
             )
         )
         elected_ns = expected.elected_ns
-        elected = "" if elected_ns is None else f"; elected after {formats.duration_ns(elected_ns)}"
+        elected = (
+            ""
+            if elected_ns is None
+            else f"; elected after {formats.format_duration_ns(elected_ns)}"
+        )
         yield (
             f"Predicted from the timeouts: detected after {mean} on average, in 90 % of cases "
             f"between {low} and {high}{elected}."
         )
-        yield from _formula(expected)
+        yield from _explain_prediction(expected)
 
 
-def _formula(expected: FailoverPrediction) -> Iterable[str]:
+def _explain_prediction(expected: FailoverPrediction) -> Iterable[str]:
     if expected.resigned_ns:
         yield (
-            f"The leader steps down {formats.setting_duration(expected.resigned_ns)} after it last "
+            f"The leader steps down {formats.format_exact_duration(expected.resigned_ns)} after "
+            "it last "
             "heard from a majority, and the followers' election timeouts start then."
         )
     spread_ns = expected.timeout_max_ns - expected.timeout_min_ns
-    first = formats.duration_ns(expected.timeout_min_ns + spread_ns / (expected.followers + 1))
-    low = formats.setting_duration(expected.timeout_min_ns)
-    between = f"has a timeout between {low} and {formats.setting_duration(expected.timeout_max_ns)}"
-    nodes = formats.plural(expected.followers, "node")
+    first = formats.format_duration_ns(
+        expected.timeout_min_ns + spread_ns / (expected.followers + 1)
+    )
+    low = formats.format_exact_duration(expected.timeout_min_ns)
+    between = (
+        f"has a timeout between {low} and {formats.format_exact_duration(expected.timeout_max_ns)}"
+    )
+    nodes = formats.pluralize(expected.followers, "node")
     if not spread_ns:
         waits = f"Each of {nodes} times out {low}"
     elif expected.followers > 1:
@@ -382,14 +406,15 @@ def _formula(expected: FailoverPrediction) -> Iterable[str]:
     else:
         waits = f"The highest-priority node {between}, and times out {first}"
     yield f"{waits} after the leader's last message, on average."
-    every = f"a heartbeat every {formats.setting_duration(expected.heartbeat_ns)}"
+    every = f"a heartbeat every {formats.format_exact_duration(expected.heartbeat_ns)}"
     if expected.write_gap_ns is not None:
-        every += f" and a write every {formats.duration_ns(expected.write_gap_ns)}"
-    heard = formats.duration_ns(expected.heard_ns)
+        every += f" and a write every {formats.format_duration_ns(expected.write_gap_ns)}"
+    heard = formats.format_duration_ns(expected.heard_ns)
     yield f"With {every}, that message came {heard} before the fault, on average."
     if expected.round_ns is not None:
         yield (
-            f"The election adds {formats.plural(expected.rounds, 'voting round')}, each estimated "
+            f"The election adds {formats.pluralize(expected.rounds, 'voting round')}, each "
+            "estimated "
             "as the median write latency before the fault "
-            f"({formats.duration_ns(expected.round_ns)})."
+            f"({formats.format_duration_ns(expected.round_ns)})."
         )

@@ -1,7 +1,8 @@
-"""Failover charts of both sides, aligned at the fault: a waterfall and a zoomed timeline.
+"""Draws two charts of each failover: a waterfall of its steps and a detailed timeline.
 
-The timeline has a lane per node and per client. A side with a leader also gets a further zoomed
-panel of its election, which is too short to see at the scale of the whole failover.
+The compared systems are aligned at the time of the fault. The timeline has a row per node and per
+client. A leader-based system also gets a magnified panel of its election, which is too short to see
+at the scale of the whole failover.
 """
 
 from collections.abc import Iterable, Sequence
@@ -9,11 +10,11 @@ from dataclasses import dataclass, replace
 
 from markupsafe import Markup
 
-from replication.analysis.records.diagrams import FailoverPicture
+from replication.analysis.records.diagrams import FailoverDiagram
 from replication.analysis.records.service import Failover
 from replication.report import formats, lanes, svg, timeline_chart
 from replication.report.lanes import Drawing
-from replication.report.model import Head, Summary
+from replication.report.model import SideHeading, Summary
 
 WIDTH = 1040
 LEFT = 78
@@ -36,38 +37,38 @@ BAR_HEIGHT = 12
 Steps = Sequence[tuple[str, int]]  # label, nanoseconds after the fault
 
 
-def _by_fault(summary: Summary) -> dict[int, list[tuple[Head, Failover]]]:
-    """Return the failovers of both sides, by the number of the fault."""
-    failovers: dict[int, list[tuple[Head, Failover]]] = {}
+def _failovers_by_fault(summary: Summary) -> dict[int, list[tuple[SideHeading, Failover]]]:
+    """Return (system heading, failover) pairs of all systems, grouped by fault number."""
+    failovers: dict[int, list[tuple[SideHeading, Failover]]] = {}
     for head in summary.heads:
-        for failover in head.found.failovers:
+        for failover in head.findings.failovers:
             failovers.setdefault(failover.fault, []).append((head, failover))
     return dict(sorted(failovers.items()))
 
 
 def waterfalls(summary: Summary) -> Iterable[tuple[str, Markup]]:
-    """Yield (title, drawing) for every fault that has a step to show."""
-    for number, failovers in _by_fault(summary).items():
+    """Yield (title, SVG waterfall chart of the failover steps) for each fault that has steps."""
+    for number, failovers in _failovers_by_fault(summary).items():
         blocks = [
             (str(head), failover, steps)
             for head, failover in failovers
-            if (steps := _steps(failover))
+            if (steps := _observed_steps(failover))
         ]
         if blocks:
             title = f"Fault {number}: {blocks[0][1].words}"
-            yield title, _waterfall([(title, steps) for title, _, steps in blocks])
+            yield title, _draw_waterfall_chart([(title, steps) for title, _, steps in blocks])
 
 
-def _steps(failover: Failover) -> Steps:
-    """Return the observed steps in time order."""
+def _observed_steps(failover: Failover) -> Steps:
+    """Return (label, ns after the fault) for each failover step that occurred, in time order."""
     steps = [(step.label, step.after_fault_ns) for step in failover.steps]
     seen = [(name, after_ns) for name, after_ns in steps if after_ns is not None]
     return sorted(seen, key=lambda step: step[1])
 
 
-def _waterfall(blocks: Sequence[tuple[str, Steps]]) -> Markup:
+def _draw_waterfall_chart(blocks: Sequence[tuple[str, Steps]]) -> Markup:
     longest = max(steps[-1][1] for _, steps in blocks)
-    x = svg.Linear(0.0, max(longest / 1_000_000, 1), STEPS_LEFT, WIDTH - STEPS_RIGHT)
+    x = svg.LinearScale(0.0, max(longest / 1_000_000, 1), STEPS_LEFT, WIDTH - STEPS_RIGHT)
     parts: list[str] = []
     top = 0.0
     for title, steps in blocks:
@@ -75,24 +76,26 @@ def _waterfall(blocks: Sequence[tuple[str, Steps]]) -> Markup:
         top += 28
         before = x.at(0)
         for name, after_ns in steps:
-            parts += _step(name, after_ns, x, before, top)
+            parts += _draw_step(name, after_ns, x, before, top)
             before = x.at(after_ns / 1_000_000)
             top += STEP_HEIGHT
         top += 8
     grid: list[str] = []
     for tick in x.ticks(8):
         grid.append(svg.line(x.at(tick), 4, x.at(tick), top, "grid"))
-        label = formats.setting_duration(tick * 1_000_000) if tick else "fault"
+        label = formats.format_exact_duration(tick * 1_000_000) if tick else "fault"
         grid.append(svg.text(label, x.at(tick), top + 16, "tick middle"))
     label = "Steps of the failover after the fault; the table below has the same numbers"
     return svg.drawing([*grid, *parts], WIDTH, top + AXIS_HEIGHT, label)
 
 
-def _step(name: str, after_ns: int, x: svg.Linear, before: float, top: float) -> Iterable[str]:
-    here, after = x.at(after_ns / 1_000_000), formats.duration_ns(after_ns)
+def _draw_step(
+    name: str, after_ns: int, x: svg.LinearScale, before: float, top: float
+) -> Iterable[str]:
+    here, after = x.at(after_ns / 1_000_000), formats.format_duration_ns(after_ns)
     bar_top, baseline = top + (STEP_HEIGHT - BAR_HEIGHT) / 2, top + STEP_HEIGHT / 2 + 4
     tooltip = f"{name}: {after} after the fault"
-    yield svg.text(formats.shortened(name, 30), STEPS_LEFT - 12, baseline, "tick end")
+    yield svg.text(formats.truncate_text(name, 30), STEPS_LEFT - 12, baseline, "tick end")
     # The pale bar is the time of the earlier steps, the solid bar the time of this step.
     yield svg.rect(x.at(0), bar_top, before - x.at(0), BAR_HEIGHT, "step-before", tooltip)
     yield svg.rect(before, bar_top, max(here - before, 2), BAR_HEIGHT, "step", tooltip, rx=2)
@@ -100,23 +103,23 @@ def _step(name: str, after_ns: int, x: svg.Linear, before: float, top: float) ->
 
 
 @dataclass(frozen=True, slots=True)
-class _Subject:
-    """One side's failover with its picture."""
+class _SideFailover:
+    """One system's failover, together with its diagram data and the time of the fault."""
 
-    head: Head
+    head: SideHeading
     failover: Failover
-    picture: FailoverPicture
+    picture: FailoverDiagram
     fault_ns: int
 
 
-def drawings(summary: Summary) -> list[Drawing]:
-    faults = _by_fault(summary)
+def draw_failovers(summary: Summary) -> list[Drawing]:
+    faults = _failovers_by_fault(summary)
     charts = []
     for number, failovers in faults.items():
         subjects = [
-            _Subject(head, failover, failover.picture, fault.injected_ns)
+            _SideFailover(head, failover, failover.picture, fault.injected_ns)
             for head, failover in failovers
-            for fault in head.found.faults
+            for fault in head.findings.faults
             if fault.number == number
             and fault.injected_ns is not None
             and failover.picture is not None
@@ -124,91 +127,96 @@ def drawings(summary: Summary) -> list[Drawing]:
         if subjects:
             title = f"Fault {number}: {subjects[0].failover.words}"
             marks = [mark for subject in subjects for mark in subject.picture.nodes]
-            drawing, notes = _draw(subjects)
-            charts.append(Drawing(title, drawing, lanes.kinds(marks), " ".join(notes)))
+            drawing, notes = _draw_fault(subjects)
+            charts.append(Drawing(title, drawing, lanes.mark_kinds(marks), " ".join(notes)))
     if charts and len(charts) < len(faults):
-        hidden = formats.plural(len(faults) - len(charts), "more fault")
+        hidden = formats.pluralize(len(faults) - len(charts), "more fault")
         charts[-1] = replace(charts[-1], note=f"{charts[-1].note} {hidden} not drawn.".strip())
     return charts
 
 
-def _draw(subjects: list[_Subject]) -> tuple[Markup, list[str]]:
+def _draw_fault(subjects: list[_SideFailover]) -> tuple[Markup, list[str]]:
     before_ns = max(subject.fault_ns - subject.picture.start_ns for subject in subjects)
-    after_ns = max(_last_step_ns(subject) for subject in subjects)
+    after_ns = max(_axis_end_after_fault_ns(subject) for subject in subjects)
     parts: list[str] = []
     notes: list[str] = []
     top = 0.0
     for subject in subjects:
         side, picture, fault_ns = subject.head.side, subject.picture, subject.fault_ns
-        panel = _Panel(subject, fault_ns - before_ns, fault_ns + after_ns, top, NODE_PITCH)
-        clients, hidden = lanes.clients(picture.operations, CLIENTS_MAX)
+        panel = _NodeTimelinePanel(
+            subject, fault_ns - before_ns, fault_ns + after_ns, top, NODE_PITCH
+        )
+        clients, hidden = lanes.select_clients(picture.operations, CLIENTS_MAX)
         bottom = panel.bottom + CLIENTS_GAP + len(clients) * lanes.CLIENT_PITCH
-        parts.append(svg.group(list(panel.window(clients, bottom)), "side"))
+        parts.append(svg.group(list(panel.draw_timeline(clients, bottom)), "side"))
         top = bottom + AXIS_HEIGHT + PANEL_GAP
         if hidden:
-            others = formats.plural(hidden, "more client")
+            others = formats.pluralize(hidden, "more client")
             notes.append(f"{side}: {others} with fewer errors not shown.")
         if picture.left_out:
             notes.append(f"{side}: only {picture.left_out} shown.")
         start_ns, end_ns = picture.election_start_ns, picture.election_end_ns
         if start_ns is not None and end_ns is not None:
             margin_ns = max(end_ns - start_ns, 100_000) // 12
-            panel = _Panel(subject, start_ns - margin_ns, end_ns + 2 * margin_ns, top, LARGE_PITCH)
-            parts.append(svg.group(list(panel.election(start_ns)), "side"))
+            panel = _NodeTimelinePanel(
+                subject, start_ns - margin_ns, end_ns + 2 * margin_ns, top, LARGE_PITCH
+            )
+            parts.append(svg.group(list(panel.draw_election(start_ns)), "side"))
             top = panel.bottom + AXIS_HEIGHT + PANEL_GAP
     label = "Nodes and clients around the fault; the tables contain the same data"
     return svg.drawing(parts, WIDTH, top, label), notes
 
 
-def _last_step_ns(subject: _Subject) -> int:
-    """Return how far the axis extends after the fault, including a margin."""
+def _axis_end_after_fault_ns(subject: _SideFailover) -> int:
+    """Return how many nanoseconds after the fault the chart's time axis ends, with a margin."""
     span_ns = subject.picture.end_ns - subject.fault_ns
-    inside = [after_ns for _, after_ns in _steps(subject.failover) if after_ns < span_ns]
+    inside = [after_ns for _, after_ns in _observed_steps(subject.failover) if after_ns < span_ns]
     return max(min(max(inside, default=0) * 5 // 4, span_ns), MIN_SPAN_NS)
 
 
-class _Panel:
-    """The nodes of one side over a time interval, with one lane per node."""
+class _NodeTimelinePanel:
+    """A chart panel that shows one system's nodes during a time interval, one row per node."""
 
     def __init__(
-        self, subject: _Subject, start_ns: int, end_ns: int, top: float, pitch: float
+        self, subject: _SideFailover, start_ns: int, end_ns: int, top: float, pitch: float
     ) -> None:
         self.subject, self.top, self.pitch = subject, top, pitch
-        side = subject.head.found
+        side = subject.head.findings
         low, high = (
             (at_ns - side.load_start_ns) / formats.SECOND_NS for at_ns in (start_ns, end_ns)
         )
-        x = svg.Linear(low, max(high, low + 1e-6), LEFT, WIDTH - RIGHT)
-        self.frame = timeline_chart.Frame(side, x)
+        x = svg.LinearScale(low, max(high, low + 1e-6), LEFT, WIDTH - RIGHT)
+        self.frame = timeline_chart.TimelineFrame(side, x)
         self.lanes_top = top + HEAD_HEIGHT
         nodes = side.nodes[: timeline_chart.NODES_SHOWN]
-        self.rows = lanes.centres(nodes, self.lanes_top, pitch)
+        self.rows = lanes.lane_centres(nodes, self.lanes_top, pitch)
         self.bottom = self.lanes_top + len(nodes) * pitch
-        self.inside = [
+        self.visible_marks = [
             mark for mark in subject.picture.nodes
             if mark.node in self.rows and low <= self.frame.seconds(mark.at_ns) <= x.high
         ]  # fmt: skip
 
-    def _nodes(self, zero_ns: int, zero: str, bottom: float) -> Iterable[str]:
+    def _draw_nodes(self, zero_ns: int, zero: str, bottom: float) -> Iterable[str]:
         zero_s = self.frame.seconds(zero_ns)
         yield from lanes.time_axis(self.frame, zero_s, self.lanes_top, bottom, zero)
-        yield from timeline_chart.roles(self.frame, self.lanes_top, self.pitch)
+        yield from timeline_chart.draw_roles(self.frame, self.lanes_top, self.pitch)
 
-    def _marks(self) -> Iterable[str]:
-        for mark in self.inside:
+    def _draw_marks(self) -> Iterable[str]:
+        for mark in self.visible_marks:
             x, y = self.frame.at(mark.at_ns), self.rows[mark.node]
-            yield lanes.mark(mark, x, y, self.frame.side.load_start_ns)
+            yield lanes.draw_mark(mark, x, y, self.frame.side.load_start_ns)
 
-    def window(self, clients: Sequence[str], bottom: float) -> Iterable[str]:
-        """Yield the timeline around the fault, with clients below nodes, from back to front."""
+    def draw_timeline(self, clients: Sequence[str], bottom: float) -> Iterable[str]:
+        """Yield the SVG elements of the timeline around the fault, with clients below the nodes."""
         frame, subject, top = self.frame, self.subject, self.lanes_top
         yield svg.text(str(subject.head), LEFT, self.top + 16, "side-title")
-        yield from self._nodes(subject.fault_ns, "fault", bottom)
+        yield from self._draw_nodes(subject.fault_ns, "fault", bottom)
         for step in subject.failover.steps:
             if step.at_ns is not None and frame.x.low <= frame.seconds(step.at_ns) <= frame.x.high:
                 x = frame.at(step.at_ns)
                 tooltip = (
-                    f"{step.label}: {formats.duration_ns(step.after_fault_ns)} after the fault"
+                    f"{step.label}: {formats.format_duration_ns(step.after_fault_ns)} "
+                    "after the fault"
                 )
                 line = svg.line(x, top, x, bottom, "step-line")
                 yield svg.group([svg.tooltip(tooltip), line])
@@ -220,32 +228,32 @@ class _Panel:
         x = frame.at(subject.fault_ns)
         yield svg.line(x, top - 4, x, bottom + 4, "fault-line")
         yield from lanes.client_lanes(frame, clients, subject.picture.operations, clients_top)
-        yield from self._marks()
+        yield from self._draw_marks()
 
-    def election(self, start_ns: int) -> Iterable[str]:
-        """Yield the election alone, with its messages."""
+    def draw_election(self, start_ns: int) -> Iterable[str]:
+        """Yield the SVG elements of a magnified view of the election, including vote requests."""
         frame, rows = self.frame, self.rows
-        after = formats.duration_ns(start_ns - self.subject.fault_ns)
+        after = formats.format_duration_ns(start_ns - self.subject.fault_ns)
         title = f"the election, which began {after} after the fault"
         yield svg.text(title, LEFT, self.top + 18, "panel-title")
-        yield from self._nodes(start_ns, "election start", self.bottom)
-        for mark in self.inside:
+        yield from self._draw_nodes(start_ns, "election start", self.bottom)
+        for mark in self.visible_marks:
             if mark.sent_ns is not None and mark.sender in rows:
                 granted = "granted" if mark.kind.endswith("granted") else "refused"
                 origin = (frame.at(mark.sent_ns), rows[mark.sender])
                 yield svg.line(*origin, frame.at(mark.at_ns), rows[mark.node], f"message {granted}")
-        yield from self._marks()
-        yield from self._labels()
+        yield from self._draw_marks()
+        yield from self._draw_labels()
 
-    def _labels(self) -> Iterable[str]:
-        """Yield the label of each mark, unless it would overlap another mark in its lane."""
-        for mark in self.inside:
+    def _draw_labels(self) -> Iterable[str]:
+        """Yield an SVG label for each event marker, except labels that would overlap a marker."""
+        for mark in self.visible_marks:
             x = self.frame.at(mark.at_ns) + 9
-            _, label = lanes.mark_key(mark.kind)
+            _, label = lanes.legend_entry(mark.kind)
             width = svg.text_width(label, LABEL_SIZE)
             others = [
                 self.frame.at(other.at_ns)
-                for other in self.inside
+                for other in self.visible_marks
                 if other.node == mark.node and other is not mark
             ]
             free = not any(x - 4 < other < x + width + 6 for other in others)

@@ -8,9 +8,9 @@ measured them between consecutive responses, even if no request was pending.
 import sqlite3
 
 from replication.analysis.records.service import StepName
-from replication.plan.metrics import Unit, find_measure
+from replication.plan.metrics import Unit, find_metric
 
-_SIDES = {
+_SIDE_COLUMNS = {
     "throughput": "throughput_per_s",
     "failed-operations": "fail",
     "unknown-operations": "unknown",
@@ -32,7 +32,7 @@ _SIDES = {
     "fdatasync-p50": "fdatasync_ms_p50",
     "fdatasync-p99": "fdatasync_ms_p99",
 }
-_OF_CLIENTS = {
+_CLIENT_COLUMNS = {
     "s-acknowledged": ("availability", "ok_share"),
     **{f"-{stat}": ("latency", f"{stat}_ms") for stat in ("p50", "p90", "p99", "p999", "max")},
 }
@@ -50,11 +50,14 @@ _STEPS = {
 }
 
 
-def _values() -> dict[str, str]:
-    """Return the SQL expression of each metric, in terms of the table alias ``side``."""
-    expressions = {name: f"side.{column}" for name, column in _SIDES.items()}
+def _metric_expressions() -> dict[str, str]:
+    """Return, by metric name, the SQL expression that reads the metric from schema 4 tables.
+
+    The expressions refer to a row of ``sides_of_schema_4`` by the alias ``side``.
+    """
+    expressions = {name: f"side.{column}" for name, column in _SIDE_COLUMNS.items()}
     for kind in ("read", "write"):
-        for suffix, (table, column) in _OF_CLIENTS.items():
+        for suffix, (table, column) in _CLIENT_COLUMNS.items():
             expressions[kind + suffix] = (
                 f"(SELECT {column} FROM {table}_of_schema_4"
                 f" WHERE side = side.id AND operations = '{kind}s')"
@@ -77,16 +80,19 @@ def _values() -> dict[str, str]:
     return expressions
 
 
-def copy_runs(connection: sqlite3.Connection) -> None:
-    """Copy the runs that exist only in the schema 4 tables, if those tables exist."""
+def migrate_schema_4_runs(connection: sqlite3.Connection) -> None:
+    """Copy runs from the archived schema 4 tables into the current tables, if not yet copied.
+
+    Do nothing if the database has no schema 4 tables.
+    """
     exists = "SELECT 1 FROM sqlite_master WHERE name = 'runs_of_schema_4'"
     if connection.execute(exists).fetchone() is None:
         return
     missing = "SELECT id FROM runs_of_schema_4 WHERE id NOT IN (SELECT run FROM runs)"
     if connection.execute(missing).fetchone() is None:
         return
-    for name, value in _values().items():
-        metric = find_measure(name)
+    for name, value in _metric_expressions().items():
+        metric = find_metric(name)
         assert metric is not None, f"{name} is not in the metric catalogue"
         unit = "ms" if metric.unit is Unit.DURATION else metric.unit.value
         connection.execute(

@@ -1,4 +1,4 @@
-"""junit.xml: a test suite per side, a test case per check and per expectation.
+"""Renders junit.xml, with a test suite per system and a test case per check or expectation.
 
 A violation is a ``failure``. An unknown verdict is an ``error``, JUnit's term for a test that could
 not be evaluated. Like exit code 3 it fails the CI job; ``skipped`` would let the job pass, and
@@ -12,7 +12,7 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from replication.analysis.findings import SideFindings, Verdict
 from replication.report import formats
-from replication.report.model import Judgement, Summary
+from replication.report.model import CheckResult, Summary
 
 Case = tuple[str, float, str, str, Sequence[str]]  # name, seconds, tag, message, lines
 
@@ -22,7 +22,7 @@ def junit_xml(summary: Summary) -> str:
     root = Element("testsuites", name=run.name)
     for side, findings in run.sides.items():
         name = f"{run.name}.{side}"
-        started = formats.iso(run.started_unix_ns)
+        started = formats.format_iso(run.started_unix_ns)
         suite = SubElement(root, "testsuite", name=name, timestamp=started)
         properties = SubElement(suite, "properties")
         metadata = {
@@ -33,7 +33,7 @@ def junit_xml(summary: Summary) -> str:
         }
         for key, value in metadata.items():
             SubElement(properties, "property", name=key, value=value)
-        for title, seconds, tag, message, lines in _cases(summary, side, findings):
+        for title, seconds, tag, message, lines in _test_cases(summary, side, findings):
             case = SubElement(suite, "testcase", classname=name, name=title, time=f"{seconds:.3f}")
             text = "\n".join(lines)
             if tag in ("failure", "error"):
@@ -44,35 +44,35 @@ def junit_xml(summary: Summary) -> str:
             if text:
                 SubElement(case, "system-out").text = text
         lines = [f"guarantees: {findings.promise}"]
-        lines += [f"{row.label}: {row.text(side)}" for row in summary.short]
+        lines += [f"{row.label}: {row.text(side)}" for row in summary.headline_rows]
         SubElement(suite, "system-out").text = "\n".join(lines)
-        _count(suite)
-    _count(root)
+        _set_totals(suite)
+    _set_totals(root)
     indent(root)
     return '<?xml version="1.0" encoding="utf-8"?>\n' + tostring(root, encoding="unicode") + "\n"
 
 
-def _cases(summary: Summary, side: str, found: SideFindings) -> Iterable[Case]:
+def _test_cases(summary: Summary, side: str, findings: SideFindings) -> Iterable[Case]:
     # A failed run must not pass in CI just because it has no test cases.
     broken = [
-        *([found.doubt] if found.doubt else []),
-        *found.problems,
+        *([findings.inconclusive_reason] if findings.inconclusive_reason else []),
+        *findings.problems,
     ]
     yield "run completed", 0, "error" if broken else "", "; ".join(broken), broken
-    for judgement in (judgement for judgement in summary.judgements if judgement.side == side):
+    for judgement in (judgement for judgement in summary.check_results if judgement.side == side):
         finding, message = judgement.finding, judgement.finding.summary
         if finding.verdict is Verdict.UNKNOWN:
             message = f"could not be checked: {finding.reason}"
         if not finding.promised:
             message = f"not guaranteed by this side ({judgement.mark}): {message}"
-        tag = _tag(finding.verdict, finding.promised)
-        yield finding.title, finding.seconds, tag, message, list(_lines(judgement))
+        tag = _result_tag(finding.verdict, finding.promised)
+        yield finding.title, finding.seconds, tag, message, list(_detail_lines(judgement))
     for result in (result for result in summary.run.expectations if result.side == side):
-        message = f"{formats.EXPECTED[result.verdict]}: {result.observed}"
-        yield f"{result.place}: {result.words}", 0, _tag(result.verdict), message, [message]
+        message = f"{formats.EXPECTATION_LABELS[result.verdict]}: {result.observed}"
+        yield f"{result.place}: {result.words}", 0, _result_tag(result.verdict), message, [message]
 
 
-def _tag(verdict: Verdict, promised: bool = True) -> str:
+def _result_tag(verdict: Verdict, promised: bool = True) -> str:
     if verdict is Verdict.VALID:
         return ""
     if not promised:
@@ -80,18 +80,18 @@ def _tag(verdict: Verdict, promised: bool = True) -> str:
     return "failure" if verdict is Verdict.VIOLATED else "error"
 
 
-def _lines(judgement: Judgement) -> Iterable[str]:
+def _detail_lines(judgement: CheckResult) -> Iterable[str]:
     yield f"{judgement.mark}: {judgement.finding.summary}"
     for witness in judgement.witnesses:
-        yield f"witness: {witness.told} [{witness.place}]"
-    if judgement.more:
-        yield judgement.more
+        yield f"witness: {witness.text_with_causes} [{witness.place}]"
+    if judgement.omitted_note:
+        yield judgement.omitted_note
     for note in judgement.finding.coverage.notes:
         yield f"note: {note}"
     yield "coverage: " + "; ".join(judgement.coverage)
 
 
-def _count(element: Element) -> None:
+def _set_totals(element: Element) -> None:
     cases = list(element.iter("testcase"))
     element.set("tests", str(len(cases)))
     for attribute, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):

@@ -1,4 +1,4 @@
-"""Marks and bars on lanes: building blocks of the failover and space-time diagrams."""
+"""Draws event markers and operation bars on the rows (lanes) of timeline diagrams."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -51,55 +51,61 @@ class Drawing:
     note: str
 
 
-def mark(each: NodeMark, x: float, y: float, origin_ns: int) -> str:
-    """Return the mark of a node's event, with its description as a tooltip."""
-    shape, _ = _MARKS.get(each.kind, _MARKS["event"])
-    solid = "solid" if each.kind in _SOLID else "open"
-    tooltip = f"{each.node} {each.words}, at {formats.moment(each.at_ns, origin_ns)}"
+def draw_mark(event: NodeMark, x: float, y: float, origin_ns: int) -> str:
+    """Return the SVG marker of a node event, with the event's description as its tooltip."""
+    shape, _ = _MARKS.get(event.kind, _MARKS["event"])
+    solid = "solid" if event.kind in _SOLID else "open"
+    tooltip = f"{event.node} {event.words}, at {formats.format_time(event.at_ns, origin_ns)}"
     return svg.element(
-        "path", svg.tooltip(tooltip), d=svg.move(x, y) + shape, class_=f"mark {solid} {each.kind}"
+        "path",
+        svg.tooltip(tooltip),
+        d=svg.move_to(x, y) + shape,
+        class_=f"mark {solid} {event.kind}",
     )
 
 
-def mark_key(kind: str) -> tuple[str, str]:
-    """Return the symbol and label of a legend entry."""
+def legend_entry(kind: str) -> tuple[str, str]:
+    """Return (SVG symbol, label) for the legend entry of one kind of event marker."""
     shape, label = _MARKS.get(kind, _MARKS["event"])
     solid = "solid" if kind in _SOLID else "open"
     return svg.path([f"M11 6{shape}"], f"mark {solid} {kind}"), label
 
 
-def kinds(marks: Iterable[NodeMark]) -> list[str]:
-    """Return the kinds that occur, in the order of the legend."""
+def mark_kinds(marks: Iterable[NodeMark]) -> list[str]:
+    """Return the distinct kinds of the given event markers, in the order used by the legend."""
     present = {event.kind if event.kind in _MARKS else "event" for event in marks}
     return [kind for kind in _MARKS if kind in present]
 
 
-def clients(operations: Iterable[OperationMark], most: int) -> tuple[list[str], int]:
-    """Return the clients that get a lane, sorted by name, and the number of those left out.
+def select_clients(operations: Iterable[OperationMark], limit: int) -> tuple[list[str], int]:
+    """Choose which clients a diagram shows: return (their sorted names, number of omitted clients).
 
-    With more than ``most`` clients, those with the most errors, redirects and retries are chosen.
+    With more than ``limit`` clients, those with the most errors, redirects and retries are chosen.
     """
     problems: dict[str, int] = {}
     for operation in operations:
         count = (operation.outcome != "ok") + operation.redirects + (operation.attempts > 1)
         problems[operation.client] = problems.get(operation.client, 0) + count
-    chosen = sorted(problems, key=lambda name: (-problems[name], len(name), name))[:most]
+    chosen = sorted(problems, key=lambda name: (-problems[name], len(name), name))[:limit]
     return sorted(chosen, key=lambda name: (len(name), name)), len(problems) - len(chosen)
 
 
-def centres(names: Iterable[str], top: float, pitch: float) -> dict[str, float]:
-    """Return the y coordinate of each name's lane, from the top down."""
+def lane_centres(names: Iterable[str], top: float, pitch: float) -> dict[str, float]:
+    """Return the y coordinate of the centre of each name's row; rows are ``pitch`` apart."""
     return {name: top + row * pitch + pitch / 2 for row, name in enumerate(names)}
 
 
 def client_lanes(
-    frame: timeline_chart.Frame,
+    frame: timeline_chart.TimelineFrame,
     names: Sequence[str],
     operations: Iterable[OperationMark],
     top: float,
 ) -> Iterable[str]:
-    """Yield a lane per client with its operations; a chevron marks a switch to another node."""
-    rows = centres(names, top, CLIENT_PITCH)
+    """Yield the SVG elements of one row per client, with its operations drawn as bars.
+
+    A chevron marks the time at which the client switched to another node.
+    """
+    rows = lane_centres(names, top, CLIENT_PITCH)
     for name, middle in rows.items():
         yield svg.text(name, frame.x.start - 10, middle + 4, "tick end")
         yield svg.line(frame.x.start, middle, frame.x.end, middle, "lane")
@@ -115,29 +121,38 @@ def client_lanes(
         yield operation_bar(operation, start, end, middle, frame.side.load_start_ns)
         switch_x = None if operation.turned_ns is None else frame.at(operation.turned_ns)
         if switch_x is not None and frame.x.start < switch_x < frame.x.end:
-            chevron = f"{svg.move(switch_x - 2, middle - 4.5)}l4 4.5l-4 4.5"
+            chevron = f"{svg.move_to(switch_x - 2, middle - 4.5)}l4 4.5l-4 4.5"
             yield svg.path([chevron], "turn")
 
 
 def operation_bar(
-    each: OperationMark, start: float, end: float, middle: float, origin_ns: int
+    operation: OperationMark, start: float, end: float, middle: float, origin_ns: int
 ) -> str:
-    """Return an operation's bar: colour and pattern show the outcome, thickness read or write."""
-    height = BAR_HEIGHTS.get(each.kind, WRITE_HEIGHT)
-    begun = formats.moment(each.start_ns, origin_ns)
+    """Return the SVG bar of an operation: thin for a read, thick for a write.
+
+    The colour and the pattern of the bar show the operation's outcome.
+    """
+    height = BAR_HEIGHTS.get(operation.kind, WRITE_HEIGHT)
+    begun = formats.format_time(operation.start_ns, origin_ns)
     box = (start, middle - height / 2, max(end - start, 2.0), height)
-    bar = svg.rect(*box, f"op {each.outcome}", f"{each.words}; started at {begun}", rx=2)
-    return bar + (svg.rect(*box, "hatched passive", rx=2) if each.outcome == "fail" else "")
+    bar = svg.rect(*box, f"op {operation.outcome}", f"{operation.words}; started at {begun}", rx=2)
+    return bar + (svg.rect(*box, "hatched passive", rx=2) if operation.outcome == "fail" else "")
 
 
 def time_axis(
-    frame: timeline_chart.Frame, zero_s: float, top: float, bottom: float, zero: str
+    frame: timeline_chart.TimelineFrame, zero_s: float, top: float, bottom: float, zero: str
 ) -> Iterable[str]:
-    """Yield the grid and its ticks, counted from ``zero_s`` (seconds after the load began)."""
-    shifted = svg.Linear(frame.x.low - zero_s, frame.x.high - zero_s, frame.x.start, frame.x.end)
+    """Yield the SVG grid lines and tick labels of a time axis.
+
+    The axis counts from ``zero_s``, given in seconds since the workload began. ``zero`` is the
+    label of that origin.
+    """
+    shifted = svg.LinearScale(
+        frame.x.low - zero_s, frame.x.high - zero_s, frame.x.start, frame.x.end
+    )
     for second in shifted.ticks(9):
         x = shifted.at(second)
         yield svg.line(x, top, x, bottom + 4, "grid")
-        after = formats.setting_duration(round(abs(second) * 1e9))
+        after = formats.format_exact_duration(round(abs(second) * 1e9))
         label = zero if abs(second) < 1e-9 else f"-{after}" if second < 0 else after
         yield svg.text(label, x, bottom + 17, "tick middle")

@@ -1,7 +1,8 @@
-"""The summary of a run as plain data, the input of every renderer.
+"""The summary of a run as plain data, from which every report format is rendered.
 
-All text is final (``formats.readable``) but not yet escaped for any output format. A row has one
-cell per side; a table belongs to one side.
+All text is already truncated and printable (``formats.sanitize``), but not yet escaped for any
+output format. A "side" is one of the compared systems. A ``Row`` has one cell per side, whereas a
+``Table`` usually describes a single side.
 """
 
 import re
@@ -22,7 +23,7 @@ _VERDICT_PHRASES = {
 
 @dataclass(frozen=True, slots=True)
 class Cell:
-    """One value of one side; ``verdict`` colours it where the renderer has colours."""
+    """A table cell with one system's value; ``verdict`` selects its colour, if colours are used."""
 
     text: str
     verdict: Verdict | None = None
@@ -31,7 +32,7 @@ class Cell:
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One line of the side-by-side table."""
+    """One row of the table that compares the systems: a label and a cell for each system."""
 
     label: str
     cells: dict[str, Cell]  # side -> value; a side that is absent shows a dash
@@ -39,13 +40,13 @@ class Row:
     headline: bool = True  # belongs on the first screen; the others only where there is room
 
     def text(self, side: str) -> str:
-        """Return the value of ``side``, a dash when it has none."""
+        """Return the text of the cell for the system ``side``, or a dash if it has no cell."""
         return self.cells[side].text if side in self.cells else formats.DASH
 
 
 @dataclass(frozen=True, slots=True)
 class Section:
-    """Rows under one heading. ``about`` says in a sentence how to read them."""
+    """A group of table rows under one heading; ``about`` explains how to read the rows."""
 
     title: str
     rows: list[Row]
@@ -54,7 +55,7 @@ class Section:
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """A detail table of one side, as text; ``note`` says what was omitted."""
+    """A report table whose cells are formatted text; ``note`` is a remark shown with the table."""
 
     title: str
     columns: list[str]
@@ -66,7 +67,7 @@ class Table:
 
 @dataclass(frozen=True, slots=True)
 class Chapter:
-    """One side's report on a subject: sentences, then tables."""
+    """The part of a report that covers one topic for one system, as sentences and tables."""
 
     side: str
     sentences: list[str]
@@ -75,7 +76,7 @@ class Chapter:
 
 @dataclass(frozen=True, slots=True)
 class WitnessText:
-    """One witness of a violation, formatted for display."""
+    """The evidence for one consistency violation (a witness), formatted for display."""
 
     anchor: str
     words: str
@@ -85,14 +86,14 @@ class WitnessText:
     drawing: str  # SVG, everything in it escaped
 
     @property
-    def told(self) -> str:
-        """The description and its first two causes, for renderers that do not list causes."""
+    def text_with_causes(self) -> str:
+        """The violation's description followed by its first two causes, as a single string."""
         return " ".join([self.words, *self.causes[:2]])
 
 
 @dataclass(frozen=True, slots=True)
-class Judgement:
-    """The full result of one check on one side."""
+class CheckResult:
+    """The result of one check on one system, with its coverage and evidence of violations."""
 
     side: str
     finding: Finding
@@ -101,25 +102,28 @@ class Judgement:
 
     @property
     def mark(self) -> str:
-        """Return "✘ FAIL"."""
+        """The check's verdict as a symbol and a word, such as "✘ FAIL"."""
         return formats.verdict_mark(self.finding.verdict, self.finding.promised)
 
     @property
-    def more(self) -> str:
-        """Return "and 12 more violations" if there are more violations than witnesses."""
+    def omitted_note(self) -> str:
+        """A note such as "and 12 more violations", or "" if none or all of them are shown."""
         hidden = self.finding.violations - len(self.witnesses)
         shown = bool(self.witnesses) and hidden > 0
-        return f"and {formats.plural(hidden, 'more violation')}" if shown else ""
+        return f"and {formats.pluralize(hidden, 'more violation')}" if shown else ""
 
     @property
-    def needs_words(self) -> bool:
-        """Whether the verdict needs an explanation on the first screen."""
+    def needs_explanation(self) -> bool:
+        """Whether the check found a violation, or could not decide on a guaranteed property.
+
+        The report explains such results near its top.
+        """
         verdict = self.finding.verdict
         return verdict is Verdict.VIOLATED or (verdict is Verdict.UNKNOWN and self.finding.promised)
 
 
 @dataclass(frozen=True, slots=True)
-class TrustMark:
+class Caveat:
     """A caveat about the results. ``serious`` ones appear next to the verdict."""
 
     side: str | None  # None: the whole run
@@ -131,38 +135,38 @@ class TrustMark:
 
 
 @dataclass(frozen=True, slots=True)
-class Head:
-    """One side, as the heading of a column."""
+class SideHeading:
+    """The column heading for one compared system, together with that system's findings."""
 
     side: str  # "leader"
-    found: SideFindings
+    findings: SideFindings
 
     @property
     def title(self) -> str:
-        """Return "Raft"."""
-        return self.found.title
+        """The display name of the system, such as "Raft"."""
+        return self.findings.title
 
     def __str__(self) -> str:
         return f"{self.side}: {self.title}"
 
-    def configured(self, name: str) -> str:
-        """Return ``name`` with the side's configuration, if its run stored one."""
-        return f"{name} ({self.found.configuration})" if self.found.configuration else name
+    def with_configuration(self, name: str) -> str:
+        """Return ``name`` followed by the system's configuration in parentheses, if it has one."""
+        return f"{name} ({self.findings.configuration})" if self.findings.configuration else name
 
     @property
-    def kept(self) -> str:
-        """Return whether the side met its guarantees, or why that is unknown, as a sentence."""
-        side = self.found
+    def verdict_sentence(self) -> str:
+        """A sentence that says whether the system met its guarantees, or why that is unknown."""
+        side = self.findings
         if side.verdict is Verdict.VIOLATED:
             return f"{self.title} violated its guarantees"
         if side.problems:
             return f"{self.title} could not be checked: {side.problems[0]}"
-        if side.promises_nothing and side.doubt is None:
+        if side.has_no_guarantees and side.inconclusive_reason is None:
             return f"{self.title} makes no guarantees and is checked against the expectations only"
-        if side.promises_nothing:
+        if side.has_no_guarantees:
             return f"{self.title} makes no guarantees that can be checked"
         if side.verdict is Verdict.VALID:
-            doubt = f", but {side.doubt}" if side.doubt else ""
+            doubt = f", but {side.inconclusive_reason}" if side.inconclusive_reason else ""
             return f"{self.title} met its guarantees{doubt}"
         unknown = (
             finding for finding in side.findings.values() if finding.verdict is Verdict.UNKNOWN
@@ -171,29 +175,30 @@ class Head:
         return f"{self.title} could not be checked: {reason}"
 
 
-def remarks(found: Sequence[RunFindings]) -> list[str]:
-    """Return the notes on the results of these runs, and the conditions of each database.
+def collect_remarks(runs: Sequence[RunFindings]) -> list[str]:
+    """Return the notes to print below the results of these runs.
 
-    For a database with several configurations, only the sentences that differ are added.
+    They are the scenario's own remark, the conditions under which each database ran, and notes on
+    the clients. If a database ran in several configurations, repeated sentences are dropped.
     """
-    distinct = {run.remark for run in found}
+    distinct = {run.remark for run in runs}
     notes = [*distinct] if len(distinct) == 1 and "" not in distinct else []
     known: dict[str, dict[str, None]] = {}  # sentences so far, by database title
-    for side in (side for run in found for side in run.sides.values() if side.conditions):
+    for side in (side for run in runs for side in run.sides.values() if side.conditions):
         title, _, text = side.conditions.partition(": ")
         sentences = _SENTENCES.split(text)
         before = known.setdefault(title, {})
         if new := [sentence for sentence in sentences if sentence not in before]:
             notes.append(f"{title}: {' '.join(new)}")
             before.update(dict.fromkeys(new))
-    return [*notes, *client_remarks(found)]
+    return [*notes, *client_remarks(runs)]
 
 
 def verdict_phrase(verdict: Verdict, expectations: Sequence[Verdict]) -> str:
     """Return a verdict with its count of expectations: "Failed (5 of 6 expectations met)"."""
     if not expectations:
         return _VERDICT_PHRASES[verdict]
-    total = formats.plural(len(expectations), "expectation")
+    total = formats.pluralize(len(expectations), "expectation")
     return f"{_VERDICT_PHRASES[verdict]} ({expectations.count(Verdict.VALID):,} of {total} met)"
 
 
@@ -202,84 +207,93 @@ class Summary:
     """All text and numbers reported for a run."""
 
     run: RunFindings  # with readable text
-    short: list[Row]  # the headline metrics
+    headline_rows: list[Row]  # the headline metrics
     verdicts: list[Section]
     measures: list[Section]
-    judgements: list[Judgement]
+    check_results: list[CheckResult]
     windows: list[Table]  # before, during and after each fault
     failovers: list[Chapter]
     conflicts: list[Chapter]
     freshness: list[Chapter]
     convergence: list[Chapter]
-    trust: list[TrustMark]
+    caveats: list[Caveat]
     differing_settings: Table  # between the sides
     common_settings: list[tuple[str, str]]
 
     @property
-    def heads(self) -> list[Head]:
-        return [Head(name, side) for name, side in self.run.sides.items()]
+    def heads(self) -> list[SideHeading]:
+        return [SideHeading(name, side) for name, side in self.run.sides.items()]
 
     @property
     def configurations(self) -> list[str]:
-        """The configuration of each side, in the order of ``heads``."""
+        """The configuration text of each compared system, in column order."""
         return [side.configuration for side in self.run.sides.values()]
 
     @property
     def remarks(self) -> list[str]:
         """The notes that accompany the results."""
-        return remarks([self.run])
+        return collect_remarks([self.run])
 
     @property
     def mark(self) -> str:
-        """Return "✔ PASS"."""
+        """The run's overall verdict as a symbol and a word, such as "✔ PASS"."""
         return formats.verdict_mark(self.run.verdict)
 
     @property
-    def verdict_words(self) -> str:
-        """Say which side met its guarantees, and how many expectations were met."""
-        clauses = [head.kept for head in self.heads]
+    def verdict_sentence(self) -> str:
+        """A sentence on which systems met their guarantees and how many expectations were met."""
+        clauses = [head.verdict_sentence for head in self.heads]
         if results := [result.verdict for result in self.run.expectations]:
             met = results.count(Verdict.VALID)
-            clauses.append(f"{met} of {formats.plural(len(results), 'expectation')} met")
+            clauses.append(f"{met} of {formats.pluralize(len(results), 'expectation')} met")
         text = "; ".join(clauses) or "Nothing was checked"
         return f"{text}."
 
     @property
-    def shortfall(self) -> str:
-        """Say why the run did not pass: its first unmet expectation, or each side's verdict."""
+    def failure_reason(self) -> str:
+        """A sentence on why the run did not pass, or "" if it passed.
+
+        It names the first unmet expectation. If all were met, it gives each system's verdict.
+        """
         for result in self.run.expectations:
             if result.verdict is not Verdict.VALID:
                 observed = result.observed or "nothing"
                 return f"{result.side}: expected: {result.words}; observed: {observed}."
-        return "" if self.run.verdict is Verdict.VALID else self.verdict_words
+        return "" if self.run.verdict is Verdict.VALID else self.verdict_sentence
 
     @property
-    def as_expected(self) -> str:
-        """Say how many expectations were met and why the run did not pass, without repetition."""
+    def conclusion(self) -> str:
+        """The closing sentence of the summary: the overall verdict and the reason for a failure.
+
+        It is "" if it would only repeat the headline.
+        """
         results = [result.verdict for result in self.run.expectations]
         met, total = results.count(Verdict.VALID), len(results)
         if met < total:
-            return f"{verdict_phrase(self.run.verdict, results)}: {self.shortfall}"
-        if total and not self.shortfall:
+            return f"{verdict_phrase(self.run.verdict, results)}: {self.failure_reason}"
+        if total and not self.failure_reason:
             return f"{verdict_phrase(self.run.verdict, results)}."
-        return self.verdict_words if self.run.answer else ""
+        return self.verdict_sentence if self.run.answer else ""
 
     @property
-    def note_title(self) -> str:
+    def comparison_heading(self) -> str:
         """The heading of the comparison column, such as "leaderless vs. leader"."""
         return " vs. ".join(head.side for head in self.heads[::-1]) if len(self.heads) == 2 else ""
 
     def side_by_side(self, section: Section) -> Table:
-        """Return a section as text, with the comparisons if it has any."""
-        columns = ["", *(head.configured(str(head)) for head in self.heads)]
+        """Convert a section to a table with one column per system.
+
+        If any row compares the systems ("2.4 times longer"), a further column holds those notes.
+        """
+        columns = ["", *(head.with_configuration(str(head)) for head in self.heads)]
         rows = [[row.label, *map(row.text, self.run.sides)] for row in section.rows]
         if any(row.note for row in section.rows):
-            columns.append(self.note_title)
+            columns.append(self.comparison_heading)
             rows = [[*cells, row.note] for cells, row in zip(rows, section.rows, strict=True)]
         return Table(section.title, columns, rows, section.about)
 
     @property
-    def expected(self) -> Table:
+    def expectations_table(self) -> Table:
         """The table of the run's expectations and their results."""
         return Table(
             "Expectations",
@@ -290,7 +304,7 @@ class Summary:
                     result.side,
                     result.words,
                     result.observed,
-                    formats.EXPECTED[result.verdict],
+                    formats.EXPECTATION_LABELS[result.verdict],
                 ]
                 for result in self.run.expectations
             ],

@@ -1,4 +1,4 @@
-"""report.html, which works offline and without JavaScript, and its Markdown version."""
+"""Renders report.html, which works offline and without JavaScript, and the Markdown report."""
 
 import tomllib
 from collections.abc import Sequence
@@ -22,7 +22,7 @@ from replication.report import (
     visibility,
 )
 from replication.report import trace as steps
-from replication.report.model import Cell, Judgement, Summary, Table
+from replication.report.model import Cell, CheckResult, Summary, Table
 
 ROWS_MAX = 20  # per table in Markdown, to keep pull requests short; the HTML report has more
 # Backslash escapes work for every ASCII punctuation sign (CommonMark §2.4); "|" ends a table cell
@@ -32,42 +32,43 @@ _ESCAPES = str.maketrans({char: f"\\{char}" for char in "\\`*_{}[]<>#|~$@!&"})
 Swatch = tuple[Markup, str]  # one entry of a legend: a symbol and its label
 
 
-def page(summary: Summary, trace: Trace | None = None) -> str:
+def render_html_report(summary: Summary, trace: Trace | None = None) -> str:
     """Return the HTML report, which begins with the failure trace if there is one.
 
     The template escapes all untrusted text.
     """
-    drawing, marks = timeline_chart.figure(summary)
+    drawing, marks = timeline_chart.draw_timeline(summary)
     sides = summary.run.sides.values()
     kinds = {point.kind for side in sides for point in side.latency_points}
     roles = {period.role for side in sides for period in side.roles}
-    return environment().get_template("report.html").render(
+    return template_environment().get_template("report.html").render(
         summary=summary,
         trace=trace,
         titles=[side.title for side in sides],
         configurations={side.title: side.configuration for side in sides},
-        short=[[row.label, *map(row.text, summary.run.sides)] for row in summary.short],
-        outcomes=timeline_chart.outcomes(summary),
+        short=[[row.label, *map(row.text, summary.run.sides)] for row in summary.headline_rows],
+        outcomes=timeline_chart.draw_overview(summary),
         figure=drawing,
         marks=marks,
         waterfalls=failover_chart.waterfalls(summary),
-        failover_pictures=failover_chart.drawings(summary),
-        divergence=divergence.drawing(summary),
-        space_times=space_time.drawings(summary),
-        picture_legend=_picture_legend,
+        failover_pictures=failover_chart.draw_failovers(summary),
+        divergence=divergence.draw_divergence(summary),
+        space_times=space_time.draw_space_time_diagrams(summary),
+        picture_legend=_diagram_legend,
         simulated=all(side.simulated for side in sides),
-        visibility=visibility.drawing(summary),
+        visibility=visibility.draw_freshness_curves(summary),
         legends=[
-            [_box(f"bar {outcome}", outcome) for outcome in timeline_chart.OUTCOMES],
-            [_kind(kind) for kind in timeline_chart.SHAPES if kind in kinds],
-            [_box(f"role {role}", role) for role in timeline_chart.ROLES if role in roles],
+            [_bar_legend_entry(f"bar {outcome}", outcome) for outcome in timeline_chart.OUTCOMES],
+            [_operation_legend_entry(kind) for kind in timeline_chart.SHAPES if kind in kinds],
+            [_bar_legend_entry(f"role {role}", role)
+             for role in timeline_chart.ROLES if role in roles],
         ],
-        first_violation=_first_violation(summary.judgements),
+        first_violation=_first_violation_link(summary.check_results),
     )  # fmt: skip
 
 
 @lru_cache(maxsize=1)
-def environment() -> Environment:
+def template_environment() -> Environment:
     """Return the Jinja environment of all templates."""
     environment = Environment(
         loader=PackageLoader("replication.report"),
@@ -79,39 +80,39 @@ def environment() -> Environment:
     environment.filters["verdict_class"] = verdict_class
     glossary = files("replication.report").joinpath("templates", "glossary.toml")
     environment.globals["glossary"] = tomllib.loads(glossary.read_text(encoding="utf-8")).items()
-    environment.globals["utc"] = formats.utc
+    environment.globals["utc"] = formats.format_utc
     environment.globals |= {
-        "marked": steps.marked,
-        "trace_drawings": steps.drawings,
-        "trace_moment": steps.moment,
+        "marked": steps.highlight_versions,
+        "trace_drawings": steps.draw_trace,
+        "trace_moment": steps.format_trace_time,
     }
     environment.policies["json.dumps_kwargs"] = {"separators": (",", ":")}
     return environment
 
 
-def traced(trace: Trace) -> str:
-    """Return a page that has nothing but a trace."""
-    return environment().get_template("traced.html").render(trace=trace)
+def render_trace_page(trace: Trace) -> str:
+    """Return a standalone HTML page that shows the trace of a failure."""
+    return template_environment().get_template("traced.html").render(trace=trace)
 
 
-def markdown(summary: Summary, whole: bool = True) -> str:
+def render_markdown(summary: Summary, whole: bool = True) -> str:
     """Return the report as GitHub-flavoured Markdown.
 
     If not ``whole``, return only the first part: the answer, all metrics side by side, and the
     reasons for the verdicts.
     """
-    return _template("report.md").render(
-        summary=summary, whole=whole, rows_max=ROWS_MAX, code=_code
+    return _markdown_template("report.md").render(
+        summary=summary, whole=whole, rows_max=ROWS_MAX, code=_code_span
     )
 
 
-def picture(summary: Summary) -> str:
+def render_overview_svg(summary: Summary) -> str:
     """Return the overview chart as a standalone SVG file."""
     style = files("replication.report").joinpath("templates", "report.css")
     rules = f"<style><![CDATA[{style.read_text(encoding='utf-8')}]]></style>"
     css = "font-family: system-ui, sans-serif; background: var(--paper)"
     attributes = f'xmlns="http://www.w3.org/2000/svg" style="{css}"'
-    begin, _, rest = str(timeline_chart.outcomes(summary)).partition(">")
+    begin, _, rest = str(timeline_chart.draw_overview(summary)).partition(">")
     return f"{begin} {attributes}>{rules}{rest}\n"
 
 
@@ -120,26 +121,26 @@ def short_markdown(
     answers: Sequence[tuple[str, str]],
     table: Table,
     notes: Sequence[str],
-    again: str = "",
+    command: str = "",
 ) -> str:
     """Return the terminal summary of one or more runs as Markdown, for sharing."""
-    return _template("short.md").render(
-        question=question, answers=answers, table=table, notes=notes, again=again, code=_code
+    return _markdown_template("short.md").render(
+        question=question, answers=answers, table=table, notes=notes, again=command, code=_code_span
     )
 
 
 @cache
-def _template(name: str) -> Template:
-    return environment().overlay(finalize=_escaped).get_template(name)
+def _markdown_template(name: str) -> Template:
+    return template_environment().overlay(finalize=_escape_markdown).get_template(name)
 
 
-def _escaped(value: Any) -> Markup:
-    """Escape every sign that Markdown or GitHub (mentions, HTML, mathematics) could act on."""
+def _escape_markdown(value: Any) -> Markup:
+    """Escape all characters that Markdown or GitHub could interpret as markup or mentions."""
     return value if isinstance(value, Markup) else Markup(str(value).translate(_ESCAPES))
 
 
-def _code(text: str) -> Markup:
-    """Return a code span that its content cannot leave (CommonMark §6.1)."""
+def _code_span(text: str) -> Markup:
+    """Return ``text`` as a Markdown code span, safe even if it has backticks (CommonMark §6.1)."""
     fence = "`"
     while fence in text:
         fence += "`"
@@ -147,14 +148,17 @@ def _code(text: str) -> Markup:
 
 
 def verdict_class(item: Cell | Finding | None) -> str:
-    """Return the style class that colours a cell or a finding."""
+    """Return the CSS class for the verdict of a cell or a finding, or "" if it has no verdict."""
     if item is None or item.verdict is None:
         return ""
     return f"v-{item.verdict}" if item.promised else "v-unpromised"
 
 
-def _first_violation(judgements: list[Judgement]) -> tuple[str, str] | None:
-    """Return (anchor, link text) of the earliest witness, preferring violated guarantees."""
+def _first_violation_link(judgements: list[CheckResult]) -> tuple[str, str] | None:
+    """Return (HTML anchor, link text) for the earliest violation, or None if there is none.
+
+    Violations of guaranteed properties take precedence over other anomalies.
+    """
     candidates = [
         (not judgement.finding.promised, witness.at_s is None, witness.at_s or 0.0, witness.anchor)
         for judgement in judgements
@@ -167,30 +171,33 @@ def _first_violation(judgements: list[Judgement]) -> tuple[str, str] | None:
     return anchor, "See the first anomaly" if unpromised else "See the first violated guarantee"
 
 
-def _swatch(content: str, words: str) -> Swatch:
+def _legend_entry(content: str, label: str) -> Swatch:
     drawing = svg.element("svg", content, viewBox="0 0 22 12", class_="swatch", aria_hidden="true")
-    return Markup(drawing), words
+    return Markup(drawing), label
 
 
-def _box(class_: str, words: str, height: float = 10) -> Swatch:
+def _bar_legend_entry(class_: str, label: str, height: float = 10) -> Swatch:
     """Return the legend entry of a bar; failures are hatched as well as coloured."""
     place = (1, 6 - height / 2, 20, height)
-    pattern = svg.rect(*place, "hatched", rx=2) if words == "fail" else ""
-    return _swatch(svg.rect(*place, class_, rx=2) + pattern, words)
+    pattern = svg.rect(*place, "hatched", rx=2) if label == "fail" else ""
+    return _legend_entry(svg.rect(*place, class_, rx=2) + pattern, label)
 
 
-def _kind(kind: str) -> Swatch:
-    mark = svg.path([timeline_chart.shape(kind, 0, 0)], f"{timeline_chart.shape_class(kind)} key")
-    return _swatch(svg.group([mark], transform="translate(11 6) scale(1.6)"), kind)
+def _operation_legend_entry(kind: str) -> Swatch:
+    mark = svg.path(
+        [timeline_chart.operation_marker_path(kind, 0, 0)],
+        f"{timeline_chart.operation_marker_css_class(kind)} key",
+    )
+    return _legend_entry(svg.group([mark], transform="translate(11 6) scale(1.6)"), kind)
 
 
-def _picture_legend(kinds: list[str]) -> list[Swatch]:
-    """Return the legend of a lane diagram with these kinds of marks."""
+def _diagram_legend(kinds: list[str]) -> list[Swatch]:
+    """Return the legend entries of a timeline diagram: operation bars and the marker ``kinds``."""
     return [
-        _box("op ok", "read", lanes.BAR_HEIGHTS["get"]),
-        _box("op ok", "write", lanes.WRITE_HEIGHT),
-        _box("op unknown", "unknown", lanes.WRITE_HEIGHT),
-        _box("op fail", "fail", lanes.WRITE_HEIGHT),
-        _swatch(svg.path(["M9 1.5l4 4.5l-4 4.5"], "turn"), "switched to another node"),
-        *(_swatch(*lanes.mark_key(kind)) for kind in kinds),
+        _bar_legend_entry("op ok", "read", lanes.BAR_HEIGHTS["get"]),
+        _bar_legend_entry("op ok", "write", lanes.WRITE_HEIGHT),
+        _bar_legend_entry("op unknown", "unknown", lanes.WRITE_HEIGHT),
+        _bar_legend_entry("op fail", "fail", lanes.WRITE_HEIGHT),
+        _legend_entry(svg.path(["M9 1.5l4 4.5l-4 4.5"], "turn"), "switched to another node"),
+        *(_legend_entry(*lanes.legend_entry(kind)) for kind in kinds),
     ]

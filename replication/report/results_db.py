@@ -1,4 +1,4 @@
-"""results.db: all runs in one SQLite file, made for SQL and for Datasette.
+"""Stores the results of all runs in one SQLite file, results.db, for SQL queries and Datasette.
 
 ``measures`` has a row for each metric of each side, with durations in milliseconds. All other
 tables are derived from the types of the findings, so a new field automatically becomes a column:
@@ -27,16 +27,24 @@ from typing import Any, get_args, get_origin, get_type_hints
 from sqlite_utils import Database
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError
-from replication.plan.metrics import MEASURES, Measure, Subject, Unit, unit_ns
+from replication.plan.metrics import METRICS, Metric, MetricGroup, Unit, unit_ns
 from replication.report import first_schema
 
 BUSY_TIMEOUT_S = 30.0
 SCHEMA_VERSION = 6  # adding tables or columns needs no new version
 
 # Fields used only for charts. They make up most of findings.json and are not imported.
-_DRAWN = {"latency_points", "roles", "picture", "space_time", "buckets", "watched", "open_sets"}
+_CHART_FIELDS = {
+    "latency_points",
+    "roles",
+    "picture",
+    "space_time",
+    "buckets",
+    "watched",
+    "open_sets",
+}
 # "check" and "index" are SQL keywords: every query would have to quote them.
 _RENAMED = {"family": "side", "check": "check_name", "index": "log_index"}
 _TYPES: dict[Any, type] = {int | None: int, bool | None: int, float | None: float}
@@ -50,7 +58,9 @@ _Row = tuple[Any, ...]
 
 
 def import_run(path: Path, run_id: str, run: RunFindings) -> None:
-    """Write ``run`` under its directory name ``run_id``, replacing any rows with that name.
+    """Store a run's findings in the database at ``path``, replacing earlier rows of ``run_id``.
+
+    ``run_id`` is the name of the run's directory.
 
     A corrupt file is renamed and a new one is created; the run directories hold the same data.
     Raises ConfigError if the file is not a results database or was written by a newer version.
@@ -58,7 +68,7 @@ def import_run(path: Path, run_id: str, run: RunFindings) -> None:
     try:
         _import_run(path, run_id, run)
     except sqlite3.DatabaseError as error:
-        if not _is_damage(error):
+        if not _is_corruption(error):
             raise
         for file in (path, *(path.with_name(f"{path.name}{end}") for end in ("-wal", "-shm"))):
             if file.exists():
@@ -66,49 +76,52 @@ def import_run(path: Path, run_id: str, run: RunFindings) -> None:
         _import_run(path, run_id, run)
 
 
-def _is_damage(error: sqlite3.DatabaseError) -> bool:
+def _is_corruption(error: sqlite3.DatabaseError) -> bool:
     return getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT
 
 
 def _import_run(path: Path, run_id: str, run: RunFindings) -> None:
-    with closing(_open(path)) as connection:
+    with closing(_open_database(path)) as connection:
         database = Database(connection)
         connection.execute("BEGIN IMMEDIATE")
-        _set_older_tables_aside(connection, path)
-        for table in _tables("runs", {"run": str}, RunFindings, [((run_id,), run)]):
+        _archive_older_tables(connection, path)
+        for table in _records_to_tables("runs", {"run": str}, RunFindings, [((run_id,), run)]):
             _replace_rows(database, run_id, *table)
-        _replace_rows(database, run_id, "measures", _MEASURES, _measures(run_id, run))
-        first_schema.copy_runs(connection)
+        _replace_rows(database, run_id, "measures", _METRIC_COLUMNS, _metric_rows(run_id, run))
+        first_schema.migrate_schema_4_runs(connection)
         for name, query in _VIEWS.items():
             database.create_view(name, query, replace=True)
         connection.commit()  # closing without a commit rolls back
 
 
-def verdicts(path: Path) -> dict[str, str]:
+def read_verdicts(path: Path) -> dict[str, str]:
     """Return the verdict of each imported run by directory name; empty if none can be read."""
     if not path.is_file():
         return {}
     try:
-        with closing(_open(path)) as connection:
+        with closing(_open_database(path)) as connection:
             return dict(connection.execute("SELECT run, verdict FROM runs"))
     except (sqlite3.Error, ConfigError):
         return {}  # the caller reads findings.json instead
 
 
-def _open(path: Path) -> sqlite3.Connection:
+def _open_database(path: Path) -> sqlite3.Connection:
     connection = sqlite3.connect(path, timeout=BUSY_TIMEOUT_S)
     try:
         _enable_wal(connection)
     except sqlite3.DatabaseError as error:
         connection.close()
-        if _is_damage(error):
+        if _is_corruption(error):
             raise
         raise ConfigError([f"{path}: {error}"]) from None
     return connection
 
 
 def _enable_wal(connection: sqlite3.Connection) -> None:
-    """Allow readers concurrent with a writer. Retries, as the switch ignores the busy timeout."""
+    """Switch SQLite to write-ahead logging, so that readers can work while a run is written.
+
+    The switch ignores SQLite's busy timeout, so it is retried while the database is locked.
+    """
     deadline = time.monotonic() + BUSY_TIMEOUT_S
     while True:
         try:
@@ -121,7 +134,7 @@ def _enable_wal(connection: sqlite3.Connection) -> None:
             return
 
 
-def _set_older_tables_aside(connection: sqlite3.Connection, path: Path) -> None:
+def _archive_older_tables(connection: sqlite3.Connection, path: Path) -> None:
     (version,) = connection.execute("PRAGMA user_version").fetchone()
     if version > SCHEMA_VERSION:
         known = f"schema {version}, but this release supports up to {SCHEMA_VERSION}"
@@ -148,23 +161,26 @@ def _replace_rows(
     table.insert_all(dict(zip(columns, row, strict=True)) for row in rows)
 
 
-def _tables(
-    table: str, keys: _Columns, kind: Any, found: list[tuple[_Row, Any]]
+def _records_to_tables(
+    table: str, keys: _Columns, kind: Any, records: list[tuple[_Row, Any]]
 ) -> Iterator[tuple[str, _Columns, list[_Row]]]:
-    """Yield the table for records of type ``kind``, and one for each list of records in them.
+    """Yield (table name, columns, rows) for ``records``, which are dataclasses of type ``kind``.
 
-    ``found`` holds (key values, record) pairs. A row starts with the values of the columns
-    ``keys``.
+    Each nested list of dataclasses yields a further table. ``records`` holds (key values, record)
+    pairs. Each row starts with those key values, in the columns ``keys``.
     """
     columns, paths, lists = dict(keys), [], []
-    for path, hint, inner in _fields(kind):
+    for path, hint, inner in _flatten_dataclass_fields(kind):
         name = "_".join(path)
         if inner is None:
             columns[_RENAMED.get(name, name)] = _TYPES.get(hint | None, str)
             paths.append(path)
         else:
             lists.append((name, path, inner))
-    rows = [(*key, *(_storable(_follow(parent, path)) for path in paths)) for key, parent in found]
+    rows = [
+        (*key, *(_to_sql_value(_get_nested_attribute(parent, path)) for path in paths))
+        for key, parent in records
+    ]
     yield table, columns, rows
 
     # The column ``run`` alone identifies a run.
@@ -173,52 +189,60 @@ def _tables(
     for name, path, inner in lists:
         listed = [
             (row[:repeated], record)
-            for row, (_, parent) in zip(rows, found, strict=True)
-            for record in _listed(_follow(parent, path))
+            for row, (_, parent) in zip(rows, records, strict=True)
+            for record in _as_records(_get_nested_attribute(parent, path))
         ]
-        yield from _tables(prefix + name, dict(islice(columns.items(), repeated)), inner, listed)
+        yield from _records_to_tables(
+            prefix + name, dict(islice(columns.items(), repeated)), inner, listed
+        )
 
 
-def _fields(kind: Any, within: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any, Any]]:
-    """Yield (path, type, record type) of each field; the last is None unless it lists records."""
+def _flatten_dataclass_fields(
+    kind: Any, within: tuple[str, ...] = ()
+) -> Iterator[tuple[tuple[str, ...], Any, Any]]:
+    """Yield (attribute path, type hint, element type) for each field of the dataclass ``kind``.
+
+    Nested dataclasses are flattened. The element type is None unless the field is a list or dict of
+    dataclasses.
+    """
     for name, hint in get_type_hints(kind).items():
         inner = next((option for option in (hint, *get_args(hint)) if is_dataclass(option)), None)
-        if name in _DRAWN:
+        if name in _CHART_FIELDS:
             continue
         if inner is None or get_origin(hint) in (list, dict):
             yield (*within, name), hint, inner
         else:
-            yield from _fields(inner, (*within, name))
+            yield from _flatten_dataclass_fields(inner, (*within, name))
 
 
-def _follow(record: Any, path: tuple[str, ...]) -> Any:
+def _get_nested_attribute(record: Any, path: tuple[str, ...]) -> Any:
     for name in path:
         record = None if record is None else getattr(record, name)
     return record
 
 
-def _listed(records: Any) -> Iterable[Any]:
+def _as_records(records: Any) -> Iterable[Any]:
     return records.values() if isinstance(records, dict) else records or ()
 
 
-def _storable(value: Any) -> Any:
-    """Return lists as JSON, and text without the lone surrogates that SQLite refuses."""
+def _to_sql_value(value: Any) -> Any:
+    """Convert a value for SQLite: lists and dicts become JSON, and lone surrogates are escaped."""
     if isinstance(value, (list, dict)):
         value = json.dumps(value, ensure_ascii=False)
     return value.encode(errors="backslashreplace").decode() if isinstance(value, str) else value
 
 
-_MEASURES: _Columns = {
+_METRIC_COLUMNS: _Columns = {
     **dict.fromkeys(("run", "side", "name", "label", "unit"), str),
     "value": float,
     _DEFINITIONS: int,
 }
 
 
-def _measures(run_id: str, run: RunFindings) -> Iterator[_Row]:
+def _metric_rows(run_id: str, run: RunFindings) -> Iterator[_Row]:
     for side, findings in run.sides.items():
-        for metric in MEASURES:
-            value = measure(findings, metric.path)
+        for metric in METRICS:
+            value = metric_value(findings, metric.path)
             if value is None:
                 continue
             unit: str = metric.unit
@@ -227,8 +251,8 @@ def _measures(run_id: str, run: RunFindings) -> Iterator[_Row]:
             yield run_id, side, metric.name, metric.label, unit, value, run.metric_definitions
 
 
-def _view(measures: Iterable[Measure]) -> str:
-    """Return a query with a row for each side and a column for each metric."""
+def _view_query(measures: Iterable[Metric]) -> str:
+    """Return the SQL for a view with a row per system and run, and a column per metric."""
     columns = "".join(
         f", max(value) FILTER (WHERE measures.name = '{metric.name}')"
         f" AS {metric.name.replace('-', '_')}{'_ms' if metric.unit is Unit.DURATION else ''}"
@@ -246,7 +270,7 @@ def _view(measures: Iterable[Measure]) -> str:
 
 
 _VIEWS = {
-    "comparison": _view(m for m in MEASURES if m.main or m.subject is Subject.COST),
-    "failover_report": _view(m for m in MEASURES if m.subject is Subject.FAILOVER),
-    "conflict_report": _view(m for m in MEASURES if m.subject is Subject.DATA),
+    "comparison": _view_query(m for m in METRICS if m.is_primary or m.subject is MetricGroup.COST),
+    "failover_report": _view_query(m for m in METRICS if m.subject is MetricGroup.FAILOVER),
+    "conflict_report": _view_query(m for m in METRICS if m.subject is MetricGroup.DATA),
 }

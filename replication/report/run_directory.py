@@ -1,4 +1,7 @@
-"""Run directories, ``runs/<UTC time>-<scenario>-<seed>/``, and the symlink ``runs/latest``."""
+"""Creates, finds, reads and writes the directories that hold the results of runs.
+
+Each is named ``runs/<UTC time>-<scenario>-<seed>/``. ``runs/latest`` links to the newest one.
+"""
 
 import json
 import logging
@@ -18,9 +21,9 @@ import msgspec
 from replication.analysis.findings import (
     RunFindings,
     Verdict,
-    combine,
     findings_from_json,
     findings_to_json,
+    worst_verdict,
 )
 from replication.errors import ConfigError
 from replication.history.steps import Trace
@@ -47,7 +50,7 @@ _VERDICT = re.compile(rb'^ "verdict": "(\w+)"', re.MULTILINE)  # top level only:
 
 @dataclass(frozen=True, slots=True)
 class RunEntry:
-    """One run as ``runs`` lists it."""
+    """One entry in the list of stored runs: start time, scenario, seed, verdict and directory."""
 
     started: str  # "2026-11-23 21:55:03 UTC"
     scenario: str
@@ -56,8 +59,11 @@ class RunEntry:
     folder: Path
 
 
-def want_room(runs: Path) -> None:
-    """Raise OSError naming ``runs`` unless a run can be stored there; called before any work."""
+def require_disk_space(runs: Path) -> None:
+    """Raise OSError if the directory ``runs`` is not writable or lacks the space for one run.
+
+    Call this before the run starts, so that no work is wasted.
+    """
     try:
         runs.mkdir(parents=True, exist_ok=True)
         with TemporaryFile(dir=runs) as probe:
@@ -87,11 +93,13 @@ def create(runs: Path, scenario: str, seed: int, started_unix_ns: int) -> Path:
             folder.rmdir()
             raise
         return folder
-    raise ConfigError([f"{runs / base}: {_SAME_SECOND_MAX - 1} runs already have this name"])
+    raise ConfigError(
+        [f"cannot create {runs / base}: {_SAME_SECOND_MAX - 1} runs already have this name"]
+    )
 
 
 def link_latest(folder: Path) -> None:
-    """Atomically point the symlink ``latest``, next to ``folder``, to ``folder``."""
+    """Atomically point the ``latest`` symlink in the parent directory at ``folder``."""
     link = folder.parent / LATEST
     temporary = folder.parent / f".{LATEST}-{folder.name}-{os.getpid()}"
     temporary.symlink_to(folder.name, target_is_directory=True)
@@ -106,17 +114,17 @@ def list_runs(runs: Path) -> list[RunEntry]:
     """Return the runs in ``runs``, newest first; other directories are ignored."""
     from replication.report import results_db
 
-    folders = _folders(runs)
-    known = results_db.verdicts(runs / DATABASE) if folders else {}
+    folders = _list_run_directories(runs)
+    known = results_db.read_verdicts(runs / DATABASE) if folders else {}
     entries = []
     for folder, match in folders:
         started = datetime.strptime(match[1], _TIME_FORMAT).strftime("%Y-%m-%d %H:%M:%S UTC")
-        verdict = known.get(folder.name) or _verdict(folder)
+        verdict = known.get(folder.name) or _read_verdict(folder)
         entries.append(RunEntry(started, match[2], int(match[3]), verdict, folder))
     return entries
 
 
-def _folders(runs: Path) -> list[tuple[Path, re.Match[str]]]:
+def _list_run_directories(runs: Path) -> list[tuple[Path, re.Match[str]]]:
     if not runs.is_dir():
         return []
     entries = [
@@ -128,8 +136,8 @@ def _folders(runs: Path) -> list[tuple[Path, re.Match[str]]]:
     return sorted(entries, key=lambda entry: (entry[1][1], int(entry[1][4] or 1)), reverse=True)
 
 
-def _verdict(folder: Path) -> str:
-    """Read the verdict from a run directory that is not in the database."""
+def _read_verdict(folder: Path) -> str:
+    """Read a run's verdict from its directory; used for runs that are missing in results.db."""
     try:
         with (folder / FINDINGS).open("rb") as stream:
             # Findings are up to megabytes, with the verdict near their end.
@@ -141,10 +149,10 @@ def _verdict(folder: Path) -> str:
         return str(Verdict.VALID) if (folder / PAGE).is_file() else UNFINISHED
     except OSError:
         return UNFINISHED
-    return str(_record(folder).get("verdict", UNFINISHED))
+    return str(_read_raw_findings(folder).get("verdict", UNFINISHED))
 
 
-def _record(folder: Path) -> dict[str, Any]:
+def _read_raw_findings(folder: Path) -> dict[str, Any]:
     """Return the raw JSON of a directory's findings, or {} if there is none."""
     try:
         record = json.loads((folder / FINDINGS).read_text(encoding="utf-8"))
@@ -159,14 +167,14 @@ def find_run(runs: Path, name: str) -> Path:
     ``name`` is a path, a directory name or an unambiguous prefix of one, "latest", or a scenario
     (meaning its newest run). Raises ConfigError with suggestions.
     """
-    folders = _folders(runs)
+    folders = _list_run_directories(runs)
     names = [path.name for path, _ in folders]
     if name == LATEST:
         # Resolve the link: reports contain their own path, and "latest" will point elsewhere.
         folder = runs / (runs / LATEST).resolve().name
         if (runs / LATEST).is_symlink() and folder.is_dir():
             return folder
-        raise ConfigError([f"{runs / LATEST}: {_nothing_here(runs, names)}"])
+        raise ConfigError([f"{runs / LATEST}: {_suggest_runs(runs, names)}"])
     if name in names:
         return runs / name
     if os.sep in name and Path(name).is_dir():
@@ -175,26 +183,26 @@ def find_run(runs: Path, name: str) -> Path:
     if len(prefixed) == 1:
         return runs / prefixed[0]
     if prefixed:
-        raise ConfigError([f"{name!r} is ambiguous; it matches the runs {_listed(prefixed)}"])
+        raise ConfigError([f"{name!r} is ambiguous; it matches the runs {_join_names(prefixed)}"])
     of_scenario = [path for path, match in folders if match[2] == name]
     if of_scenario:
         return of_scenario[0]
     if name and Path(name).is_dir():
         return Path(name).resolve()
-    raise ConfigError([f"no run {name!r}; {_nothing_here(runs, names, name)}"])
+    raise ConfigError([f"no run {name!r}; {_suggest_runs(runs, names, name)}"])
 
 
-def _nothing_here(runs: Path, names: list[str], wanted: str = "") -> str:
+def _suggest_runs(runs: Path, names: list[str], wanted: str = "") -> str:
     if not names:
         return f"there are no runs in {runs}"
     if not wanted:
-        return f"not found; available runs: {_listed(names)}"
+        return f"not found; available runs: {_join_names(names)}"
     close = [name for name in names if wanted in name]
     close += get_close_matches(wanted, names, _SUGGESTIONS_MAX, cutoff=0.4)
-    return f"did you mean {_listed(list(dict.fromkeys(close)) or names)}?"
+    return f"did you mean {_join_names(list(dict.fromkeys(close)) or names)}?"
 
 
-def _listed(names: Sequence[str]) -> str:
+def _join_names(names: Sequence[str]) -> str:
     rest = f" and {len(names) - _SUGGESTIONS_MAX} more" if len(names) > _SUGGESTIONS_MAX else ""
     return ", ".join(names[:_SUGGESTIONS_MAX]) + rest
 
@@ -210,11 +218,11 @@ def write_reports(folder: Path, run: RunFindings) -> Path:
     from replication.report import junit, page, results_db
     from replication.report.summary import summarize
 
-    _write(folder / FINDINGS, findings_to_json(run))
+    _write_atomically(folder / FINDINGS, findings_to_json(run))
     summary = summarize(run)
-    written = write_page(folder, page.page(summary, read_trace(folder)))
-    _write(folder / "report.md", page.markdown(summary))
-    _write(folder / "junit.xml", junit.junit_xml(summary))
+    written = write_page(folder, page.render_html_report(summary, read_trace(folder)))
+    _write_atomically(folder / "report.md", page.render_markdown(summary))
+    _write_atomically(folder / "junit.xml", junit.junit_xml(summary))
     try:
         results_db.import_run(folder.parent / DATABASE, folder.name, run)
     except (ConfigError, sqlite3.Error) as error:  # a failed import must not fail the run
@@ -223,8 +231,10 @@ def write_reports(folder: Path, run: RunFindings) -> Path:
 
 
 def write_trace(folder: Path, trace: Trace) -> None:
-    """Store the trace with which the run's HTML report begins."""
-    _write(folder / TRACE, msgspec.json.format(msgspec.json.encode(trace), indent=1).decode())
+    """Save a failure trace in a run's directory, to be shown at the top of its HTML report."""
+    _write_atomically(
+        folder / TRACE, msgspec.json.format(msgspec.json.encode(trace), indent=1).decode()
+    )
 
 
 def read_trace(folder: Path) -> Trace | None:
@@ -235,43 +245,54 @@ def read_trace(folder: Path) -> Trace | None:
         return None
 
 
-def write_comparison(runs: Path, found: Sequence[RunFindings]) -> Path:
-    """Write the page that puts several runs side by side, and point ``latest`` to it.
+def write_comparison(runs: Path, compared_runs: Sequence[RunFindings]) -> Path:
+    """Write an HTML report that compares several runs into a new directory; return its path.
 
-    Its findings.json lists the directories of those runs, for ``read_all``.
+    The ``latest`` symlink then points to the new directory.
+
+    Its findings.json lists the directories of those runs, for ``read_all_findings``.
     """
-    from replication.report.variants import comparison, split_controls
+    from replication.report.variants import render_comparison_page, split_controls
 
-    scenario, _, _ = found[0].name.partition(":")
-    folder = create(runs, f"{scenario}-compared", found[0].seed, found[0].started_unix_ns)
-    names = [Path(run.folder).name for run in found if run.folder]
-    record = {"verdict": str(combine(run.verdict for run in split_controls(found)[0])), RUNS: names}
-    _write(folder / FINDINGS, json.dumps(record, indent=2) + "\n")
-    return write_page(folder, comparison(found))
+    scenario, _, _ = compared_runs[0].name.partition(":")
+    folder = create(
+        runs, f"{scenario}-compared", compared_runs[0].seed, compared_runs[0].started_unix_ns
+    )
+    names = [Path(run.folder).name for run in compared_runs if run.folder]
+    record = {
+        "verdict": str(worst_verdict(run.verdict for run in split_controls(compared_runs)[0])),
+        RUNS: names,
+    }
+    _write_atomically(folder / FINDINGS, json.dumps(record, indent=2) + "\n")
+    return write_page(folder, render_comparison_page(compared_runs))
 
 
 def write_page(folder: Path, text: str) -> Path:
     page = folder / PAGE
-    _write(page, text)
+    _write_atomically(page, text)
     return page
 
 
-def read_all(folder: Path) -> list[RunFindings]:
-    """Return the findings of a run, or of all runs that a folder compares."""
-    return [read_findings(folder.parent / name) for name in _compared(folder)] or [
+def read_all_findings(folder: Path) -> list[RunFindings]:
+    """Return the findings of the run in ``folder``, or of all its runs if it is a comparison."""
+    return [read_findings(folder.parent / name) for name in _compared_run_names(folder)] or [
         read_findings(folder)
     ]
 
 
-def _compared(folder: Path) -> list[str]:
+def _compared_run_names(folder: Path) -> list[str]:
     """Return the names of the runs that a directory compares; empty for a single run."""
-    return [str(name) for name in _record(folder).get(RUNS, ())]
+    return [str(name) for name in _read_raw_findings(folder).get(RUNS, ())]
 
 
-def find_one(runs: Path, name: str) -> Path:
-    """Like ``find_run``, but raise ConfigError listing the runs if ``name`` is a comparison."""
+def find_single_run(runs: Path, name: str) -> Path:
+    """Return the run directory that ``name`` refers to, which must hold a single run.
+
+    ``name`` is resolved by ``find_run``. If it refers to a comparison of several runs, raise a
+    ConfigError that lists them.
+    """
     folder = find_run(runs, name)
-    several = _compared(folder)
+    several = _compared_run_names(folder)
     if several:
         raise ConfigError(
             [f"{name!r} is a comparison of several runs; choose one of {', '.join(several)}"]
@@ -279,7 +300,7 @@ def find_one(runs: Path, name: str) -> Path:
     return folder
 
 
-def _write(path: Path, text: str) -> None:
+def _write_atomically(path: Path, text: str) -> None:
     """Replace ``path`` atomically, so that neither a reader nor a crash sees a partial file."""
     temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:

@@ -22,7 +22,7 @@ RUN_FILE = "run.json"
 RUN_FORMAT = 2
 
 
-def header_of(
+def make_header(
     plan: Plan, versions: Mapping[str, str], again: str | None, command: str
 ) -> RunHeader:
     """Return the header of a run that begins now; ``again`` is the command that reproduces it."""
@@ -42,7 +42,7 @@ def header_of(
 
 
 def make_folder(plan: Plan, header: RunHeader, runs: Path) -> Path:
-    """Make the folder of a run, with both files."""
+    """Create a run's directory, write ``run.json`` and ``plan.json`` into it, and return it."""
     folder = run_directory.create(runs, plan.name, plan.seed, header.started_unix_ns)
     write_json(folder / run_process.PLAN_FILE, plan.to_json(header.versions))
     record = msgspec.to_builtins(replace(header, folder=str(folder)))
@@ -51,20 +51,20 @@ def make_folder(plan: Plan, header: RunHeader, runs: Path) -> Path:
 
 
 def read_header(folder: Path) -> RunHeader:
-    """Return the header of a stored run; its backends need not be installed."""
+    """Read a stored run's metadata from ``run.json``; this works without its backends installed."""
     place = folder / RUN_FILE
     try:
         record = json.loads(place.read_text(encoding="utf-8"))
         check_format(place, record.get("format", 1), RUN_FORMAT)
         if "name" not in record:
-            record |= _asked(folder)
+            record |= _header_fields_from_plan(folder)
         return msgspec.convert({**record, "folder": str(folder)}, RunHeader)
     except (OSError, ValueError, msgspec.MsgspecError) as error:
         raise ConfigError([f"{place}: {error}"]) from None
 
 
-def _asked(folder: Path) -> dict[str, object]:
-    """Return the header fields that early runs stored only in ``plan.json``."""
+def _header_fields_from_plan(folder: Path) -> dict[str, object]:
+    """Read the run metadata that older releases stored in ``plan.json`` instead of ``run.json``."""
     place = folder / run_process.PLAN_FILE
     plan = json.loads(place.read_text(encoding="utf-8"))
     parsed = read_scenario(plan["scenario"], plan["name"], str(place)).plan
@@ -72,7 +72,7 @@ def _asked(folder: Path) -> dict[str, object]:
     return {"seed": plan["seed"]} | {name: getattr(parsed, name) for name in names}
 
 
-def versions_here() -> dict[str, str]:
+def installed_versions() -> dict[str, str]:
     """Return the software versions and the platform, on which a run's results may depend."""
     return {
         "replication": version("replication"),

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from string import ascii_uppercase
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.records.diagrams import NodeMark, OperationMark, SpaceTime
+from replication.analysis.records.diagrams import NodeMark, OperationMark, SpaceTimeDiagram
 from replication.report import formats, lanes, svg, timeline_chart
 from replication.report.lanes import Drawing
 from replication.report.model import Summary, Table
@@ -26,40 +26,40 @@ LABEL_SIZE = 10.5
 VERSIONS_MAX = 6  # in one label
 
 
-def letters(picture: SpaceTime) -> dict[str, str]:
-    """Return write id -> a short name, assigned in order of first appearance."""
+def version_letters(picture: SpaceTimeDiagram) -> dict[str, str]:
+    """Map each write id in the diagram to a short name (A, B, ...), in order of appearance."""
     write_ids = dict.fromkeys(
-        write_id for event in _in_order(picture) for write_id in event.versions
+        write_id for event in _events_in_order(picture) for write_id in event.versions
     )
     turns = (divmod(number, len(ascii_uppercase)) for number in range(len(write_ids)))
     names = [ascii_uppercase[letter] + str(turn or "") for turn, letter in turns]
     return dict(zip(write_ids, names, strict=True))
 
 
-def _in_order(picture: SpaceTime) -> list[OperationMark | NodeMark]:
-    return sorted([*picture.operations, *picture.nodes], key=_at)
+def _events_in_order(picture: SpaceTimeDiagram) -> list[OperationMark | NodeMark]:
+    return sorted([*picture.operations, *picture.nodes], key=_start_ns)
 
 
-def _at(each: OperationMark | NodeMark) -> int:
-    return each.start_ns if isinstance(each, OperationMark) else each.at_ns
+def _start_ns(event: OperationMark | NodeMark) -> int:
+    return event.start_ns if isinstance(event, OperationMark) else event.at_ns
 
 
-def story(picture: SpaceTime, origin_ns: int) -> Table:
-    """Return the timeline of the key as a table."""
-    short = letters(picture)
+def timeline_table(picture: SpaceTimeDiagram, origin_ns: int) -> Table:
+    """Return the events of a space-time diagram as a table, in time order."""
+    short = version_letters(picture)
     new = {
         write_id: f"{letter} = {picture.names.get(write_id, write_id)}"
         for write_id, letter in short.items()
     }
     rows = [
         [
-            formats.moment(_at(event), origin_ns),
+            formats.format_time(_start_ns(event), origin_ns),
             event.client if isinstance(event, OperationMark) else event.node,
             event.words,
-            _label(event, short),
+            _version_label(event, short),
             "; ".join(new.pop(write_id) for write_id in event.versions if write_id in new),
         ]
-        for event in _in_order(picture)
+        for event in _events_in_order(picture)
     ]
     left_out = f" {picture.left_out} not shown." if picture.left_out else ""
     return Table(
@@ -70,22 +70,26 @@ def story(picture: SpaceTime, origin_ns: int) -> Table:
     )
 
 
-def _label(each: OperationMark | NodeMark, short: dict[str, str]) -> str:
-    """Return "B, C → D" for a write that had read B and C, "{B C}" for versions read or stored."""
-    names = [short[write_id] for write_id in each.versions if write_id in short]
+def _version_label(event: OperationMark | NodeMark, short: dict[str, str]) -> str:
+    """Return the label that shows which versions an event involved, using their ``short`` names.
+
+    "B, C → D" means that the client read B and C and then wrote D. "{B C}" means that B and C were
+    returned by a read or stored on a node.
+    """
+    names = [short[write_id] for write_id in event.versions if write_id in short]
     shown = " ".join(names[:VERSIONS_MAX]) + (" …" if len(names) > VERSIONS_MAX else "")
-    if isinstance(each, OperationMark) and each.kind != "get":
-        known = [short[write_id] for write_id in each.context if write_id in short]
-        more = len(each.context) - len(known)
+    if isinstance(event, OperationMark) and event.kind != "get":
+        known = [short[write_id] for write_id in event.context if write_id in short]
+        more = len(event.context) - len(known)
         read = ", ".join([*known, *([f"{more} earlier"] if more else [])])
         return f"{read} → {shown}" if read else f"→ {shown}"
     return "{" + shown + "}"
 
 
-def drawings(summary: Summary) -> Iterable[Drawing]:
-    """Yield a drawing for every side that has a conflicting key."""
+def draw_space_time_diagrams(summary: Summary) -> Iterable[Drawing]:
+    """Yield a space-time diagram of the most affected key for each system that had conflicts."""
     for head in summary.heads:
-        picture = head.found.conflicts.space_time
+        picture = head.findings.conflicts.space_time
         if picture is None:
             continue
         note = (
@@ -98,30 +102,33 @@ def drawings(summary: Summary) -> Iterable[Drawing]:
             note += f" {picture.left_out} not shown."
         title = f"{head.side}: space-time diagram of key {picture.key}"
         label = "Writes, reads and versions of one key; the table contains the same data"
-        space = _Space(head.found, picture)
+        space = _DiagramLayout(head.findings, picture)
         drawing = svg.drawing(space.draw(), WIDTH, space.bottom, label)
-        yield Drawing(title, drawing, lanes.kinds(picture.nodes), note)
+        yield Drawing(title, drawing, lanes.mark_kinds(picture.nodes), note)
 
 
-class _Space:
-    """Clients above, nodes below; time goes to the right, by rank."""
+class _DiagramLayout:
+    """Lays out and draws a space-time diagram, with client rows above node rows.
 
-    def __init__(self, side: SideFindings, picture: SpaceTime) -> None:
-        self.side, self.picture, self.short = side, picture, letters(picture)
+    Events are evenly spaced from left to right in time order, so the axis is not to scale.
+    """
+
+    def __init__(self, side: SideFindings, picture: SpaceTimeDiagram) -> None:
+        self.side, self.picture, self.short = side, picture, version_letters(picture)
         moments = {mark.at_ns for mark in picture.nodes}
         for operation in picture.operations:
             moments |= {operation.start_ns, min(operation.end_ns, picture.end_ns)}
         self.ranks = {at_ns: rank for rank, at_ns in enumerate(sorted(moments), 1)}
-        self.x = svg.Linear(0, len(self.ranks) + 1, LEFT, WIDTH - RIGHT)
-        clients, _ = lanes.clients(picture.operations, len(picture.operations))
-        self.clients = lanes.centres(clients, TOP, CLIENT_PITCH)
+        self.x = svg.LinearScale(0, len(self.ranks) + 1, LEFT, WIDTH - RIGHT)
+        clients, _ = lanes.select_clients(picture.operations, len(picture.operations))
+        self.clients = lanes.lane_centres(clients, TOP, CLIENT_PITCH)
         names = side.nodes
         if len(names) > timeline_chart.NODES_SHOWN:  # show only the nodes involved
             involved = {mark.node for mark in picture.nodes}
             involved.update(*([op.node or "", *op.replicas] for op in picture.operations))
             names = [name for name in names if name in involved]
         nodes_top = TOP + len(clients) * CLIENT_PITCH + GAP
-        self.nodes = lanes.centres(names, nodes_top, NODE_PITCH)
+        self.nodes = lanes.lane_centres(names, nodes_top, NODE_PITCH)
         self.lanes_bottom = nodes_top + len(names) * NODE_PITCH
         self.bottom = self.lanes_bottom + AXIS_HEIGHT
 
@@ -129,22 +136,22 @@ class _Space:
         return self.x.at(self.ranks.get(min(at_ns, self.picture.end_ns), 0))
 
     def draw(self) -> Iterable[str]:
-        """Yield the layers from the back to the front."""
-        yield from self._faults()
+        """Yield the SVG elements of the diagram, background first."""
+        yield from self._draw_fault_bands()
         for name, y in [*self.clients.items(), *self.nodes.items()]:
             yield svg.text(name, LEFT - 10, y + 4, "tick end")
             yield svg.line(LEFT, y, WIDTH - RIGHT, y, "lane")
-        yield from self._moments()
+        yield from self._time_labels()
         for operation in self.picture.operations:
-            yield from self._operation(operation)
+            yield from self._draw_operation(operation)
         for mark in self.picture.nodes:
             if mark.node in self.nodes:
                 x, y = self.at(mark.at_ns), self.nodes[mark.node]
-                yield lanes.mark(mark, x, y, self.side.load_start_ns)
-        yield from self._labels()
+                yield lanes.draw_mark(mark, x, y, self.side.load_start_ns)
+        yield from self._draw_version_labels()
 
-    def _faults(self) -> Iterable[str]:
-        """Yield a band over the events that occur during each fault."""
+    def _draw_fault_bands(self) -> Iterable[str]:
+        """Yield a shaded SVG band for each fault, covering the events that occurred during it."""
         for fault in self.side.faults:
             if fault.injected_ns is None:
                 continue
@@ -156,54 +163,54 @@ class _Space:
                 tooltip = f"fault {fault.number}: {fault.words}"
                 height = self.lanes_bottom - TOP
                 yield svg.rect(start, TOP, end - start, height, "fault-band", tooltip)
-                label = formats.shortened(tooltip, 60)
+                label = formats.truncate_text(tooltip, 60)
                 fits = start + svg.text_width(label) < WIDTH - RIGHT
                 at, anchor = (start, "fault-text") if fits else (end, "fault-text end")
                 yield svg.text(label, at, TOP - 2, anchor)
 
-    def _moments(self) -> Iterable[str]:
+    def _time_labels(self) -> Iterable[str]:
         """Yield the time labels below the lanes, skipping those that would overlap."""
         free = 0.0
         for at_ns, rank in self.ranks.items():
             x = self.x.at(rank)
             if x >= free and x + 26 < WIDTH:
-                label = formats.moment(at_ns, self.side.load_start_ns)
+                label = formats.format_time(at_ns, self.side.load_start_ns)
                 yield svg.line(x, TOP, x, self.lanes_bottom + 4, "grid")
                 yield svg.text(label, x, self.lanes_bottom + 17, "tick middle")
                 free = x + svg.text_width(label) + 26
 
-    def _operation(self, each: OperationMark) -> Iterable[str]:
-        y = self.clients[each.client]
-        start, end = self.at(each.start_ns), self.at(each.end_ns)
-        if each.node in self.nodes:
-            kind = "read" if each.kind == "get" else "write"
-            yield svg.line(end, y, end, self.nodes[each.node], f"served {kind}")
-        for replica in each.replicas:
+    def _draw_operation(self, operation: OperationMark) -> Iterable[str]:
+        y = self.clients[operation.client]
+        start, end = self.at(operation.start_ns), self.at(operation.end_ns)
+        if operation.node in self.nodes:
+            kind = "read" if operation.kind == "get" else "write"
+            yield svg.line(end, y, end, self.nodes[operation.node], f"served {kind}")
+        for replica in operation.replicas:
             if replica in self.nodes:
-                r, kind = (4, " coordinator") if replica == each.node else (3, "")
+                r, kind = (4, " coordinator") if replica == operation.node else (3, "")
                 yield svg.circle(end, self.nodes[replica], r, f"replica-ring{kind}")
-        yield lanes.operation_bar(each, start, end, y, self.side.load_start_ns)
+        yield lanes.operation_bar(operation, start, end, y, self.side.load_start_ns)
 
-    def _labels(self) -> Iterable[str]:
+    def _draw_version_labels(self) -> Iterable[str]:
         """Yield the version labels of the operations and node marks, where they fit."""
         for name, y in self.clients.items():
             operations = [op for op in self.picture.operations if op.client == name]
-            yield from self._beside(operations, y + 4)
+            yield from self._place_labels(operations, y + 4)
         for name, y in self.nodes.items():
             marks = [mark for mark in self.picture.nodes if mark.node == name]
-            yield from self._beside(marks, y - 6)
+            yield from self._place_labels(marks, y - 6)
 
-    def _beside(self, lane: Sequence[OperationMark | NodeMark], y: float) -> Iterable[str]:
-        """Yield the labels of one lane: to the right of each mark if they fit, else to the left."""
+    def _place_labels(self, lane: Sequence[OperationMark | NodeMark], y: float) -> Iterable[str]:
+        """Yield one row's version labels, each right of its event, or left if space is short."""
         taken = float(LEFT)
-        events = sorted(lane, key=_at)
+        events = sorted(lane, key=_start_ns)
         for number, event in enumerate(events):
-            label = _label(event, self.short)
+            label = _version_label(event, self.short)
             until_ns = event.end_ns if isinstance(event, OperationMark) else event.at_ns
-            start, end = self.at(_at(event)), self.at(until_ns)
+            start, end = self.at(_start_ns(event)), self.at(until_ns)
             width = svg.text_width(label, LABEL_SIZE)
             last = number + 1 == len(events)
-            following = WIDTH if last else self.at(_at(events[number + 1]))
+            following = WIDTH if last else self.at(_start_ns(events[number + 1]))
             if label == "{}":
                 taken = end
             elif end + width + 10 <= following:

@@ -5,20 +5,24 @@ import io
 from collections.abc import Sequence
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.metrics.lookup import row
+from replication.analysis.metrics.lookup import metrics_row
 
 _FORMULA = ("=", "+", "-", "@", "\t", "\r")
 
 
-def as_csv(found: Sequence[RunFindings]) -> str:
-    rows = [{"scenario": run.name, **row(side)} for run in found for side in run.sides.values()]
+def as_csv(runs: Sequence[RunFindings]) -> str:
+    rows = [
+        {"scenario": run.name, **metrics_row(side)} for run in runs for side in run.sides.values()
+    ]
     text = io.StringIO()
     table = csv.writer(text, lineterminator="\n")
-    table.writerows([*rows[:1], *([_plain(value) for value in record.values()] for record in rows)])
+    table.writerows(
+        [*rows[:1], *([_escape_formula(value) for value in record.values()] for record in rows)]
+    )
     return text.getvalue()
 
 
-def _plain(value: object) -> object:
+def _escape_formula(value: object) -> object:
     """Escape a value that a spreadsheet would evaluate as a formula; names are untrusted input."""
     formula = isinstance(value, str) and value.startswith(_FORMULA)
     return f"'{value}" if formula else value

@@ -16,17 +16,17 @@ from markupsafe import Markup
 CHARACTER_WIDTH_EM = 0.58  # average for the system's sans-serif font, to estimate text widths
 
 
-def number(value: float) -> str:
-    """Return a coordinate to a tenth of a unit, as short as it can be."""
+def format_coordinate(value: float) -> str:
+    """Format a coordinate with one decimal place, omitting a trailing ".0"."""
     text = f"{value:.1f}"
     return "0" if text == "-0.0" else text.removesuffix(".0")
 
 
 def element(tag: str, content: str = "", **attributes: str | float) -> str:
-    """Return an element. ``content`` is markup already; attributes are escaped.
+    """Return the markup of an SVG element; attribute values are escaped, but ``content`` is not.
 
-    A trailing underscore of a name is dropped (``class_``), the others become dashes. An attribute
-    with an empty text is left out.
+    In attribute names, a trailing underscore is dropped (``class_``) and other underscores become
+    dashes. An attribute whose value is "" is left out.
     """
     written = "".join(
         f' {name.rstrip("_").replace("_", "-")}="{_attribute(value)}"'
@@ -39,25 +39,25 @@ def element(tag: str, content: str = "", **attributes: str | float) -> str:
 def drawing(
     parts: Iterable[str], width: float, height: float, label: str, **attributes: str
 ) -> Markup:
-    """Return a complete drawing; ``label`` is its description for screen readers."""
-    box = f"0 0 {number(width)} {number(height)}"
+    """Wrap ``parts`` in an ``<svg>`` element; ``label`` describes it for screen readers."""
+    box = f"0 0 {format_coordinate(width)} {format_coordinate(height)}"
     attributes = {"class_": "figure", **attributes}
     content = "".join(parts)
     return Markup(element("svg", content, viewBox=box, role="img", aria_label=label, **attributes))
 
 
 def _attribute(value: str | float) -> str:
-    return escape(value) if isinstance(value, str) else number(value)
+    return escape(value) if isinstance(value, str) else format_coordinate(value)
 
 
-def text(words: str, x: float, y: float, class_: str) -> str:
-    """Return a line of text whose baseline starts at (x, y); the class may anchor it otherwise."""
-    return element("text", escape(words), x=x, y=y, class_=class_)
+def text(content: str, x: float, y: float, class_: str) -> str:
+    """Return an SVG ``<text>`` element at (x, y); the CSS class may change its alignment."""
+    return element("text", escape(content), x=x, y=y, class_=class_)
 
 
-def tooltip(words: str) -> str:
-    """Return an element's title, which browsers show on hover and screen readers announce."""
-    return f"<title>{escape(words)}</title>" if words else ""
+def tooltip(content: str) -> str:
+    """Return an SVG ``<title>`` element, which browsers show on hover; "" for empty content."""
+    return f"<title>{escape(content)}</title>" if content else ""
 
 
 def rect(
@@ -69,30 +69,41 @@ def rect(
 
 
 def line(x1: float, y1: float, x2: float, y2: float, class_: str) -> str:
-    return element("path", d=f"{move(x1, y1)}L{number(x2)} {number(y2)}", class_=class_)
+    return element(
+        "path",
+        d=f"{move_to(x1, y1)}L{format_coordinate(x2)} {format_coordinate(y2)}",
+        class_=class_,
+    )
 
 
-def move(x: float, y: float) -> str:
+def move_to(x: float, y: float) -> str:
     """Return the "move to" command that starts a path."""
-    return f"M{number(x)} {number(y)}"
+    return f"M{format_coordinate(x)} {format_coordinate(y)}"
 
 
 def circle(x: float, y: float, radius: float, class_: str) -> str:
     return element("circle", cx=x, cy=y, r=radius, class_=class_)
 
 
-def levels(
-    y: Linear, ticks: Iterable[float], left: float, right: float, words: Callable[[float], str]
+def horizontal_grid(
+    y: LinearScale,
+    ticks: Iterable[float],
+    left: float,
+    right: float,
+    format_tick: Callable[[float], str],
 ) -> Iterable[str]:
     """Yield a horizontal grid line for each tick of an axis, with its label on the left."""
     for tick in ticks:
         at = y.at(tick)
         yield line(left, at, right, at, "grid" if tick else "base")
-        yield text(words(tick), left - 10, at + 4, "tick end")
+        yield text(format_tick(tick), left - 10, at + 4, "tick end")
 
 
 def path(parts: Sequence[str], class_: str) -> str:
-    """Return one path of many parts, or nothing; thousands of marks stay one element."""
+    """Join path commands into a single SVG ``<path>`` element; return "" if there are none.
+
+    One element for thousands of markers keeps the page small.
+    """
     return element("path", d="".join(parts), class_=class_) if parts else ""
 
 
@@ -100,14 +111,17 @@ def group(parts: Sequence[str], class_: str = "", **attributes: str | float) -> 
     return element("g", "".join(parts), class_=class_, **attributes)
 
 
-def text_width(words: str, font_size: float = 11) -> float:
+def text_width(content: str, font_size: float = 11) -> float:
     """Estimate the width of a line of text; the exact width depends on the reader's fonts."""
-    return len(words) * font_size * CHARACTER_WIDTH_EM
+    return len(content) * font_size * CHARACTER_WIDTH_EM
 
 
 @dataclass(frozen=True, slots=True)
-class Linear:
-    """Maps [low, high] to [start, end]; values outside are drawn at the edge."""
+class LinearScale:
+    """Maps data values in [low, high] linearly to drawing coordinates in [start, end].
+
+    Values outside the range are clamped to it.
+    """
 
     low: float
     high: float
@@ -118,42 +132,45 @@ class Linear:
         part = (min(max(value, self.low), self.high) - self.low) / (self.high - self.low)
         return self.start + part * (self.end - self.start)
 
-    def ticks(self, about: int) -> list[float]:
-        """Return round values inside the range, about as many as asked for."""
-        step = nice_step(self.high - self.low, about)
+    def ticks(self, target_count: int) -> list[float]:
+        """Return about ``target_count`` round values within the range, for use as axis ticks."""
+        step = nice_step(self.high - self.low, target_count)
         first, last = ceil(self.low / step - 1e-9), floor(self.high / step + 1e-9)
         return [index * step for index in range(first, last + 1)]
 
 
-class Log(Linear):
-    """Maps [low, high], both above 0, to [start, end] by the logarithm."""
+class LogScale(LinearScale):
+    """Maps positive data values in [low, high] logarithmically to coordinates in [start, end]."""
 
     def at(self, value: float) -> float:
         inside = min(max(value, self.low), self.high)
         part = log10(inside / self.low) / log10(self.high / self.low)
         return self.start + part * (self.end - self.start)
 
-    def ticks(self, about: int = 0) -> list[float]:
+    def ticks(self, target_count: int = 0) -> list[float]:
         """Return the powers of ten inside the range."""
         first, last = ceil(log10(self.low) - 1e-9), floor(log10(self.high) + 1e-9)
         return [10.0**exponent for exponent in range(first, last + 1)]
 
 
-def nice_step(span: float, about: int) -> float:
-    """Return 1, 2 or 5 times a power of ten that cuts ``span`` into about ``about`` pieces."""
-    raw = span / max(about, 1)
+def nice_step(span: float, target_count: int) -> float:
+    """Return a step (1, 2 or 5 times a power of ten) near ``span / target_count``."""
+    raw = span / max(target_count, 1)
     magnitude = 10.0 ** floor(log10(raw))
     return next(step * magnitude for step in (1, 2, 5, 10) if raw <= step * magnitude * 1.0001)
 
 
-def nice_ceiling(value: float, about: int) -> float:
-    """Return the first round tick at or above ``value``, which is more than 0."""
-    step = nice_step(value, about)
+def nice_ceiling(value: float, target_count: int) -> float:
+    """Round a positive ``value`` up to a tick of an axis with about ``target_count`` ticks."""
+    step = nice_step(value, target_count)
     return ceil(value / step - 1e-9) * step
 
 
 def log_range(values: Sequence[float]) -> tuple[float, float]:
-    """Return whole decades around ``values`` above 0; at least two decades."""
+    """Return (low, high) for a logarithmic axis: powers of ten that enclose the positive values.
+
+    The range spans at least a factor of 100.
+    """
     above = [value for value in values if value > 0]
     if not above:
         return 1.0, 100.0

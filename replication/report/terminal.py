@@ -1,4 +1,4 @@
-"""The terminal report: the answer, the headline metrics, and the path of the HTML report.
+"""Prints a run's summary in the terminal: headline, main metrics and the HTML report's path.
 
 ``--full`` prints every metric and the reasons for every verdict instead, by rendering the first
 part of the Markdown report.
@@ -15,14 +15,14 @@ from rich.table import Table
 from rich.text import Text
 
 from replication.report import formats
-from replication.report.configurations import terminal_heads
+from replication.report.configurations import terminal_headings
 from replication.report.model import Summary
-from replication.report.page import markdown
+from replication.report.page import render_markdown
 
 FULL_WIDTH_MAX = 110  # longer lines are hard to follow across
 SHORT_WIDTH_MAX = 80
 CONFIGURATION_WIDTH_MIN = 16
-CAUTIONS_MAX = 2  # above the table; the HTML report has them all
+WARNINGS_MAX = 2  # above the table; the HTML report has them all
 _ASCII = str.maketrans(
     {
         "✔": "+",
@@ -33,25 +33,25 @@ _ASCII = str.maketrans(
         "─": "-",
         "━": "-",
         formats.DASH: "-",
-        formats.MULTIPLE: "x",
+        formats.TIMES_SIGN: "x",
     }
 )
 
 
-def print_answer(console: Console, summary: Summary, page: str | None = None) -> None:
+def print_short_summary(console: Console, summary: Summary, page: str | None = None) -> None:
     """Print the short summary; ``page`` is the path of the HTML report when there is one."""
     width = min(console.width, SHORT_WIDTH_MAX)
-    _print(console, _short(summary, width), width, summary, page)
+    _print_with_footer(console, _short_summary_parts(summary, width), width, summary, page)
 
 
 def print_summary(console: Console, summary: Summary, page: str | None = None) -> None:
     """Print every metric and verdict."""
     width = min(console.width, FULL_WIDTH_MAX)
-    text = Markdown(markdown(summary, whole=False), hyperlinks=False)
-    _print(console, [text, Text("")], width, summary, page)
+    text = Markdown(render_markdown(summary, whole=False), hyperlinks=False)
+    _print_with_footer(console, [text, Text("")], width, summary, page)
 
 
-def _print(
+def _print_with_footer(
     console: Console,
     parts: Iterable[RenderableType],
     width: int,
@@ -61,8 +61,8 @@ def _print(
     """Print ``parts``, the expectation results, the report path and the command to reproduce."""
     with console.capture() as capture:
         console.print(Group(*parts), width=width)
-        if summary.as_expected:
-            console.print(Text(summary.as_expected), width=width)
+        if summary.conclusion:
+            console.print(Text(summary.conclusion), width=width)
         # Users copy these lines, and a truncated or wrapped command would fail.
         for line in ([f"Report: {page}"] if page else []) + [f"Reproduce: {summary.run.again}"]:
             console.print(Text(line), soft_wrap=True)
@@ -74,20 +74,20 @@ def _print(
     console.file.flush()
 
 
-def _short(summary: Summary, width: int) -> Iterable[RenderableType]:
-    yield Text(summary.run.answer or summary.verdict_words, style="bold")
-    for caveat in [mark for mark in summary.trust if mark.serious][:CAUTIONS_MAX]:
+def _short_summary_parts(summary: Summary, width: int) -> Iterable[RenderableType]:
+    yield Text(summary.run.answer or summary.verdict_sentence, style="bold")
+    for caveat in [mark for mark in summary.caveats if mark.serious][:WARNINGS_MAX]:
         yield Text.assemble(("!", "bold yellow"), f"  {caveat}")
     yield Text("")
-    if summary.short:
+    if summary.headline_rows:
         table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
         table.add_column("")
         titles = [head.title for head in summary.heads]
-        available = width - max(len(row.label) for row in summary.short)
+        available = width - max(len(row.label) for row in summary.headline_rows)
         column_width = max(available // len(titles) - 2, CONFIGURATION_WIDTH_MIN)
-        for head in terminal_heads(titles, summary.configurations, column_width):
+        for head in terminal_headings(titles, summary.configurations, column_width):
             table.add_column(head, justify="right")
-        for row in summary.short:
+        for row in summary.headline_rows:
             table.add_row(row.label, *map(row.text, summary.run.sides))
         yield table
         yield Text("")

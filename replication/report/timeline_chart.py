@@ -1,7 +1,7 @@
-"""The timeline chart of the HTML report: both sides stacked on one time axis.
+"""Draws the timeline chart of the HTML report, with the compared systems one above the other.
 
-Time 0 is the start of each side's load, so the same operation or fault has the same position on
-both sides. All axes use the same scale on both sides, so lengths are comparable.
+Time 0 is the start of each system's workload, so the same operation or fault has the same position
+for both. Both systems use the same scales, so lengths are comparable.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.records.service import LatencyPoint, RolePeriod
 from replication.history import FaultRecord
 from replication.report import formats, svg
-from replication.report.model import Head, Judgement, Summary
+from replication.report.model import CheckResult, SideHeading, Summary
 
 OUTCOMES = ("ok", "unknown", "fail")  # from the bottom of the stack up
 BUCKETS_PER_S = 10  # of Availability.buckets
@@ -30,11 +30,11 @@ ROLES = ("leader", "follower", "candidate", "replica", "down", "paused")
 
 
 @dataclass(frozen=True, slots=True)
-class Frame:
-    """One side and the mapping from its timestamps to x coordinates."""
+class TimelineFrame:
+    """One system's findings, with the scale that maps its timestamps to x coordinates."""
 
     side: SideFindings
-    x: svg.Linear  # seconds after the load began -> coordinate
+    x: svg.LinearScale  # seconds after the load began -> coordinate
 
     def seconds(self, at_ns: int) -> float:
         """Return a history timestamp as seconds after the load began."""
@@ -48,17 +48,18 @@ class Frame:
 Bars = list[tuple[int, int, int]]  # ok, unknown and fail in intervals of equal length
 
 
-def bars(side: SideFindings, joined: int) -> Bars:
-    """Return the outcomes of reads and writes combined, with ``joined`` 100 ms buckets per bar.
+def outcome_counts(side: SideFindings, buckets_per_bar: int) -> Bars:
+    """Return the number of (ok, unknown, fail) operations for each bar of the outcome chart.
 
-    The buckets start with the measurement phase. Operations that completed after the load ended are
-    in the last buckets.
+    Each bar covers ``buckets_per_bar`` intervals of 100 ms and counts both reads and writes. The
+    bars start after the warm-up. Operations that completed after the workload ended count in the
+    last bars.
     """
-    totals = [[0, 0, 0] for _ in range(-(-bucket_count(side) // joined))]
+    totals = [[0, 0, 0] for _ in range(-(-bucket_count(side) // buckets_per_bar))]
     for name in ("reads", "writes"):
         group = side.availability.get(name)
         for index, (ok, fail, unknown) in enumerate(group.buckets if group else ()):
-            total = totals[index // joined]
+            total = totals[index // buckets_per_bar]
             total[0] += ok
             total[1] += unknown
             total[2] += fail
@@ -66,39 +67,44 @@ def bars(side: SideFindings, joined: int) -> Bars:
 
 
 def bucket_count(side: SideFindings) -> int:
-    """Return how many buckets of 100 ms a side has."""
+    """Return the number of 100 ms intervals for which a system's outcomes were counted."""
     groups = [side.availability[name] for name in ("reads", "writes") if name in side.availability]
     return max((len(group.buckets) for group in groups), default=0)
 
 
-def outcome_bars(frame: Frame, found: Bars, seconds: float, y: svg.Linear) -> Iterable[str]:
-    """Yield the stacked outcomes per second, one path for each outcome; a bar lasts ``seconds``."""
+def outcome_bars(
+    frame: TimelineFrame, bar_counts: Bars, seconds: float, y: svg.LinearScale
+) -> Iterable[str]:
+    """Yield the SVG paths of a stacked bar chart of ok, unknown and failed operations per second.
+
+    Each bar covers ``seconds`` seconds.
+    """
     parts: dict[str, list[str]] = {outcome: [] for outcome in OUTCOMES}
     begin = frame.seconds(frame.side.measure_start_ns)
     width = frame.x.at(begin + seconds) - frame.x.at(begin)
     gap = 0.6 if width > 3 else 0
-    for index, counts in enumerate(found):
+    for index, counts in enumerate(bar_counts):
         left = frame.x.at(begin + index * seconds)
         below = 0
         for outcome, amount in zip(OUTCOMES, counts, strict=True):
             if amount:
                 bottom, top = y.at(below / seconds), y.at((below + amount) / seconds)
-                parts[outcome].append(_box(left, top, width - gap, bottom - top))
+                parts[outcome].append(_rectangle_path(left, top, width - gap, bottom - top))
             below += amount
     for outcome in OUTCOMES:
         yield svg.path(parts[outcome], f"bar {outcome}")
         if outcome == "fail":  # hatched, so as not to rely on colour alone
             yield svg.path(parts[outcome], "hatched")
-    totals = [sum(bar) for bar in found]
+    totals = [sum(bar) for bar in bar_counts]
     peak = max(totals, default=0)
     if peak / seconds > y.high:  # the highest bar is clipped
         x = frame.x.at(begin + (totals.index(peak) + 1) * seconds)
-        yield svg.text(f"▲ {formats.rate(peak / seconds)}", x + 4, y.end + 9, "peak")
+        yield svg.text(f"▲ {formats.format_rate(peak / seconds)}", x + 4, y.end + 9, "peak")
 
 
-def _box(x: float, y: float, width: float, height: float) -> str:
-    w = svg.number(width)
-    return f"{svg.move(x, y)}h{w}v{svg.number(height)}h-{w}z"
+def _rectangle_path(x: float, y: float, width: float, height: float) -> str:
+    w = svg.format_coordinate(width)
+    return f"{svg.move_to(x, y)}h{w}v{svg.format_coordinate(height)}h-{w}z"
 
 
 # The shape of each kind of operation, drawn around its point; the colour is the outcome.
@@ -111,31 +117,33 @@ SHAPES = {
 _OTHER_SHAPE = "m-2.2-2.2h4.4v4.4h-4.4z"
 
 
-def shape_class(kind: str) -> str:
-    """Return the style class of a kind's mark: a dot, a cross or a filled shape."""
+def operation_marker_css_class(kind: str) -> str:
+    """Return the CSS class ("dot", "cross" or "shape") of the marker for an operation kind."""
     return {"get": "dot", "delete": "cross"}.get(kind, "shape")
 
 
-def shape(kind: str, x: float, y: float) -> str:
-    """Return the part of a path that marks one operation."""
-    return svg.move(x, y) + SHAPES.get(kind, _OTHER_SHAPE)
+def operation_marker_path(kind: str, x: float, y: float) -> str:
+    """Return the SVG path commands that draw the marker for an operation of ``kind`` at (x, y)."""
+    return svg.move_to(x, y) + SHAPES.get(kind, _OTHER_SHAPE)
 
 
-def latency(frame: Frame, points: list[LatencyPoint], y: svg.Log) -> Iterable[str]:
-    """Yield the latency points: one path per outcome and kind, with rare outcomes on top."""
+def draw_latency_points(
+    frame: TimelineFrame, points: list[LatencyPoint], y: svg.LogScale
+) -> Iterable[str]:
+    """Yield the SVG paths of the latency scatter plot, with unsuccessful operations on top."""
     parts: dict[tuple[str, str], list[str]] = {}
     for point in points:
-        mark = shape(point.kind, frame.at(point.at_ns), y.at(point.latency_ms))
+        mark = operation_marker_path(point.kind, frame.at(point.at_ns), y.at(point.latency_ms))
         parts.setdefault((point.outcome, point.kind), []).append(mark)
     for outcome, kind in sorted(parts, key=lambda key: (OUTCOMES.index(key[0]), key[1])):
         marks = parts[outcome, kind]
-        if shape_class(kind) == "dot" and outcome != "ok":
+        if operation_marker_css_class(kind) == "dot" and outcome != "ok":
             yield svg.path(marks, f"dot halo {outcome}")
-        yield svg.path(marks, f"{shape_class(kind)} {outcome}")
+        yield svg.path(marks, f"{operation_marker_css_class(kind)} {outcome}")
 
 
-def roles(frame: Frame, top: float, pitch: float = ROLE_HEIGHT) -> Iterable[str]:
-    """Yield a row per node with its roles over time, and the term of each leader.
+def draw_roles(frame: TimelineFrame, top: float, pitch: float = ROLE_HEIGHT) -> Iterable[str]:
+    """Yield the SVG elements that show each node's roles over time and each leader's term.
 
     ``pitch`` is the distance between nodes; each strip is in the middle of its row.
     """
@@ -144,10 +152,10 @@ def roles(frame: Frame, top: float, pitch: float = ROLE_HEIGHT) -> Iterable[str]
         yield svg.text(node, frame.x.start - 10, y + 13, "tick end")
         for period in frame.side.roles:
             if period.node == node:
-                yield from _role(frame, period, y)
+                yield from _draw_role_period(frame, period, y)
 
 
-def _role(frame: Frame, period: RolePeriod, y: float) -> Iterable[str]:
+def _draw_role_period(frame: TimelineFrame, period: RolePeriod, y: float) -> Iterable[str]:
     begun, ended = frame.seconds(period.start_ns), frame.seconds(period.end_ns)
     if ended <= frame.x.low or begun >= frame.x.high:
         return
@@ -158,15 +166,19 @@ def _role(frame: Frame, period: RolePeriod, y: float) -> Iterable[str]:
     term = f", term {period.term}" if period.term else ""
     title = (
         f"{period.node}: {period.role}{term}, "
-        f"{formats.moment(period.start_ns, origin)} to {formats.moment(period.end_ns, origin)}"
+        f"{formats.format_time(period.start_ns, origin)} to "
+        f"{formats.format_time(period.end_ns, origin)}"
     )
     yield svg.rect(start, y + 1.5, width, ROLE_HEIGHT - 3, f"role {role_class}", title, rx=2)
-    if label := _role_words(period, width):
+    if label := _role_label(period, width):
         yield svg.text(label, start + width / 2, y + 13, f"role-text on-{role_class}")
 
 
-def _role_words(period: RolePeriod, width: float) -> str:
-    """Return the longest label that fits; followers and replicas have none."""
+def _role_label(period: RolePeriod, width: float) -> str:
+    """Return the longest label for a role period that fits in ``width``, or "" if none fits.
+
+    Periods as a follower or a replica never get a label.
+    """
     choices: list[str] = []
     if period.role == "leader":
         choices = [f"leader, term {period.term}", f"term {period.term}", str(period.term)]
@@ -175,13 +187,13 @@ def _role_words(period: RolePeriod, width: float) -> str:
     return next((label for label in choices if svg.text_width(label, 10.5) <= width - 6), "")
 
 
-def fault_lanes(frame: Frame) -> list[list[FaultRecord]]:
-    """Pack the faults into as few lanes as possible without overlapping bars or labels."""
+def fault_lanes(frame: TimelineFrame) -> list[list[FaultRecord]]:
+    """Distribute the faults over as few chart rows as possible, so that nothing overlaps."""
     lanes: list[list[FaultRecord]] = []
     for fault in sorted(frame.side.faults, key=_fault_start):
-        low, high = _extent(frame, fault)
+        low, high = _fault_bar_and_label_x_range(frame, fault)
         for lane in lanes:
-            others = [_extent(frame, other) for other in lane]
+            others = [_fault_bar_and_label_x_range(frame, other) for other in lane]
             if all(high < start or low > end for start, end in others):
                 lane.append(fault)
                 break
@@ -190,22 +202,22 @@ def fault_lanes(frame: Frame) -> list[list[FaultRecord]]:
     return lanes
 
 
-def _extent(frame: Frame, fault: FaultRecord) -> tuple[float, float]:
-    """Return the x range of a fault's bar and label, including a gap."""
-    start, end = window(frame, fault)
-    label, x, class_ = _placed(frame, fault)
+def _fault_bar_and_label_x_range(frame: TimelineFrame, fault: FaultRecord) -> tuple[float, float]:
+    """Return the (left, right) x coordinates that a fault's bar and label occupy, with padding."""
+    start, end = fault_x_range(frame, fault)
+    label, x, class_ = _place_fault_label(frame, fault)
     width = svg.text_width(label)
     low, high = (x - width, x) if class_.endswith("end") else (x, x + width)
     return min(start, low), max(end, high) + 8
 
 
-def _placed(frame: Frame, fault: FaultRecord) -> tuple[str, float, str]:
+def _place_fault_label(frame: TimelineFrame, fault: FaultRecord) -> tuple[str, float, str]:
     """Return a fault's label, its x coordinate and its CSS class.
 
     The label goes inside the bar, else after it, else before it. If it fits nowhere, it is
     truncated to the widest of these spaces.
     """
-    start, end = window(frame, fault)
+    start, end = fault_x_range(frame, fault)
     label = _fault_label(fault)
     places = (
         (end - start - 12, start + 7, "fault-text"),
@@ -214,15 +226,15 @@ def _placed(frame: Frame, fault: FaultRecord) -> tuple[str, float, str]:
     )
     width = svg.text_width(label)
     room, x, class_ = next((option for option in places if option[0] >= width), max(places))
-    return cut(label, room), x, class_
+    return truncate_to_width(label, room), x, class_
 
 
 def _fault_start(fault: FaultRecord) -> int:
     return fault.planned_ns if fault.injected_ns is None else fault.injected_ns
 
 
-def window(frame: Frame, fault: FaultRecord) -> tuple[float, float]:
-    """Return where a fault begins and ends; an unhealed one lasts to the end."""
+def fault_x_range(frame: TimelineFrame, fault: FaultRecord) -> tuple[float, float]:
+    """Return the x coordinates of a fault's start and end; an unhealed fault ends with the run."""
     start = frame.at(_fault_start(fault))
     end_ns = frame.side.settle_end_ns if fault.healed_ns is None else fault.healed_ns
     return start, max(frame.at(end_ns), start + 1.5)
@@ -244,40 +256,40 @@ def _fault_label(fault: FaultRecord, whole: bool = False) -> str:
     return f"{fault.number}. {label}" + ("" if fault.effective else " (no evidence)")
 
 
-def fault_bands(frame: Frame, top: float, bottom: float) -> Iterable[str]:
-    """Yield the shading of every fault window, behind everything else."""
+def fault_bands(frame: TimelineFrame, top: float, bottom: float) -> Iterable[str]:
+    """Yield the SVG elements that shade the chart's background while each fault was active."""
     for fault in frame.side.faults:
         if fault.injected_ns is None:
             continue
-        start, end = window(frame, fault)
+        start, end = fault_x_range(frame, fault)
         yield svg.rect(start, top, end - start, bottom - top, "fault-band")
         yield svg.line(start, top, start, bottom, "fault-edge")
         yield svg.line(end, top, end, bottom, "fault-edge")
 
 
-def fault_labels(frame: Frame, lanes: list[list[FaultRecord]], top: float) -> Iterable[str]:
-    """Yield the bars above the plots that name each fault."""
+def fault_labels(frame: TimelineFrame, lanes: list[list[FaultRecord]], top: float) -> Iterable[str]:
+    """Yield a labelled SVG bar for each fault, drawn above the plots."""
     origin = frame.side.load_start_ns
     for row, lane in enumerate(lanes):
         y = top + row * LANE_HEIGHT
         for fault in lane:
-            start, end = window(frame, fault)
+            start, end = fault_x_range(frame, fault)
             label = _fault_label(fault, whole=True)
             healed = "not healed" if fault.healed_ns is None else (
-                f"healed at {formats.moment(fault.healed_ns, origin)}"
+                f"healed at {formats.format_time(fault.healed_ns, origin)}"
             )  # fmt: skip
-            title = f"{label}: at {formats.moment(_fault_start(fault), origin)}, {healed}"
+            title = f"{label}: at {formats.format_time(_fault_start(fault), origin)}, {healed}"
             proven = "" if fault.effective else " unproven"
             yield svg.rect(
                 start, y + 2, end - start, LANE_HEIGHT - 6, f"fault-bar{proven}", title, 2
             )
-            text, x, class_ = _placed(frame, fault)
+            text, x, class_ = _place_fault_label(frame, fault)
             yield svg.text(text, x, y + 14, class_)
 
 
-def cut(label: str, room: float) -> str:
-    """Truncate ``label`` to the width ``room``; the bar's tooltip has the full text."""
-    while svg.text_width(label) > room and len(label) > 2:
+def truncate_to_width(label: str, width: float) -> str:
+    """Shorten ``label`` with an ellipsis until its estimated drawn width fits in ``width``."""
+    while svg.text_width(label) > width and len(label) > 2:
         label = label[:-2].rstrip() + "…"
     return label
 
@@ -289,25 +301,27 @@ MARGIN = 8  # between labels in one row
 
 
 @dataclass(slots=True)
-class Flag:
+class ViolationFlag:
     """Marker of a violation: a vertical line at ``x`` with a label; row 0 is the top row."""
 
     x: float
     words: str
     class_: str
     anchor: str
-    behind: bool = False  # the label is to the left of the line
+    label_on_left: bool = False  # the label is to the left of the line
     row: int = 0
 
     @property
     def span(self) -> tuple[float, float]:
         """Return the x range of the label, including a margin."""
         width = svg.text_width(self.words, FONT_SIZE) + GAP + MARGIN
-        return (self.x - width, self.x) if self.behind else (self.x, self.x + width)
+        return (self.x - width, self.x) if self.label_on_left else (self.x, self.x + width)
 
 
-def place(flags: list[Flag], width: float) -> int:
-    """Assign each flag a side and a row, so that no label overlaps another label or line.
+def place_flags(flags: list[ViolationFlag], width: float) -> int:
+    """Position the labels of violation markers without overlaps; return the number of rows used.
+
+    This sets ``row`` and ``label_on_left`` of each flag.
 
     A line runs from its row down to the bottom. The last few flags have their labels on the left,
     the others on the right. The split is chosen to fit within ``width``, then to avoid overlaps,
@@ -316,30 +330,30 @@ def place(flags: list[Flag], width: float) -> int:
     ordered = sorted(flags, key=lambda flag: flag.x)
 
     def cost(turned: int) -> tuple[int, int, int]:
-        _arrange(ordered, turned)
+        _assign_flag_rows(ordered, turned)
         outside = sum(flag.span[0] < 0 or flag.span[1] > width + MARGIN for flag in ordered)
-        overlaps = sum(_cover(one, other) for one, other in combinations(ordered, 2))
+        overlaps = sum(_flags_overlap(one, other) for one, other in combinations(ordered, 2))
         return outside, overlaps, max((flag.row for flag in ordered), default=-1) + 1
 
     best = min(range(len(ordered) + 1), key=cost)
     return cost(best)[2]
 
 
-def _arrange(ordered: list[Flag], turned: int) -> None:
-    """Place the flags, the last ``turned`` of them with their labels on the left."""
-    front = len(ordered) - turned
-    placed: list[Flag] = []
+def _assign_flag_rows(ordered: list[ViolationFlag], left_count: int) -> None:
+    """Assign each flag a row; the last ``left_count`` flags get their label left of their line."""
+    front = len(ordered) - left_count
+    placed: list[ViolationFlag] = []
     # In this order, a flag in a new bottom row overlaps no flag whose label is on the same side.
     for flag in (*ordered[:front], *reversed(ordered[front:])):
-        flag.behind = len(placed) >= front
+        flag.label_on_left = len(placed) >= front
         rows = max((other.row for other in placed), default=-1)
         for flag.row in range(rows + 2):
-            if not any(_cover(flag, other) for other in placed):
+            if not any(_flags_overlap(flag, other) for other in placed):
                 break
         placed.append(flag)
 
 
-def _cover(one: Flag, other: Flag) -> bool:
+def _flags_overlap(one: ViolationFlag, other: ViolationFlag) -> bool:
     """Return whether the labels of two flags overlap, or a line crosses the other's label."""
     upper, lower = (one, other) if one.row <= other.row else (other, one)
     (upper_low, upper_high), (low, high) = upper.span, lower.span
@@ -348,8 +362,8 @@ def _cover(one: Flag, other: Flag) -> bool:
     return low < upper.x < high
 
 
-def flags_of(frame: Frame, judgements: Iterable[Judgement]) -> list[Flag]:
-    """Return a flag for the first violation of every violated check."""
+def violation_flags(frame: TimelineFrame, judgements: Iterable[CheckResult]) -> list[ViolationFlag]:
+    """Return a chart marker for the first violation found by each check."""
     flags = []
     for judgement in judgements:
         for witness in judgement.witnesses[:1]:
@@ -358,14 +372,14 @@ def flags_of(frame: Frame, judgements: Iterable[Judgement]) -> list[Flag]:
             x = frame.x.at(witness.at_s)
             label = f"{judgement.mark[0]} {judgement.finding.title}"
             kind = "promised" if judgement.finding.promised else "unpromised"
-            flags.append(Flag(x, label, kind, witness.anchor))
+            flags.append(ViolationFlag(x, label, kind, witness.anchor))
     return flags
 
 
-def draw(flag: Flag, top: float, bottom: float) -> str:
-    """Return the drawing of a flag whose rows begin at ``top``, linked to its witness."""
+def draw_flag(flag: ViolationFlag, top: float, bottom: float) -> str:
+    """Return the SVG of a violation marker, which links to the violation's details."""
     y = top + flag.row * ROW_HEIGHT
-    x, side = (flag.x - GAP, " end") if flag.behind else (flag.x + GAP, "")
+    x, side = (flag.x - GAP, " end") if flag.label_on_left else (flag.x + GAP, "")
     drawn = svg.line(flag.x, y + 2, flag.x, bottom, f"violation {flag.class_}")
     drawn += svg.text(flag.words, x, y + 12, f"violation-text {flag.class_}{side}")
     return svg.element("a", drawn, href=f"#{flag.anchor}")
@@ -382,18 +396,18 @@ AXIS_HEIGHT = 34
 SIDE_GAP = 22
 
 
-class Scales:
-    """The axis ranges that both sides share."""
+class TimelineScales:
+    """The axis ranges and bar data of the timeline chart, shared by all compared systems."""
 
     def __init__(self, sides: Mapping[str, SideFindings]) -> None:
-        """Compute the ranges, which are valid even for a run without operations."""
+        """Compute axis ranges that fit all systems, even for a run without operations."""
         ends = [side.settle_end_ns - side.load_start_ns for side in sides.values()]
         self.seconds = max([*ends, formats.SECOND_NS]) / formats.SECOND_NS
         buckets_max = max((bucket_count(side) for side in sides.values()), default=0)
         joined = max(-(-buckets_max // BARS_MAX), 1)
-        self.bars = {name: bars(side, joined) for name, side in sides.items()}
+        self.bars = {name: outcome_counts(side, joined) for name, side in sides.items()}
         self.bar_seconds = joined / BUCKETS_PER_S
-        self.rate_max = _rate_max(
+        self.rate_max = _rate_axis_max(
             [sum(bar) / self.bar_seconds for series in self.bars.values() for bar in series]
         )
         self.latency_ms = svg.log_range(
@@ -401,7 +415,7 @@ class Scales:
         )
 
 
-def _rate_max(rates: list[float]) -> float:
+def _rate_axis_max(rates: list[float]) -> float:
     """Return the top of the rate axis: the peak, unless a few bars are far higher than the rest.
 
     After an outage the backlog is served at once, and that peak must not flatten the rest of the
@@ -414,7 +428,7 @@ def _rate_max(rates: list[float]) -> float:
     return svg.nice_ceiling(min(ascending[-1], usual * 1.4), 3)
 
 
-def outcomes(summary: Summary, *, first: bool = True) -> Markup:
+def draw_overview(summary: Summary, *, first: bool = True) -> Markup:
     """Return the overview chart, which shows only outcomes and faults.
 
     The ``first`` chart of a page defines the hatch pattern that all charts on the page use.
@@ -423,63 +437,74 @@ def outcomes(summary: Summary, *, first: bool = True) -> Markup:
     pattern = svg.element(
         "pattern", hatch, id="hatch", width=4, height=4, patternUnits="userSpaceOnUse"
     )
-    blocks = _blocks(summary, Scales(summary.run.sides), whole=False)
-    return _drawing(
+    blocks = _layout_side_panels(summary, TimelineScales(summary.run.sides), whole=False)
+    return _render_panels_svg(
         [svg.element("defs", pattern)] if first else [],
         blocks,
         "Operations acknowledged, failed and unknown on each side over time",
     )
 
 
-def figure(summary: Summary) -> tuple[Markup, dict[str, object]]:
-    """Return the drawing, and the positions of each side's marks for the page's script."""
-    scales = Scales(summary.run.sides)
-    blocks = _blocks(summary, scales, whole=True)
+def draw_timeline(summary: Summary) -> tuple[Markup, dict[str, object]]:
+    """Return (SVG timeline chart, data from which the page's JavaScript shows tooltips)."""
+    scales = TimelineScales(summary.run.sides)
+    blocks = _layout_side_panels(summary, scales, whole=True)
     label = "Outcomes, latency and roles of both sides over time; the tables contain the same data"
     axis = {"left": LEFT, "right": WIDTH - RIGHT, "span": scales.seconds}
-    marks = [block.marks() for block in blocks]
+    marks = [block.tooltip_data() for block in blocks]
     data = {"axis": axis, "seconds": scales.bar_seconds, "sides": marks}
-    return _drawing([], blocks, label, id="figure"), data
+    return _render_panels_svg([], blocks, label, id="figure"), data
 
 
-def _blocks(summary: Summary, scales: Scales, whole: bool) -> list[Block]:
-    """Return both sides, one below the other, with the same scales."""
-    blocks: list[Block] = []
+def _layout_side_panels(summary: Summary, scales: TimelineScales, whole: bool) -> list[SidePanels]:
+    """Lay out the chart panels of each system, one system below the other.
+
+    If ``whole`` is False, only the faults and the operation outcomes are included.
+    """
+    blocks: list[SidePanels] = []
     top = 0.0
     for head in summary.heads:
-        blocks.append(Block(summary, head, scales, top, whole))
+        blocks.append(SidePanels(summary, head, scales, top, whole))
         top = blocks[-1].bottom + (SIDE_GAP if whole else 0)
     return blocks
 
 
-def _drawing(parts: list[str], blocks: Sequence[Block], label: str, **attributes: str) -> Markup:
+def _render_panels_svg(
+    parts: list[str], blocks: Sequence[SidePanels], label: str, **attributes: str
+) -> Markup:
     parts += [svg.group(list(block.draw()), "side") for block in blocks]
     height = max((block.bottom for block in blocks), default=1)
     return svg.drawing(parts, WIDTH, height, label, **attributes)
 
 
-class Block:
-    """One side: its faults, outcomes, latency, roles and time axis, from ``top`` down."""
+class SidePanels:
+    """One system's part of the timeline chart: faults, outcomes, latency, roles and time axis."""
 
     def __init__(
-        self, summary: Summary, head: Head, scales: Scales, top: float, whole: bool
+        self, summary: Summary, head: SideHeading, scales: TimelineScales, top: float, whole: bool
     ) -> None:
-        """Lay out the panels: all of them if ``whole``, else only the outcomes."""
+        """Lay out the panels from ``top`` down; unless ``whole``, omit latency and node roles."""
         self.whole, self.scales, self.top = whole, scales, top
         self.name, self.title = head.side, str(head) if whole else head.title
-        self.frame = frame = Frame(head.found, svg.Linear(0.0, scales.seconds, LEFT, WIDTH - RIGHT))
+        self.frame = frame = TimelineFrame(
+            head.findings, svg.LinearScale(0.0, scales.seconds, LEFT, WIDTH - RIGHT)
+        )
         self.lanes = fault_lanes(frame)
         self.lanes_top = top + HEAD_HEIGHT
         self.flags_top = self.lanes_top + len(self.lanes) * LANE_HEIGHT
         judgements = [
-            judgement for judgement in summary.judgements if whole and judgement.side == head.side
+            judgement
+            for judgement in summary.check_results
+            if whole and judgement.side == head.side
         ]
-        self.flags = flags_of(frame, judgements)
-        self.plots_top = self.flags_top + place(self.flags, WIDTH) * ROW_HEIGHT
+        self.flags = violation_flags(frame, judgements)
+        self.plots_top = self.flags_top + place_flags(self.flags, WIDTH) * ROW_HEIGHT
         outcomes_top = self.plots_top + PANEL_TITLE_HEIGHT
-        self.rate = svg.Linear(0.0, scales.rate_max, outcomes_top + OUTCOMES_HEIGHT, outcomes_top)
+        self.rate = svg.LinearScale(
+            0.0, scales.rate_max, outcomes_top + OUTCOMES_HEIGHT, outcomes_top
+        )
         latency_top = self.rate.start + PANEL_TITLE_HEIGHT + 6
-        self.latency = svg.Log(*scales.latency_ms, latency_top + LATENCY_HEIGHT, latency_top)
+        self.latency = svg.LogScale(*scales.latency_ms, latency_top + LATENCY_HEIGHT, latency_top)
         self.roles_top = self.latency.start + PANEL_TITLE_HEIGHT + 6
         rows = len(frame.side.nodes[:NODES_SHOWN])
         roles_bottom = self.roles_top + rows * ROLE_HEIGHT
@@ -487,27 +512,27 @@ class Block:
         self.bottom = self.plots_bottom + AXIS_HEIGHT
 
     def draw(self) -> Iterable[str]:
-        """Yield the layers from back to front."""
+        """Yield the SVG elements of all panels, background first."""
         yield svg.text(self.title, LEFT, self.top + 16, "side-title")
-        yield from self._phases()
+        yield from self._shade_unmeasured_phases()
         yield from fault_bands(self.frame, self.lanes_top, self.plots_bottom)
         yield from self._time_axis()
-        yield from self._outcomes()
+        yield from self._draw_outcome_panel()
         if self.whole:
-            yield from self._latency()
-            yield from self._roles()
+            yield from self._draw_latency_panel()
+            yield from self._draw_role_panel()
         yield from fault_labels(self.frame, self.lanes, self.lanes_top)
         for flag in self.flags:
-            yield draw(flag, self.flags_top, self.plots_bottom)
+            yield draw_flag(flag, self.flags_top, self.plots_bottom)
 
-    def _roles(self) -> Iterable[str]:
+    def _draw_role_panel(self) -> Iterable[str]:
         shown, nodes = len(self.frame.side.nodes[:NODES_SHOWN]), len(self.frame.side.nodes)
         subject = "each node" if shown == nodes else f"the first {shown} of {nodes:,} nodes"
         yield self._panel_title(f"role of {subject}", self.roles_top)
-        yield from roles(self.frame, self.roles_top)
+        yield from draw_roles(self.frame, self.roles_top)
 
-    def marks(self) -> dict[str, object]:
-        """Return the data for the script's tooltips: only numbers and short labels."""
+    def tooltip_data(self) -> dict[str, object]:
+        """Return the numbers and labels from which the page's JavaScript builds the tooltips."""
         side = self.frame.side
         kinds = sorted({point.kind for point in side.latency_points})
         outcomes = sorted({point.outcome for point in side.latency_points})
@@ -533,10 +558,10 @@ class Block:
             "points": points,
         }
 
-    def _panel_title(self, words: str, panel_top: float) -> str:
-        return svg.text(words, LEFT, panel_top - 7, "panel-title")
+    def _panel_title(self, title: str, panel_top: float) -> str:
+        return svg.text(title, LEFT, panel_top - 7, "panel-title")
 
-    def _phases(self) -> Iterable[str]:
+    def _shade_unmeasured_phases(self) -> Iterable[str]:
         """Shade the phases that the metrics exclude: warm-up and settling."""
         side = self.frame.side
         for name, start_ns, end_ns in (
@@ -561,21 +586,23 @@ class Block:
             title = "time since the workload started"
             yield svg.text(title, WIDTH - RIGHT, self.plots_bottom + 31, "panel-title end")
 
-    def _outcomes(self) -> Iterable[str]:
+    def _draw_outcome_panel(self) -> Iterable[str]:
         yield self._panel_title("outcomes, operations per second", self.rate.end)
         ticks = self.rate.ticks(3)
-        yield from svg.levels(self.rate, ticks, LEFT, WIDTH - RIGHT, "{:,.10g}/s".format)
+        yield from svg.horizontal_grid(self.rate, ticks, LEFT, WIDTH - RIGHT, "{:,.10g}/s".format)
         counts = self.scales.bars[self.name]
         yield from outcome_bars(self.frame, counts, self.scales.bar_seconds, self.rate)
         if not counts:
             middle = (self.rate.start + self.rate.end) / 2
             yield svg.text("no operation was measured", (LEFT + WIDTH) / 2, middle, "phase-text")
 
-    def _latency(self) -> Iterable[str]:
+    def _draw_latency_panel(self) -> Iterable[str]:
         title = "latency from the scheduled start, log scale"
         if self.frame.side.simulated_disks and not self.frame.side.latency_points:
             title = "latency not shown: simulated disks are not comparable with real ones"
         yield self._panel_title(title, self.latency.end)
         ticks = self.latency.ticks()
-        yield from svg.levels(self.latency, ticks, LEFT, WIDTH - RIGHT, formats.setting_ms)
-        yield from latency(self.frame, self.frame.side.latency_points, self.latency)
+        yield from svg.horizontal_grid(
+            self.latency, ticks, LEFT, WIDTH - RIGHT, formats.format_exact_ms
+        )
+        yield from draw_latency_points(self.frame, self.frame.side.latency_points, self.latency)

@@ -1,4 +1,6 @@
-"""Diagram of the trace of a violation: a column per replica and client, a row per step.
+"""Draws the trace of a violation as a sequence diagram, with a column per node and client.
+
+Each row is one step of the trace.
 
 A replica's line has the colour of the version that it stores. The diagram comes in several widths.
 The narrowest, for phones, omits the message labels and relies on the list of steps below it.
@@ -27,7 +29,7 @@ Box = tuple[float, float, float, float]  # left, top, right, bottom
 
 
 @dataclass(frozen=True, slots=True)
-class Size:
+class DiagramSize:
     """Horizontal layout of the diagram for one screen width."""
 
     class_: str
@@ -37,20 +39,20 @@ class Size:
 
 
 SIZES = (
-    Size("wide", 62, 104, True),
-    Size("middle", 60, 78, True),
-    Size("narrow", 8, 46, False),
+    DiagramSize("wide", 62, 104, True),
+    DiagramSize("middle", 60, 78, True),
+    DiagramSize("narrow", 8, 46, False),
 )
 
 
-def letters(trace: Trace) -> dict[str, str]:
-    """Return write id -> the letter that represents it."""
+def version_letters(trace: Trace) -> dict[str, str]:
+    """Map each write id in the trace to the letter (A, B, ...) that the diagram shows."""
     return dict(zip(trace.versions, ascii_uppercase, strict=False))
 
 
-def marked(trace: Trace, text: str) -> Markup:
-    """Return ``text`` with a coloured letter in place of each version in the trace."""
-    short = letters(trace)
+def highlight_versions(trace: Trace, text: str) -> Markup:
+    """Return ``text`` as HTML, with each write id of the trace replaced by a coloured letter."""
+    short = version_letters(trace)
 
     def badge(found: re.Match[str]) -> str:
         name = found[1]
@@ -61,21 +63,21 @@ def marked(trace: Trace, text: str) -> Markup:
     for name in trace.versions:  # checker messages have the unmarked write id and its value
         bare = rf"(?<![\w⟦]){re.escape(name)}(?![\w:⟧])( \(put '[^']*'\))?"
         text = re.sub(bare, f"⟦{name}⟧", text)
-    return Markup(_VERSION.sub(badge, escape(formats.printable(text), quote=False)))
+    return Markup(_VERSION.sub(badge, escape(formats.escape_unprintable(text), quote=False)))
 
 
-def drawings(trace: Trace) -> Markup:
-    """Return the picture in each size; the style sheet shows the one that fits."""
-    return Markup("".join(_Drawing(trace, size).whole() for size in SIZES))
+def draw_trace(trace: Trace) -> Markup:
+    """Return the trace's SVG diagram in several widths; CSS shows the one that fits the screen."""
+    return Markup("".join(_TraceDiagram(trace, size).render() for size in SIZES))
 
 
-def moment(trace: Trace, at_ns: int) -> str:
-    return formats.moment(at_ns, trace.origin_ns)
+def format_trace_time(trace: Trace, at_ns: int) -> str:
+    return formats.format_time(at_ns, trace.origin_ns)
 
 
-class _Drawing:
-    def __init__(self, trace: Trace, size: Size) -> None:
-        self.trace, self.size, self.short = trace, size, letters(trace)
+class _TraceDiagram:
+    def __init__(self, trace: Trace, size: DiagramSize) -> None:
+        self.trace, self.size, self.short = trace, size, version_letters(trace)
         left = trace.clients[: max(1, len(trace.clients) - 1)]
         self.columns = [*left, *trace.nodes, *trace.clients[len(left) :]]
         self.x = {
@@ -86,17 +88,17 @@ class _Drawing:
         self.row = ROW if len(trace.rows) <= ROWS else LOW_ROW
         self.bottom = self.y(len(trace.rows) - 0.4)
         self.lines: list[tuple[Point, Point]] = []
-        self.taken: list[Box] = []
+        self.occupied_boxes: list[Box] = []
 
     def y(self, row: float) -> float:
         return TOP + self.row * (row + 0.7)
 
-    def whole(self) -> Markup:
-        """Return the drawing, from the back to the front."""
+    def render(self) -> Markup:
+        """Return the complete SVG diagram of the trace for one screen width."""
         trace = self.trace
-        arrows = [*self._arrows()]
+        arrows = [*self._draw_message_arrows()]
         parts = [
-            *self._groups(),
+            *self._draw_quorum_groups(),
             *(
                 svg.element(
                     "rect", x=0, y=self.y(row - 0.5), width=self.width, height=self.row,
@@ -104,20 +106,20 @@ class _Drawing:
                 )
                 for row in range(len(trace.rows))
             ),
-            *self._lanes(),
+            *self._draw_lifelines(),
             *arrows,
-            *self._dots(),
-            *self._labels(),
+            *self._draw_step_dots(),
+            *self._draw_labels(),
         ]  # fmt: skip
-        height = max([self.bottom + 10, *(bottom + 4 for _, _, _, bottom in self.taken)])
-        label = self._plain(f"{trace.headline}. The steps below describe the same trace.")
-        width = max([self.width, *(right + 4 for _, _, right, _ in self.taken)])
+        height = max([self.bottom + 10, *(bottom + 4 for _, _, _, bottom in self.occupied_boxes)])
+        label = self._plain_text(f"{trace.headline}. The steps below describe the same trace.")
+        width = max([self.width, *(right + 4 for _, _, right, _ in self.occupied_boxes)])
         return svg.drawing(
             parts, width, height, label, class_=f"figure trace-picture {self.size.class_}",
             style=f"width:{width:.0f}px;max-width:100%",
         )  # fmt: skip
 
-    def _groups(self) -> Iterator[str]:
+    def _draw_quorum_groups(self) -> Iterator[str]:
         for label, kind, nodes in self.trace.groups:
             places = [self.x[node] for node in nodes]
             left, right = (
@@ -128,8 +130,8 @@ class _Drawing:
             if self.size.labels:
                 yield self._text(label, (left + right) / 2, 18, f"group-name middle {kind}")
 
-    def _lanes(self) -> Iterator[str]:
-        """Yield the line of each column, coloured by the versions that its replica stored."""
+    def _draw_lifelines(self) -> Iterator[str]:
+        """Yield each column's vertical line; a node's colour shows the versions it stores."""
         changes: dict[str, list[tuple[float, list[str]]]] = {column: [] for column in self.columns}
         for row, node, versions in self.trace.holds:
             if node in changes:
@@ -146,11 +148,13 @@ class _Drawing:
             segments = [(TOP - 6.0, list[str]()), *changes[name]]
             ends = [*(at for at, _ in segments[1:]), self.bottom]
             for (start, versions), end in zip(segments, ends, strict=True):
-                for started, stopped in self._lives(name):
+                for started, stopped in self._uptime_ranges(name):
                     if min(end, stopped) > max(start, started):
-                        yield from self._held(x, max(start, started), min(end, stopped), versions)
+                        yield from self._draw_stored_versions(
+                            x, max(start, started), min(end, stopped), versions
+                        )
 
-    def _lives(self, name: str) -> list[tuple[float, float]]:
+    def _uptime_ranges(self, name: str) -> list[tuple[float, float]]:
         """Return the y ranges during which a node was up."""
         ranges, since = [], self.bottom if name in self.trace.down else TOP - 6.0
         for place, row in enumerate(self.trace.rows):
@@ -161,7 +165,9 @@ class _Drawing:
                 since = self.y(place)
         return [*ranges, (since, self.bottom)]
 
-    def _held(self, x: float, start: float, end: float, versions: Sequence[str]) -> Iterator[str]:
+    def _draw_stored_versions(
+        self, x: float, start: float, end: float, versions: Sequence[str]
+    ) -> Iterator[str]:
         known = [version for version in versions if version in self.short][:3]
         if not known:
             yield svg.line(x, start, x, end, f"held {'other' if versions else 'nothing'}")
@@ -171,11 +177,11 @@ class _Drawing:
             if start < TOP:
                 yield svg.text(f"has {self.short[version]}", at, 62 + 12 * place, "tick middle")
 
-    def _arrows(self) -> Iterator[str]:
+    def _draw_message_arrows(self) -> Iterator[str]:
         for arrow in self.trace.arrows:
             if arrow.sender not in self.x or arrow.receiver not in self.x:
                 continue
-            start, end = self._ends(arrow)
+            start, end = self._arrow_endpoints(arrow)
             self.lines.append((start, end))
             step = arrow.until if arrow.until is not None else arrow.since
             (x1, y1), (x2, y2) = start, end
@@ -183,40 +189,44 @@ class _Drawing:
             gap = 0 if arrow.receiver in self.trace.clients or arrow.kind == "lost" else 7
             x2, y2 = x2 - (x2 - x1) * gap / length, y2 - (y2 - y1) * gap / length
             shaft = svg.line(x1, y1, x2, y2, "shaft")
-            title = svg.tooltip(f"{arrow.sender} to {arrow.receiver}: {self._plain(arrow.words)}")
+            title = svg.tooltip(
+                f"{arrow.sender} to {arrow.receiver}: {self._plain_text(arrow.words)}"
+            )
             yield svg.group(
-                [title, shaft, self._head((x1, y1), (x2, y2), arrow.kind)],
+                [title, shaft, self._arrowhead((x1, y1), (x2, y2), arrow.kind)],
                 f"arrow {arrow.kind}".strip(), data_step=step or 0,
             )  # fmt: skip
 
-    def _ends(self, each: Arrow) -> tuple[Point, Point]:
-        x1, x2 = self.x[each.sender], self.x[each.receiver]
-        if each.kind in ("answer", "wrong", "early"):
-            assert each.since is not None
-            return (x1, self.y(each.since)), (x2, self.y(each.since + 0.4))
-        if each.kind == "lost":
-            assert each.since is not None
+    def _arrow_endpoints(self, arrow: Arrow) -> tuple[Point, Point]:
+        x1, x2 = self.x[arrow.sender], self.x[arrow.receiver]
+        if arrow.kind in ("answer", "wrong", "early"):
+            assert arrow.since is not None
+            return (x1, self.y(arrow.since)), (x2, self.y(arrow.since + 0.4))
+        if arrow.kind == "lost":
+            assert arrow.since is not None
             short = 0.42 * self.size.pitch * (1 if x2 > x1 else -1)
-            return (x1, self.y(each.since)), (x1 + short, self.y(each.since + 0.35))
-        if each.until is None:
-            return (x1, self.y(each.since or 0)), (x2, self.bottom + 8)
-        start = each.until - 0.4 if each.since is None else each.since
-        return (x1, self.y(start)), (x2, self.y(each.until))
+            return (x1, self.y(arrow.since)), (x1 + short, self.y(arrow.since + 0.35))
+        if arrow.until is None:
+            return (x1, self.y(arrow.since or 0)), (x2, self.bottom + 8)
+        start = arrow.until - 0.4 if arrow.since is None else arrow.since
+        return (x1, self.y(start)), (x2, self.y(arrow.until))
 
-    def _head(self, start: Point, end: Point, kind: str) -> str:
+    def _arrowhead(self, start: Point, end: Point, kind: str) -> str:
         """Return an arrowhead, or a cross for a lost message."""
         (x1, y1), (x2, y2) = start, end
         if kind == "lost":
-            return svg.path([f"{svg.move(x2 - 4, y2 - 4)}l8 8m0 -8l-8 8"], "lost-cross")
+            return svg.path([f"{svg.move_to(x2 - 4, y2 - 4)}l8 8m0 -8l-8 8"], "lost-cross")
         length = max(((x2 - x1) ** 2 + (y2 - y1) ** 2) ** 0.5, 1)
         along, size = ((x2 - x1) / length, (y2 - y1) / length), 12 if kind == "wrong" else 8
         back = x2 - along[0] * size, y2 - along[1] * size
         side = -along[1] * size * 0.4, along[0] * size * 0.4
         corners = ((back[0] + side[0], back[1] + side[1]), (back[0] - side[0], back[1] - side[1]))
-        points = "L".join(f"{svg.number(x)} {svg.number(y)}" for x, y in corners)
-        return svg.path([f"{svg.move(x2, y2)}L{points}z"], "head")
+        points = "L".join(
+            f"{svg.format_coordinate(x)} {svg.format_coordinate(y)}" for x, y in corners
+        )
+        return svg.path([f"{svg.move_to(x2, y2)}L{points}z"], "head")
 
-    def _dots(self) -> Iterator[str]:
+    def _draw_step_dots(self) -> Iterator[str]:
         last = len(self.trace.rows) - 1 if self.trace.breaks else None
         for place, row in enumerate(self.trace.rows):
             kind = "happened wrong" if place == last else "happened"
@@ -224,15 +234,15 @@ class _Drawing:
                 "circle", cx=self.x[row.node], cy=self.y(place), r=5.5, class_=kind, data_step=place
             )
 
-    def _labels(self) -> Iterator[str]:
+    def _draw_labels(self) -> Iterator[str]:
         """Yield the times and the message labels, each placed where the fewest lines cross it."""
         before = ""
         for place, row in enumerate(self.trace.rows):
-            at = moment(self.trace, row.at_ns)
+            at = format_trace_time(self.trace, row.at_ns)
             if at != before and self.size.labels:
                 yield svg.text(at, self.size.gutter - 8, self.y(place) + 4, "tick end")
             before = at
-            self.taken.append(
+            self.occupied_boxes.append(
                 (self.x[row.node] - 7, self.y(place) - 7, self.x[row.node] + 7, self.y(place) + 7)
             )
         for x in self.x.values():
@@ -242,14 +252,16 @@ class _Drawing:
         for place, row in enumerate(self.trace.rows):
             if row.label and self.size.labels:
                 kind = "wrong" if place == last else "news"
-                yield self._label(row.label, (self.x[row.node], self.y(place)), kind, place, 1)
+                yield self._place_label(
+                    row.label, (self.x[row.node], self.y(place)), kind, place, 1
+                )
         below: Counter[str] = Counter()  # height of the labels under each column
         for arrow in self.trace.arrows:
             if arrow.receiver not in self.x or arrow.sender not in self.x or not arrow.words:
                 continue
             if not (self.size.labels or arrow.kind == "wrong"):
                 continue
-            (x1, _), end = self._ends(arrow)
+            (x1, _), end = self._arrow_endpoints(arrow)
             step = arrow.until if arrow.until is not None else arrow.since or 0
             side = 1 if end[0] > x1 else -1
             if arrow.kind == "late":
@@ -257,13 +269,16 @@ class _Drawing:
                     below[arrow.receiver] += 13
                     base = end[1] + 1 + below[arrow.receiver]
                     yield self._text(text, end[0], base, "label late middle")
-                    self.taken.append((end[0], base - 10, end[0], base + 3))
+                    self.occupied_boxes.append((end[0], base - 10, end[0], base + 3))
             else:
-                yield self._label(arrow.words, end, arrow.kind, step, side)
+                yield self._place_label(arrow.words, end, arrow.kind, step, side)
 
-    def _label(self, words: str, at: Point, kind: str, step: int, side: int) -> str:
-        """Place a label near a point: ahead of the arrow if there is room, else around it."""
-        plain = self._plain(words)
+    def _place_label(self, text: str, at: Point, kind: str, step: int, side: int) -> str:
+        """Return an SVG label near the point ``at``, placed where it overlaps the least.
+
+        ``side`` is the preferred direction: 1 for right and -1 for left.
+        """
+        plain = self._plain_text(text)
         width = svg.text_width(plain, 15 if kind == "wrong" else FONT) + 2
         x, y = at
         places = [
@@ -272,39 +287,42 @@ class _Drawing:
             for down in (-6, 4, 15, -16, 25)
         ]
         _, _, left, base = min(
-            (self._cost((px, py - 10, px + width, py + 3)), order, px, py)
+            (self._placement_cost((px, py - 10, px + width, py + 3)), order, px, py)
             for order, (px, py) in zip(count(), places)
         )
-        self.taken.append((left, base - 10, left + width, base + 3))
-        return self._text(words, left, base, f"label {kind}".strip(), step)
+        self.occupied_boxes.append((left, base - 10, left + width, base + 3))
+        return self._text(text, left, base, f"label {kind}".strip(), step)
 
-    def _cost(self, box: Box) -> int:
-        """Return the penalty for a label at ``box``: lines crossed, labels covered, overflow."""
+    def _placement_cost(self, box: Box) -> int:
+        """Return a penalty for placing a label at ``box``; lower is better.
+
+        It grows with each line crossed and each label covered, and if the box leaves the diagram.
+        """
         left, top, right, bottom = box
-        crossed = sum(_crosses(box, *line) for line in self.lines)
+        crossed = sum(_line_crosses_box(box, *line) for line in self.lines)
         covered = sum(
             left < other[2] and other[0] < right and top < other[3] and other[1] < bottom
-            for other in self.taken
+            for other in self.occupied_boxes
         )
         outside = left < self.size.gutter - 4 or right > self.width
         return crossed + 3 * covered + 9 * outside
 
-    def _plain(self, words: str) -> str:
-        plain = _VERSION.sub(lambda match: self.short.get(match[1], match[1]), words)
-        return formats.printable(plain)
+    def _plain_text(self, text: str) -> str:
+        plain = _VERSION.sub(lambda match: self.short.get(match[1], match[1]), text)
+        return formats.escape_unprintable(plain)
 
-    def _text(self, words: str, x: float, y: float, class_: str, step: int | None = None) -> str:
-        """Return a text whose versions are coloured letters."""
+    def _text(self, label: str, x: float, y: float, class_: str, step: int | None = None) -> str:
+        """Return an SVG text element in which each marked write id becomes a coloured letter."""
         content = []
-        for place, part in enumerate(_VERSION.split(words)):
+        for place, part in enumerate(_VERSION.split(label)):
             kind = self.trace.versions.get(part, "") if place % 2 else ""
-            text = escape(formats.printable(self.short.get(part, part)))
+            text = escape(formats.escape_unprintable(self.short.get(part, part)))
             content.append(svg.element("tspan", text, class_=f"letter {kind}") if kind else text)
         data = {} if step is None else {"data_step": step}
         return svg.element("text", "".join(content), x=x, y=y, class_=class_, **data)
 
 
-def _crosses(box: Box, start: Point, end: Point) -> bool:
+def _line_crosses_box(box: Box, start: Point, end: Point) -> bool:
     """Return whether a line goes through a box (Liang and Barsky 1984)."""
     left, top, right, bottom = box
     (x, y), dx, dy = start, end[0] - start[0], end[1] - start[1]

@@ -1,13 +1,18 @@
-"""The tables that show each fault's window next to the time before and after it."""
+"""Builds the report tables that compare metrics before, during and after each fault."""
 
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.metrics.lookup import have_other_disks, measure, spelled, written
+from replication.analysis.metrics.lookup import (
+    format_metric,
+    have_mixed_disks,
+    metric_value,
+    path_segment,
+)
 from replication.analysis.records.windows import ALL_CLIENTS, PERIODS, window_name
 from replication.report import formats
 from replication.report.model import Table
-from replication.report.rows import OTHER_DISK
+from replication.report.rows import SIMULATED_DISK
 
 FAULTS_MAX = 12  # findings.json and results.db have all of them
 # Label, path within a window, and whether each region and side of a partition has the row too.
@@ -31,34 +36,41 @@ _NOTE = (
 )
 
 
-def tables(run: RunFindings) -> list[Table]:
-    """Return a table for each fault, with a column for each side and period."""
+def fault_window_tables(run: RunFindings) -> list[Table]:
+    """Return a table per fault with each system's metrics before, during and after that fault."""
     sides = [side for side in run.sides.values() if side.windows]
     numbers = sorted({window.fault for side in sides for window in side.windows} - {0})
     columns = ["", *(f"{side.title} {period}" for side in sides for period in PERIODS)]
     shown = numbers[:FAULTS_MAX]
-    note = " ".join(filter(None, [_NOTE, formats.shown_of(len(shown), len(numbers))]))
+    note = " ".join(filter(None, [_NOTE, formats.truncation_note(len(shown), len(numbers))]))
     return [
-        Table(_title(sides, n), columns, list(_rows(sides, n)), note if n == shown[-1] else "")
+        Table(
+            _fault_table_title(sides, n),
+            columns,
+            list(_fault_table_rows(sides, n)),
+            note if n == shown[-1] else "",
+        )
         for n in shown
     ]
 
 
-def _title(sides: Sequence[SideFindings], number: int) -> str:
+def _fault_table_title(sides: Sequence[SideFindings], number: int) -> str:
     injected = (fault.words for side in sides for fault in side.faults if fault.number == number)
     return f"Fault {number}: {next(injected, 'not injected in this control run')}"
 
 
-def _rows(sides: Sequence[SideFindings], number: int) -> Iterator[list[str]]:
+def _fault_table_rows(sides: Sequence[SideFindings], number: int) -> Iterator[list[str]]:
     groups = dict.fromkeys(w.clients for side in sides for w in side.windows if w.fault == number)
-    mixed_disks = have_other_disks(sides)
+    mixed_disks = have_mixed_disks(sides)
     for label, path, by_group in _ROWS:
         for group in groups if by_group else [ALL_CLIENTS]:
-            paths = [f"windows.{spelled(window_name(p, group, number))}.{path}" for p in PERIODS]
+            paths = [
+                f"windows.{path_segment(window_name(p, group, number))}.{path}" for p in PERIODS
+            ]
             cells = [
-                OTHER_DISK
+                SIMULATED_DISK
                 if mixed_disks and side.simulated_disks and path.endswith("_ms")
-                else written(period, measure(side, period))
+                else format_metric(period, metric_value(side, period))
                 for side in sides
                 for period in paths
             ]

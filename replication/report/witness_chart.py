@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.records.diagrams import WitnessBar, WitnessPicture
+from replication.analysis.records.diagrams import WitnessBar, WitnessDiagram
 from replication.report import formats, svg
-from replication.report.timeline_chart import cut
+from replication.report.timeline_chart import truncate_to_width
 
 WIDTH = 860
 LEFT = 212
@@ -18,8 +18,8 @@ LABEL_SIZE = 10.5
 TEXT_COLUMNS = 56
 
 
-def drawing(side: SideFindings, picture: WitnessPicture) -> str:
-    x = svg.Linear(picture.start_ns, picture.end_ns, LEFT, WIDTH - RIGHT)
+def draw_witness(side: SideFindings, picture: WitnessDiagram) -> str:
+    x = svg.LinearScale(picture.start_ns, picture.end_ns, LEFT, WIDTH - RIGHT)
     top = BAND_HEIGHT * len(picture.bands) + 4
     bottom = top + ROW_HEIGHT * len(picture.bars)
     parts: list[str] = []
@@ -29,12 +29,12 @@ def drawing(side: SideFindings, picture: WitnessPicture) -> str:
         parts.append(svg.rect(start, 0, end - start, bottom, "fault-band", label))
         parts.append(svg.line(start, 0, start, bottom, "fault-edge"))
         parts.append(svg.line(end, 0, end, bottom, "fault-edge"))
-        shown = cut(label, WIDTH - LEFT - 4)
+        shown = truncate_to_width(label, WIDTH - LEFT - 4)
         parts.append(svg.text(shown, LEFT + 4, BAND_HEIGHT * row + 11, "fault-text"))
     for row, bar in enumerate(picture.bars):
-        parts += _bar(side, x, bar, top + ROW_HEIGHT * row)
+        parts += _draw_bar(side, x, bar, top + ROW_HEIGHT * row)
     for at_ns in (picture.start_ns, picture.end_ns):
-        label = formats.moment(at_ns, side.load_start_ns)
+        label = formats.format_time(at_ns, side.load_start_ns)
         ended = "tick end" if at_ns == picture.end_ns else "tick"
         parts.append(svg.text(label, x.at(at_ns), bottom + 16, ended))
     if picture.left_out:
@@ -45,16 +45,16 @@ def drawing(side: SideFindings, picture: WitnessPicture) -> str:
     )
 
 
-def _bar(side: SideFindings, x: svg.Linear, bar: WitnessBar, y: float) -> Iterable[str]:
+def _draw_bar(side: SideFindings, x: svg.LinearScale, bar: WitnessBar, y: float) -> Iterable[str]:
     start, end = x.at(bar.start_ns), x.at(bar.end_ns)
-    label = formats.shortened(f"{bar.client}  {bar.words}", 36)
+    label = formats.truncate_text(f"{bar.client}  {bar.words}", 36)
     yield svg.text(label, LEFT - 8, y + 12, "tick end" + (" proof" if bar.proof else ""))
     origin = side.load_start_ns
     served = f", served by {bar.node}" if bar.node else ""
-    until = "the end of the run" if bar.open_end else formats.moment(bar.end_ns, origin)
+    until = "the end of the run" if bar.open_end else formats.format_time(bar.end_ns, origin)
     title = (
         f"operation {bar.operation}: {bar.client} {bar.words}{served}, "
-        f"{formats.moment(bar.start_ns, origin)} to {until}, {bar.outcome}"
+        f"{formats.format_time(bar.start_ns, origin)} to {until}, {bar.outcome}"
     )
     class_ = f"op {bar.outcome}" + (" proof" if bar.proof else "")
     yield svg.rect(start, y + 3, max(end - start, 2), BAR_HEIGHT, class_, title, 2)
@@ -65,8 +65,11 @@ def _bar(side: SideFindings, x: svg.Linear, bar: WitnessBar, y: float) -> Iterab
         yield svg.line(at, y + 1, at, y + BAR_HEIGHT + 5, "took-effect")
 
 
-def text_lines(side: SideFindings | None, picture: WitnessPicture) -> list[str]:
-    """Return the same timeline as terminal text. Without ``side``, times are file line numbers."""
+def draw_witness_as_text(side: SideFindings | None, picture: WitnessDiagram) -> list[str]:
+    """Draw the operations around a violation as a timeline made of text lines, for the terminal.
+
+    If ``side`` is None, the time axis shows line numbers of the history file instead of times.
+    """
     span = max(picture.end_ns - picture.start_ns, 1)
 
     def column(at_ns: int) -> int:
@@ -77,7 +80,7 @@ def text_lines(side: SideFindings | None, picture: WitnessPicture) -> list[str]:
     labels += [f"fault {band.fault}" for band in picture.bands]
     width = min(max((len(label) for label in labels), default=0), 34)
     begin, end = (
-        f"line {at}" if side is None else formats.moment(at, side.load_start_ns)
+        f"line {at}" if side is None else formats.format_time(at, side.load_start_ns)
         for at in (picture.start_ns, picture.end_ns)
     )
     lines = [f"  {'':{width}}  {begin}{end:>{max(TEXT_COLUMNS - len(begin), 1)}}"]
@@ -97,7 +100,7 @@ def text_lines(side: SideFindings | None, picture: WitnessPicture) -> list[str]:
             line[column(min(bar.point_ns, bar.end_ns))] = "●"
         mark = "*" if bar.proof else " "
         node = f" {bar.node}" if bar.node else ""
-        shown = formats.shortened(label, width)
+        shown = formats.truncate_text(label, width)
         lines.append(f"{mark} {shown:{width}}  {''.join(line).rstrip()}{node}")
     notes = ["* part of the proof"]
     if any(bar.point_ns is not None for bar in picture.bars):

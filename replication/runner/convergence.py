@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from replication.client.requests import seen_version
+from replication.client.requests import to_seen_version
 from replication.history import ContentsSample, ReplicaContents
 from replication.protocol import NodeId
 from replication.runner.operator import Operator
@@ -14,79 +14,93 @@ from replication.v1 import control_pb2
 POLL_S = 0.12
 SERVING_POLL_S = 0.01
 SERVING_LIMIT_NS = 30_000_000_000
-EQUAL_IN_A_ROW = 2  # samples; nodes are not read atomically, so one sample may miss a write
+CONVERGED_SAMPLES_MIN = 2  # samples; nodes are not read atomically, so one sample may miss a write
 
-Contents = Mapping[NodeId, Sequence[control_pb2.KeyContents] | None]  # None: did not answer
+ContentsByNode = Mapping[NodeId, Sequence[control_pb2.KeyContents] | None]  # None: did not answer
 
 
-async def until_serving(system: System, operator: Operator, limit_ns: int) -> None:
-    """Wait until the cluster serves its clients in full; raise NodeFailed when it does not."""
+async def wait_until_serving(system: System, operator: Operator, limit_ns: int) -> None:
+    """Wait until the whole cluster serves requests.
+
+    Raises NodeFailed if that takes longer than ``limit_ns``.
+    """
     give_up_ns = system.clock.now_ns() + limit_ns
-    while missing := await _missing(system, operator):
+    while missing := await _unavailability_reason(system, operator):
         if system.clock.now_ns() >= give_up_ns:
-            raise _never_serves(missing, limit_ns)
+            raise _not_serving_error(missing, limit_ns)
         await asyncio.sleep(SERVING_POLL_S)
 
 
-async def _missing(system: System, operator: Operator) -> str:
+async def _unavailability_reason(system: System, operator: Operator) -> str:
     # The members may be known only when the cluster serves again.
-    await operator.review()
-    return await system.missing(operator.members)
+    await operator.refresh_members()
+    return await system.unavailability_reason(operator.members)
 
 
-def _never_serves(missing: str, limit_ns: int) -> NodeFailed:
+def _not_serving_error(reason: str, limit_ns: int) -> NodeFailed:
     return NodeFailed(
-        "", f"the cluster does not serve requests after {limit_ns / 1e9:g} s: {missing}"
+        "", f"the cluster does not serve requests after {limit_ns / 1e9:g} s: {reason}"
     )
 
 
-async def settle(
+async def wait_for_convergence(
     system: System,
     operator: Operator,
     serving_ns: int,
     limit_ns: int,
     samples: list[ContentsSample],
 ) -> None:
-    """Sample until the replicas of every key are equal twice in a row, or for ``limit_ns``.
+    """Compare the replicas repeatedly until they agree twice in a row, or ``limit_ns`` passes.
 
-    The limit counts from when the cluster is fully serving, since no repair is possible before.
-    Raises NodeFailed if it is not serving within ``serving_ns``. At least one sample is taken.
-    Samples are appended to ``samples`` immediately, so a run that ends early keeps them.
+    ``limit_ns`` counts from when the whole cluster serves requests, since no repair is possible
+    before. Raises NodeFailed if the cluster is not serving within ``serving_ns``. The replicas are
+    compared at least once. Each result is appended to ``samples`` immediately, so a run that ends
+    early keeps them.
     """
     clock = system.clock
     give_up_ns = clock.now_ns() + serving_ns
     until_ns: int | None = None  # set once the cluster serves
     taken: list[ContentsSample] = []
-    cache: Known = {}
+    cache: KeyReportCache = {}
     while True:
-        taken.append(sample(await _holdings(system, operator), clock.now_ns(), known=cache))
+        taken.append(
+            compare_replicas(
+                await _contents_with_former_members(system, operator), clock.now_ns(), cache=cache
+            )
+        )
         samples.append(taken[-1])
         if until_ns is None:
-            missing = await _missing(system, operator)
+            missing = await _unavailability_reason(system, operator)
             if not missing:
                 until_ns = clock.now_ns() + limit_ns
             elif clock.now_ns() >= give_up_ns:
-                raise _never_serves(missing, serving_ns)
+                raise _not_serving_error(missing, serving_ns)
         equal = [
-            not recent.differing and not recent.unreachable for recent in taken[-EQUAL_IN_A_ROW:]
+            not recent.differing and not recent.unreachable
+            for recent in taken[-CONVERGED_SAMPLES_MIN:]
         ]
-        settled = len(equal) == EQUAL_IN_A_ROW and all(equal)
+        settled = len(equal) == CONVERGED_SAMPLES_MIN and all(equal)
         if until_ns is not None and (settled or clock.now_ns() >= until_ns):
             return
         await asyncio.sleep(POLL_S)
 
 
-async def _holdings(system: System, operator: Operator) -> Contents:
+async def _contents_with_former_members(system: System, operator: Operator) -> ContentsByNode:
     """Return the contents of all members, and the data that former members must still hand off."""
-    contents = dict(await all_contents(system, operator.members))
-    former_members = [node for node in operator.ran if node not in contents and system.is_up(node)]
-    for node, keys in (await all_contents(system, former_members)).items():
+    contents = dict(await fetch_contents(system, operator.members))
+    former_members = [
+        node for node in operator.all_time_members if node not in contents and system.is_up(node)
+    ]
+    for node, keys in (await fetch_contents(system, former_members)).items():
         contents[node] = [entry for entry in keys or () if entry.stand_in]
     return contents
 
 
-async def all_contents(system: System, nodes: Iterable[NodeId]) -> Contents:
-    """Return the contents of all nodes, queried concurrently."""
+async def fetch_contents(system: System, nodes: Iterable[NodeId]) -> ContentsByNode:
+    """Fetch the stored keys and versions of all ``nodes`` concurrently.
+
+    A node that does not answer maps to None.
+    """
 
     async def ask(node: NodeId) -> Sequence[control_pb2.KeyContents] | None:
         try:
@@ -100,53 +114,61 @@ async def all_contents(system: System, nodes: Iterable[NodeId]) -> Contents:
 
 
 @dataclass(frozen=True, slots=True)
-class _Entry:
-    """One node's parsed report of one key, with the original message."""
+class _KeyReport:
+    """The versions of one key that one node stores, parsed from the node's ``message``."""
 
-    said: control_pb2.KeyContents
+    message: control_pb2.KeyContents
     key: str
     owners: frozenset[NodeId]
-    ids: frozenset[tuple[str, int]]  # of the writes
-    stand_in: bool
+    write_ids: frozenset[tuple[str, int]]  # of the writes
+    is_fallback: bool
 
 
-Known = dict[int, _Entry]  # cache by ``id()`` of the message, which its entry keeps alive
+KeyReportCache = dict[
+    int, _KeyReport
+]  # cache by ``id()`` of the message, which its entry keeps alive
 
 
-def _entry(said: control_pb2.KeyContents) -> _Entry:
-    write_ids = (version.write_id for version in said.versions)
+def _parse_key_report(message: control_pb2.KeyContents) -> _KeyReport:
+    write_ids = (version.write_id for version in message.versions)
     ids = frozenset((write_id.client_id, write_id.sequence) for write_id in write_ids)
-    return _Entry(said, said.key, frozenset(said.owners), ids, said.stand_in)
+    return _KeyReport(message, message.key, frozenset(message.owners), ids, message.stand_in)
 
 
-def sample(
-    contents: Contents, time_ns: int, *, absent_differ: bool = True, known: Known | None = None
+def compare_replicas(
+    contents: ContentsByNode,
+    time_ns: int,
+    *,
+    absent_differ: bool = True,
+    cache: KeyReportCache | None = None,
 ) -> ContentsSample:
-    """Compare the owners of every key. A key whose owners cannot all be asked counts as differing.
+    """Compare the replicas of every key, and return which keys differ.
 
-    So does a key for which a fallback node holds a version that no owner has yet. With
-    ``absent_differ`` False, for sampling during faults, neither rule applies and only the owners
-    that answer are compared. Versions are equal when their write ids are, since ids are never
-    reused.
+    Versions are compared by write id, since ids are never reused. A key also counts as differing if
+    one of its replicas did not answer, or if a fallback node holds a version that no replica has
+    yet. Set ``absent_differ`` to False, for sampling during faults, to disable these two rules and
+    compare only the replicas that answered.
 
-    ``known`` is a cache that is refilled for the next call: most keys of a simulated node are
+    ``cache`` keeps the parsed messages for the next call. Most keys of a simulated node are
     unchanged, and arrive as the same message objects.
     """
-    old_cache = {} if known is None else dict(known)
-    new_cache: Known = {} if known is None else known
+    old_cache = {} if cache is None else dict(cache)
+    new_cache: KeyReportCache = {} if cache is None else cache
     new_cache.clear()
     owners: dict[str, set[NodeId]] = {}
     stored: dict[str, dict[NodeId, frozenset[tuple[str, int]]]] = {}
     hinted: dict[str, set[tuple[str, int]]] = {}
     for node, keys in contents.items():
         for message in keys or ():
-            entry = new_cache[id(message)] = old_cache.get(id(message)) or _entry(message)
+            entry = new_cache[id(message)] = old_cache.get(id(message)) or _parse_key_report(
+                message
+            )
             owners.setdefault(entry.key, set()).update(entry.owners)
             by_node = stored.setdefault(entry.key, {})
-            if entry.stand_in:
-                hinted.setdefault(entry.key, set()).update(entry.ids)
+            if entry.is_fallback:
+                hinted.setdefault(entry.key, set()).update(entry.write_ids)
             else:
-                by_node[node] = entry.ids
+                by_node[node] = entry.write_ids
     differing = []
     for name in sorted(owners):
         answering = [owner for owner in owners[name] if contents.get(owner) is not None]
@@ -161,18 +183,18 @@ def sample(
     return ContentsSample(time_ns, len(owners), differing, unreachable)
 
 
-def replica_contents(contents: Contents) -> list[ReplicaContents]:
-    """Return the contents of every replica in the history's format.
+def replica_contents(contents: ContentsByNode) -> list[ReplicaContents]:
+    """Convert the contents that the nodes reported into the history's per-replica records.
 
-    An owner that lacks a key does not report it, so its ownership is taken from the other nodes'
-    reports.
+    A node does not report a key that it should store but lacks. It gets an empty record for that
+    key if another node's report lists it as a replica.
     """
     reported = [
         ReplicaContents(
             node,
             key.key,
             node in key.owners and not key.stand_in,
-            [replace(seen_version(version), value=None) for version in key.versions],
+            [replace(to_seen_version(version), value=None) for version in key.versions],
         )
         for node, keys in contents.items()
         for key in keys or ()

@@ -1,6 +1,7 @@
-"""One side of a run from start to end: start, load and faults, heal, settle, read back.
+"""Runs a plan on one cluster: start, workload and faults, healing, convergence, final reads.
 
-A comparison is two sides, one after the other, with the same operations and the same faults.
+A comparison runs the plan on two clusters, called sides, one after the other. Both get the same
+operations and the same faults.
 """
 
 import asyncio
@@ -13,36 +14,36 @@ from typing import Any
 
 from replication.backends.registry import load_backend
 from replication.client import final_reads
-from replication.client.requests import Carried
+from replication.client.requests import CausalContext
 from replication.client.session import Session
 from replication.errors import ReplicationError
 from replication.history import History, Outcome, Phase
-from replication.history.delays import quiet_times, undisturbed
+from replication.history.delays import delays_outside_windows, excluded_windows
 from replication.plan.client_policy import client_policy
 from replication.plan.configuration import configuration
-from replication.plan.guarantees import promised
+from replication.plan.guarantees import effective_guarantees
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family
 from replication.runner.convergence import (
     SERVING_LIMIT_NS,
-    Known,
-    all_contents,
+    KeyReportCache,
+    compare_replicas,
+    fetch_contents,
     replica_contents,
-    sample,
-    settle,
-    until_serving,
+    wait_for_convergence,
+    wait_until_serving,
 )
-from replication.runner.faults import Links
-from replication.runner.lag import lag_samples
-from replication.runner.load import Driver, Window, quiet_collector
+from replication.runner.faults import LinkRuleSet
+from replication.runner.lag import replication_lag_samples
+from replication.runner.load import LoadDriver, LoadWindow, garbage_collector_disabled
 from replication.runner.nemesis import Nemesis
 from replication.runner.preload import preload
 from replication.system import System
 
 
 class Stage(StrEnum):
-    """The stages of one side of a run."""
+    """The stages of running a plan on one cluster, in order."""
 
     STARTING = "starting"
     PRELOADING = "preloading"
@@ -55,7 +56,7 @@ class Stage(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """A progress report for one side of a run. Counts are of completed operations."""
+    """The progress of one cluster's run. ``ok``, ``fail`` and ``unknown`` count operations."""
 
     family: Family
     stage: Stage
@@ -67,13 +68,13 @@ class Progress:
     fault: str = ""  # description of the active faults
 
 
-PROGRESS_S = 0.1
+PROGRESS_INTERVAL_S = 0.1
 HEAL_TIMEOUT_S = 2.0
-REGIONS = 0  # key of the inter-region link rules; the other keys are fault numbers
+REGION_RULES_ID = 0  # key of the inter-region link rules; the other keys are fault numbers
 READ_REPAIR_NS_MAX = 1_000_000_000  # for repairs that the final reads have begun
 COMPARED_KEYS_MAX = 1_000  # during the load; more would cost more than the load itself
 
-Tell = Callable[[Progress], None]
+ProgressCallback = Callable[[Progress], None]
 
 
 async def execute(
@@ -81,29 +82,30 @@ async def execute(
     family: Family,
     system: System,
     earlier: Mapping[int, ResolvedFault] | None = None,
-    tell: Tell | None = None,
+    on_progress: ProgressCallback | None = None,
     *,
-    closely: bool = False,
+    compare_during_load: bool = False,
     load_only: bool = False,
-) -> "Side":
-    """Start ``system``, run the plan on it, stop it, and return the finished side.
+) -> "SideRun":
+    """Start ``system``, run the plan on it, stop it, and return the run with its history.
 
-    ``earlier`` holds the faults as ``resolved`` by the side that ran first. With ``closely``,
-    replicas are also compared during the load; use it only for systems that this does not disturb.
-    With ``load_only`` the run ends with the load.
+    ``earlier`` holds the ``resolved_faults`` of the cluster that ran first in a comparison. With
+    ``compare_during_load``, replicas are also compared during the workload. Use that only for
+    systems that it does not disturb. With ``load_only``, the run skips the wait for convergence and
+    the final reads.
 
     If a node exits unexpectedly or does not start, the run ends early and ``history.problems`` says
-    why. A cancellation (Ctrl-C) also ends it and is swallowed: ``history.interrupted`` is set and
-    the caller continues with what was recorded. On every exit path all faults are healed and all
-    nodes are stopped.
+    why. A cancellation (Ctrl-C) also ends the run, and is not re-raised: ``history.interrupted`` is
+    set and the caller continues with what was recorded. On every exit path all faults are healed
+    and all nodes are stopped.
     """
-    side = Side(plan, family, system, earlier or {}, tell)
-    await side.run(closely, load_only)
+    side = SideRun(plan, family, system, earlier or {}, on_progress)
+    await side.run(compare_during_load, load_only)
     return side
 
 
-class Side:
-    """The execution of one side, and the history that it records.
+class SideRun:
+    """The execution of a plan on one cluster, and the history that it records.
 
     An observer may read the operations in ``driver``, and inject unplanned faults through
     ``nemesis``.
@@ -115,21 +117,21 @@ class Side:
         family: Family,
         system: System,
         earlier: Mapping[int, ResolvedFault],
-        tell: Tell | None,
+        on_progress: ProgressCallback | None,
     ) -> None:
         choice = plan.backends[family]
         backend = load_backend(choice.path)
-        self._offered = backend.consistencies
+        self._consistency_levels = backend.consistencies
         self._plan = plan
         self._family = family
         self._system = system
         self._clock = system.clock
-        self._tell_caller = tell
+        self._on_progress = on_progress
         self._stage = Stage.STARTING
-        self.driver = Driver(system)
-        self._links = Links(system, [client.name for client in plan.clients])
-        promises = promised(plan, family, backend)
-        self._serving_ns = promises.serving_limit_ns(SERVING_LIMIT_NS)
+        self.driver = LoadDriver(system)
+        self._links = LinkRuleSet(system, [client.name for client in plan.clients])
+        promises = effective_guarantees(plan, family, backend)
+        self._serving_limit_ns = promises.serving_limit_ns(SERVING_LIMIT_NS)
         self.nemesis = Nemesis(plan, family, promises.has_leader, system, self._links, earlier)
         self.history = History(
             family=family.value,
@@ -157,18 +159,18 @@ class Side:
         )
 
     @property
-    def resolved(self) -> Mapping[int, ResolvedFault]:
+    def resolved_faults(self) -> Mapping[int, ResolvedFault]:
         return self.nemesis.resolved
 
-    async def run(self, closely: bool, load_only: bool) -> None:
-        """Run all stages; failures of the system end up in the history."""
-        ticker = asyncio.create_task(self._tick())
+    async def run(self, compare_during_load: bool, load_only: bool) -> None:
+        """Run all stages. Failures of the cluster are recorded in the history, not raised."""
+        ticker = asyncio.create_task(self._report_progress_periodically())
         try:
             async with AsyncExitStack() as cleanup:  # callbacks run in reverse order
                 cleanup.push_async_callback(self._system.stop)
-                cleanup.callback(self._enter, Stage.STOPPING)
-                cleanup.push_async_callback(self._heal)
-                await self._unless_broken(self._stages(closely, load_only))
+                cleanup.callback(self._enter_stage, Stage.STOPPING)
+                cleanup.push_async_callback(self._heal_remaining_faults)
+                await self._run_until_node_failure(self._run_stages(compare_during_load, load_only))
         except (asyncio.CancelledError, KeyboardInterrupt):
             self.history.interrupted = True
             task = asyncio.current_task()
@@ -178,46 +180,48 @@ class Side:
             self.history.problems.append(str(error) or repr(error))
         finally:
             ticker.cancel()
-        self._finish()
-        self._enter(Stage.DONE)
+        self._complete_history()
+        self._enter_stage(Stage.DONE)
 
-    async def _stages(self, closely: bool, load_only: bool) -> None:
-        self._enter(Stage.STARTING)
+    async def _run_stages(self, compare_during_load: bool, load_only: bool) -> None:
+        self._enter_stage(Stage.STARTING)
         if self._plan.regions:
-            await self._links.add(REGIONS, self._plan.distances())
+            await self._links.add(REGION_RULES_ID, self._plan.region_delay_rules())
         await self._system.start()
-        await until_serving(self._system, self.nemesis.operator, self._serving_ns)
+        await wait_until_serving(self._system, self.nemesis.operator, self._serving_limit_ns)
         contexts = await self._preload() if self._plan.preload else {}
-        watching = asyncio.create_task(self._compare_replicas()) if closely else None
+        watching = asyncio.create_task(self._compare_replicas()) if compare_during_load else None
         try:
-            with quiet_collector():  # entering is slow, so do it before the start time is set
-                await self._load(contexts)
+            with (
+                garbage_collector_disabled()
+            ):  # entering is slow, so do it before the start time is set
+                await self._run_load(contexts)
         finally:
             if watching is not None:
                 watching.cancel()
         if not load_only:
-            await self._judge()
+            await self._settle_and_read_back()
 
-    async def _preload(self) -> dict[str, Carried]:
+    async def _preload(self) -> dict[str, CausalContext]:
         """Write every key and let the replicas converge; return each key's causal context."""
         plan, system, operator = self._plan, self._system, self.nemesis.operator
         promises = self.history.promises
-        self._enter(Stage.PRELOADING)
-        serving = partial(until_serving, system, operator, self._serving_ns)
+        self._enter_stage(Stage.PRELOADING)
+        serving = partial(wait_until_serving, system, operator, self._serving_limit_ns)
         contexts = await preload(
             plan, self._family, self.driver, serving, has_leader=promises.has_leader
         )
         limit_ns = promises.settling_limit_ns(plan.timing.settle_ns, len(plan.nodes))
-        await settle(system, operator, self._serving_ns, limit_ns, samples=[])
+        await wait_for_convergence(system, operator, self._serving_limit_ns, limit_ns, samples=[])
         self.driver.reset_counts()
         return contexts
 
-    async def _load(self, contexts: dict[str, Carried]) -> None:
+    async def _run_load(self, contexts: dict[str, CausalContext]) -> None:
         history, timing = self.history, self._plan.timing
-        history.load_start_ns = self._clock.soon_ns()
+        history.load_start_ns = self._clock.earliest_start_ns()
         history.measure_start_ns = history.load_start_ns + timing.warmup_ns
         history.load_end_ns = history.load_start_ns + timing.duration_ns
-        window = Window(
+        window = LoadWindow(
             history.load_start_ns, history.load_end_ns, Phase.LOAD, history.measure_start_ns
         )
         work = [
@@ -236,23 +240,23 @@ class Side:
         ]
         if contexts:  # or the first write of every preloaded key would create a sibling
             for session, _ in work:
-                session.inherit(contexts)
+                session.inherit_contexts(contexts)
         faults = asyncio.create_task(self.nemesis.run(history.load_start_ns))
-        self._enter(Stage.LOADING)
+        self._enter_stage(Stage.LOADING)
         try:
-            with self._load_measured():
+            with self._measure_cpu_during_load():
                 await self._clock.sleep_until(history.load_start_ns)
-                await _first_failure(faults, self.driver.run(work, window))
+                await _run_unless_background_fails(faults, self.driver.run(work, window))
             await faults
         finally:
             faults.cancel()
             await asyncio.wait((faults,))
 
     @contextmanager
-    def _load_measured(self) -> Iterator[None]:
-        """Measure how busy this process and the machine are, from start to end of the load."""
+    def _measure_cpu_during_load(self) -> Iterator[None]:
+        """Measure the CPU usage of this process and of the machine while the workload runs."""
         history, clock = self.history, self._clock
-        watching = asyncio.create_task(self._system.watch_machine(history.load_end_ns))
+        watching = asyncio.create_task(self._system.measure_cpu_contention(history.load_end_ns))
         marks: list[tuple[int, float]] = []
 
         def mark() -> None:
@@ -269,33 +273,39 @@ class Side:
             history.driver = self.driver.report(end_cpu - start_cpu, (end_ns - start_ns) / 1e9)
 
     async def _compare_replicas(self) -> None:
-        """Compare the replicas during the load, when in-flight writes make them differ."""
-        cache: Known = {}
+        """Compare the replicas periodically during the workload, and record which keys differ."""
+        cache: KeyReportCache = {}
         while len(self._plan.keys()) <= COMPARED_KEYS_MAX:
-            await asyncio.sleep(PROGRESS_S)
-            contents = await all_contents(self._system, self.nemesis.operator.members)
-            comparison = sample(contents, self._clock.now_ns(), absent_differ=False, known=cache)
+            await asyncio.sleep(PROGRESS_INTERVAL_S)
+            contents = await fetch_contents(self._system, self.nemesis.operator.members)
+            comparison = compare_replicas(
+                contents, self._clock.now_ns(), absent_differ=False, cache=cache
+            )
             self.history.samples.append(comparison)
 
-    async def _judge(self) -> None:
-        """Settle, read every key back, and record the contents of every replica."""
+    async def _settle_and_read_back(self) -> None:
+        """Wait for convergence, read every key back, and record the contents of every replica."""
         history, system = self.history, self._system
         operator = self.nemesis.operator
-        self._enter(Stage.SETTLING)
+        self._enter_stage(Stage.SETTLING)
         history.heal_ns = self._healed_ns()
         limit_ns = history.promises.settling_limit_ns(
             self._plan.timing.settle_ns, len(operator.members)
         )
-        await settle(system, operator, self._serving_ns, limit_ns, history.samples)
+        await wait_for_convergence(
+            system, operator, self._serving_limit_ns, limit_ns, history.samples
+        )
         history.settle_end_ns = self._clock.now_ns()
-        self._enter(Stage.READING_BACK)
+        self._enter_stage(Stage.READING_BACK)
         await self._read_back()
         # Reading every key back triggers read repair, so compare again. Replicas that had converged
         # get the full time limit again, since delayed writes of the load may have arrived.
         if history.samples[-1].differing:
             limit_ns = READ_REPAIR_NS_MAX
-        await settle(system, operator, self._serving_ns, limit_ns, history.samples)
-        contents = await all_contents(system, operator.members)
+        await wait_for_convergence(
+            system, operator, self._serving_limit_ns, limit_ns, history.samples
+        )
+        contents = await fetch_contents(system, operator.members)
         history.contents = replica_contents(contents)
         silent = [node for node, keys in contents.items() if keys is None]
         if silent:
@@ -304,18 +314,18 @@ class Side:
     async def _read_back(self) -> None:
         operator = self.nemesis.operator
         keys: Sequence[str] = self._plan.keys()
-        for turn in range(final_reads.TURNS):
-            work = final_reads.readers(
-                self._plan, self._family, operator.members, self._offered, keys, turn
+        for turn in range(final_reads.ATTEMPTS_MAX):
+            work = final_reads.assign_final_reads_to_clients(
+                self._plan, self._family, operator.members, self._consistency_levels, keys, turn
             )
-            window = Window(self._clock.now_ns(), None, Phase.FINAL)
+            window = LoadWindow(self._clock.now_ns(), None, Phase.FINAL)
             await self.driver.run([(session, iter(reads)) for session, reads in work], window)
-            keys = final_reads.unanswered(keys, self.driver.operations)
+            keys = final_reads.unread_keys(keys, self.driver.operations)
             if not keys:
                 return
-            await until_serving(self._system, operator, self._serving_ns)
+            await wait_until_serving(self._system, operator, self._serving_limit_ns)
 
-    async def _unless_broken(self, work: Coroutine[Any, Any, None]) -> None:
+    async def _run_until_node_failure(self, work: Coroutine[Any, Any, None]) -> None:
         """Run ``work``, but abort as soon as a node exits unexpectedly."""
         task = asyncio.create_task(work)
         failed = asyncio.create_task(self._system.failed.wait())
@@ -329,8 +339,8 @@ class Side:
             task.cancel()
             await asyncio.wait((task,))
 
-    async def _heal(self) -> None:
-        """Heal the remaining faults within ``HEAL_TIMEOUT_S``, however the run ended."""
+    async def _heal_remaining_faults(self) -> None:
+        """Heal the faults that are still active, giving up after ``HEAL_TIMEOUT_S``."""
         try:
             async with asyncio.timeout(HEAL_TIMEOUT_S):
                 await self.nemesis.heal_all()
@@ -342,14 +352,14 @@ class Side:
     def _healed_ns(self) -> int:
         return max(self.nemesis.healed_ns, self.history.load_end_ns)
 
-    def _finish(self) -> None:
-        """Complete the history, however the run ended."""
-        history, account = self.history, self._system.account()
+    def _complete_history(self) -> None:
+        """Copy the operations, faults and measurements into the history, even after a failure."""
+        history, account = self.history, self._system.observations()
         history.operations = self.driver.operations
         # If the run ended early, so did the load.
         history.load_end_ns = min(history.load_end_ns, self._clock.now_ns())
         history.faults = sorted(self.nemesis.records, key=lambda record: record.number)
-        history.nodes = list(self.nemesis.operator.ran)
+        history.nodes = list(self.nemesis.operator.all_time_members)
         history.heal_ns = self._healed_ns()
         history.settle_end_ns = history.settle_end_ns or self._clock.now_ns()
         history.links = account.links
@@ -367,8 +377,8 @@ class Side:
         history.simulated_disks = account.simulated_disks
         history.fdatasync_ns_p50 = account.sync_ns_p50
         history.fdatasync_ns_p99 = account.sync_ns_p99
-        history.delays = undisturbed(account.delays, quiet_times(history))
-        history.replication_lag = lag_samples(
+        history.delays = delays_outside_windows(account.delays, excluded_windows(history))
+        history.replication_lag = replication_lag_samples(
             history.operations, account.progress, history.settle_end_ns
         )
         history.problems += [
@@ -379,21 +389,21 @@ class Side:
 
     # Progress.
 
-    async def _tick(self) -> None:
-        while self._tell_caller is not None:
-            await asyncio.sleep(PROGRESS_S)
-            self._tell()
+    async def _report_progress_periodically(self) -> None:
+        while self._on_progress is not None:
+            await asyncio.sleep(PROGRESS_INTERVAL_S)
+            self._report_progress()
 
-    def _enter(self, stage: Stage) -> None:
+    def _enter_stage(self, stage: Stage) -> None:
         self._stage = stage
-        self._tell()
+        self._report_progress()
 
-    def _tell(self) -> None:
-        if self._tell_caller is None:
+    def _report_progress(self) -> None:
+        if self._on_progress is None:
             return
         start_ns = self.history.load_start_ns if self._stage is Stage.LOADING else 0
         counts = self.driver.counts
-        self._tell_caller(
+        self._on_progress(
             Progress(
                 family=self._family,
                 stage=self._stage,
@@ -402,12 +412,14 @@ class Side:
                 ok=counts[Outcome.OK],
                 fail=counts[Outcome.FAIL],
                 unknown=counts[Outcome.UNKNOWN],
-                fault=self.nemesis.words(),
+                fault=self.nemesis.describe_active_faults(),
             )
         )
 
 
-async def _first_failure(background: asyncio.Task[None], work: Coroutine[Any, Any, None]) -> None:
+async def _run_unless_background_fails(
+    background: asyncio.Task[None], work: Coroutine[Any, Any, None]
+) -> None:
     """Run ``work``; if ``background`` fails meanwhile, cancel ``work`` and raise that error."""
     task = asyncio.create_task(work)
     try:
@@ -420,30 +432,30 @@ async def _first_failure(background: asyncio.Task[None], work: Coroutine[Any, An
         await asyncio.wait((task,))
 
 
-ORDER = (Family.LEADER, Family.LEADERLESS)
+SIDE_ORDER = (Family.LEADER, Family.LEADERLESS)
 
 
 async def execute_both(
     plan: Plan,
-    make: Callable[[Family], System],
-    keep: Callable[[History], None],
-    tell: Tell | None = None,
-    families: Sequence[Family] = ORDER,
+    make_system: Callable[[Family], System],
+    on_history: Callable[[History], None],
+    on_progress: ProgressCallback | None = None,
+    families: Sequence[Family] = SIDE_ORDER,
 ) -> dict[Family, History]:
-    """Run the leader side, then the leaderless side; return the history of each that was begun.
+    """Run the plan on the leader cluster, then on the leaderless one; return their histories.
 
-    ``make`` creates the system of a side when its turn comes, and ``keep`` receives each history as
-    soon as its side has ended. The second side gets its faults on the same nodes and at the same
-    times as the first, unless the scenario names a target for each. No further side runs after one
-    has failed or was interrupted.
+    ``make_system`` creates each cluster just before it runs, and ``on_history`` receives each
+    history as soon as its run has ended. The second cluster gets its faults on the same nodes and
+    at the same times as the first, unless the scenario names a target for each. If the first run
+    fails or is interrupted, the second is skipped.
     """
     histories: dict[Family, History] = {}
     earlier: Mapping[int, ResolvedFault] = {}
     for family in families:
-        side = await execute(plan, family, make(family), earlier, tell)
+        side = await execute(plan, family, make_system(family), earlier, on_progress)
         history = histories[family] = side.history
-        keep(history)
+        on_history(history)
         if history.interrupted or history.problems:
             break
-        earlier = side.resolved
+        earlier = side.resolved_faults
     return histories

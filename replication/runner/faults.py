@@ -1,32 +1,35 @@
 """Fault handlers, which inject and heal each kind of fault.
 
-A handler is an async generator (``Course``): it injects the fault before its ``yield`` and heals it
-afterwards. For a momentary fault the second part follows immediately. Each part records evidence
-that it worked.
+A handler is an async generator (``FaultHandler``): it injects the fault before its ``yield`` and
+heals it afterwards. For a momentary fault the second part follows immediately. Each part records
+evidence that it worked.
 """
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from typing import Protocol, TypeAlias
 
-from replication.plan.faults import wall_error_words
+from replication.compat import old_names
+from replication.plan.faults import describe_clock_error
 from replication.plan.model import ClockFault, DiskEffect, FaultKind, LinkRule, PlannedFault
 from replication.plan.units import duration_text
 from replication.protocol import NodeId
-from replication.runner.node_state import Machine
+from replication.runner.node_state import NodeFaultState
 from replication.system import Evidence, Link, NoAnswer, System
 
-Course: TypeAlias = AsyncGenerator[None, None]
+FaultHandler: TypeAlias = AsyncGenerator[None, None]
 
 
-class Note(Protocol):
-    """Collects evidence."""
+class EvidenceRecorder(Protocol):
+    """A callback that records observations showing whether a fault took effect."""
 
     def __call__(self, *evidence: Evidence) -> None:
-        """Add to the evidence of the fault."""
+        """Add these observations to the record of the fault."""
 
 
-HandlerFunction: TypeAlias = Callable[[Machine, PlannedFault, Note], Course]
+HandlerFunction: TypeAlias = Callable[
+    [NodeFaultState, PlannedFault, EvidenceRecorder], FaultHandler
+]
 
 HANDLERS: dict[FaultKind, HandlerFunction] = {}  # of the faults that affect nodes
 
@@ -43,16 +46,20 @@ def handles(kind: FaultKind) -> Callable[[HandlerFunction], HandlerFunction]:
 
 
 @handles(FaultKind.KILL)
-async def kill(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+async def kill(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
     """Kill the process; restart it when the fault ends."""
     machine.keep_down(fault.number)
     note(await machine.system.kill(machine.node))
     yield
-    note(*await machine.bring_back(fault.number))
+    note(*await machine.release_and_restart(fault.number))
 
 
 @handles(FaultKind.STOP)
-async def stop(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+async def stop(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
     """Shut the node down gracefully; start it again when the fault ends."""
     machine.keep_down(fault.number)
     if machine.system.is_running(machine.node):
@@ -60,32 +67,36 @@ async def stop(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     else:
         note(Evidence(f"{machine.node} was not running", False))
     yield
-    note(*await machine.bring_back(fault.number))
+    note(*await machine.release_and_restart(fault.number))
 
 
 @handles(FaultKind.WIPE)
-async def wipe(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+async def wipe(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
     """Kill the process and erase its disk; restart it empty when the fault ends."""
     machine.keep_down(fault.number)
     note(await machine.system.kill(machine.node))
     note(await machine.system.wipe(machine.node))
     yield
-    note(*await machine.bring_back(fault.number))
+    note(*await machine.release_and_restart(fault.number))
 
 
 @handles(FaultKind.RESTART)
-async def restart(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+async def restart(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
     """Shut the node down gracefully and restart it immediately."""
     if not machine.system.is_running(machine.node):
         note(Evidence(f"{machine.node} was not running", False))
         return
     note(await machine.system.terminate(machine.node))
     yield
-    note(*await machine.bring_back(fault.number))
+    note(*await machine.release_and_restart(fault.number))
 
 
 @handles(FaultKind.PAUSE)
-async def pause(machine: Machine, _: PlannedFault, note: Note) -> Course:
+async def pause(machine: NodeFaultState, _: PlannedFault, note: EvidenceRecorder) -> FaultHandler:
     """Suspend the process; resume it when the fault ends."""
     note(await machine.system.pause(machine.node))
     yield
@@ -93,22 +104,24 @@ async def pause(machine: Machine, _: PlannedFault, note: Note) -> Course:
 
 
 @handles(FaultKind.STUTTER)
-async def stutter(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+async def stutter(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
     """Pause the process repeatedly, like long garbage collections or a noisy neighbour."""
     stops = 0
 
     async def pause_repeatedly() -> None:
         nonlocal stops
         while True:
-            async with machine.busy:
-                if (await machine.system.pause(machine.node)).shown:
+            async with machine.lock:
+                if (await machine.system.pause(machine.node)).confirmed:
                     await asyncio.sleep(fault.delay_ns / 1e9)
-                    stops += (await machine.system.resume(machine.node)).shown
+                    stops += (await machine.system.resume(machine.node)).confirmed
             await asyncio.sleep(fault.delay_ns / 1e9)
 
     stuttering = asyncio.create_task(pause_repeatedly())
     yield
-    # The caller holds ``machine.busy`` while healing, so the process is not paused now.
+    # The caller holds ``machine.lock`` while healing, so the process is not paused now.
     stuttering.cancel()
     await asyncio.wait((stuttering,))
     if not stuttering.cancelled():
@@ -118,7 +131,9 @@ async def stutter(machine: Machine, fault: PlannedFault, note: Note) -> Course:
 
 
 @handles(FaultKind.CLOCK)
-async def clock(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+async def clock(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
     """Skew the node's clocks; correct them when the fault ends."""
     skew = fault.clock
     assert skew is not None, "a clock fault has an offset or a drift"
@@ -140,13 +155,15 @@ def _clock_evidence(
     else:
         # Drift is visible as accumulated error; a strobing clock may be correct at this instant.
         shown = not fault.drift_ppm or before_ns != 0
-    before, after = wall_error_words(before_ns), wall_error_words(after_ns)
+    before, after = describe_clock_error(before_ns), describe_clock_error(after_ns)
     when = "again" if healed else "now"
     return Evidence(f"the wall clock of {node} was {before} and is {after} {when}", shown)
 
 
-async def delay_syncs(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """Slow down or stall every sync."""
+async def delay_syncs(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
+    """Slow down or stall every disk sync of the node until the fault ends."""
     assert fault.disk is not None, "a disk fault has an effect"
     before = await machine.set_disk(fault.number, fault.disk)
     yield
@@ -162,8 +179,13 @@ async def delay_syncs(machine: Machine, fault: PlannedFault, note: Note) -> Cour
     note(Evidence(f"{count} syncs of {machine.node} {effect}", count > 0))
 
 
-async def fill_disk(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """Fail every write, which makes most nodes exit; then free the disk and restart the node."""
+async def fill_disk(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
+    """Simulate a full disk, on which every write fails and most nodes exit.
+
+    When the fault ends, the disk is freed and the node is restarted if it has exited.
+    """
     before = await machine.set_disk(fault.number, fault.disk)
     yield
     after = await machine.set_disk(fault.number, None)
@@ -176,20 +198,22 @@ async def fill_disk(machine: Machine, fault: PlannedFault, note: Note) -> Course
             message = f"the full disk of {machine.node} refused {refused} writes"
         note(Evidence(message, refused > 0))
     else:
-        note(machine.system.refused_write(machine.node))
-        note(*await machine.bring_back(fault.number))
+        note(machine.system.full_disk_evidence(machine.node))
+        note(*await machine.release_and_restart(fault.number))
 
 
-async def cut_power(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+async def cut_power(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
     """Kill the process and drop its unsynced writes; restart it when the fault ends."""
     assert fault.disk is not None, "a disk fault has an effect"
     machine.keep_down(fault.number)
     note(*await machine.system.cut_power(machine.node, torn=fault.disk.torn))
     yield
-    note(*await machine.bring_back(fault.number))
+    note(*await machine.release_and_restart(fault.number))
 
 
-_DISKS = {
+_DISK_HANDLERS = {
     DiskEffect.SLOW: delay_syncs,
     DiskEffect.STALL: delay_syncs,
     DiskEffect.FULL: fill_disk,
@@ -198,62 +222,71 @@ _DISKS = {
 
 
 @handles(FaultKind.DISK)
-def disk_fault(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+def disk_fault(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
     """Return the handler for the effect of a disk fault."""
     assert fault.disk is not None, "a disk fault has an effect"
-    return _DISKS[fault.disk.effect](machine, fault, note)
+    return _DISK_HANDLERS[fault.disk.effect](machine, fault, note)
 
 
-def course(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """Return the handler of a fault on ``machine``, not yet started."""
+def create_handler(
+    machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
+) -> FaultHandler:
+    """Return the async generator that injects and then heals ``fault`` on one node."""
     return HANDLERS[fault.kind](machine, fault, note)
 
 
 LINKS_NAMED_MAX = 6
 
 
-class Links:
-    """The link rules of one system: each fault adds its own and removes them when healed."""
+class LinkRuleSet:
+    """The active rules that drop or delay messages in one cluster, grouped by fault number."""
 
     def __init__(self, system: System, clients: Iterable[str]) -> None:
         self._system = system
         self._clients = frozenset(clients)
         self._rules: dict[int, Sequence[LinkRule]] = {}
-        self._changing = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def add(self, number: int, rules: Sequence[LinkRule]) -> Sequence[Evidence]:
-        """Add rules; return the system's evidence once they apply on every node."""
-        async with self._changing:
+        """Apply the ``rules`` of fault ``number``, and wait until every node enforces them.
+
+        Returns the system's evidence that the rules are in effect, if it has any.
+        """
+        async with self._lock:
             self._rules[number] = rules
             return await self._apply()
 
-    async def strike(self, number: int, rules: Sequence[LinkRule], note: Note) -> Course:
-        """Apply rules; when the fault ends, remove them and record the affected messages."""
+    async def inject(
+        self, number: int, rules: Sequence[LinkRule], note: EvidenceRecorder
+    ) -> FaultHandler:
+        """Apply ``rules`` until the fault ends, then record how many messages they affected."""
         if not rules:
             note(Evidence("no link was affected", False))
             return
-        verb = rules[0].verb
+        verb = rules[0].effect_name
         links = sorted({(rule.source, rule.destination) for rule in rules})
-        before = await self._system.struck(verb, links)
+        before = await self._system.affected_message_counts(verb, links)
         evidence = await self.add(number, rules)
         note(*evidence)
         yield
-        after = await self._system.struck(verb, links)
-        async with self._changing:
+        after = await self._system.affected_message_counts(verb, links)
+        async with self._lock:
             del self._rules[number]
             note(*await self._apply())
         counts = {link: after[link] - before[link] for link in links}
         if not evidence:
-            note(self._evidence(verb, counts))
+            note(self._message_count_evidence(verb, counts))
 
     async def _apply(self) -> Sequence[Evidence]:
         rules = [rule for rules in self._rules.values() for rule in rules]
         return await self._system.set_links(rules)
 
-    def _evidence(self, verb: str, counts: Mapping[Link, int]) -> Evidence:
+    def _message_count_evidence(self, effect: str, counts: Mapping[Link, int]) -> Evidence:
         affected = {link: count for link, count in counts.items() if count > 0}
         if not affected:
-            return Evidence(f"no message was {verb} on {len(counts)} links", False)
+            return Evidence(f"no message was {effect} on {len(counts)} links", False)
         between = sum(count for link, count in affected.items() if self._clients.isdisjoint(link))
         with_clients = sum(affected.values()) - between
         busiest = sorted(affected, key=lambda link: -affected[link])[:LINKS_NAMED_MAX]
@@ -262,5 +295,8 @@ class Links:
         if with_clients:
             message += f" and {with_clients} between clients and nodes"
         return Evidence(
-            f"{message} {verb} on {len(affected)} of {len(counts)} links ({named})", True
+            f"{message} {effect} on {len(affected)} of {len(counts)} links ({named})", True
         )
+
+
+__getattr__ = old_names(__name__)

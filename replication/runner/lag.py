@@ -1,4 +1,4 @@
-"""Matches acknowledged writes with the progress reports of their replicas (``node.progress``).
+"""Measures the replication lag of writes from the nodes' progress reports (``node.progress``).
 
 The replication lag of a write is the time from its acknowledgement at the client until the last
 replica of its key has durably stored it or a version that supersedes it; 0 if all had it by then.
@@ -14,53 +14,57 @@ from functools import partial
 from typing import Any, TypeAlias
 
 from replication.history import LagSamples, Operation, Outcome, Phase
-from replication.node.progress import KeyProgress, LogProgress, Progress, Report
+from replication.node.progress import KeyProgress, LogProgress, Progress, ProgressReport
 from replication.protocol import NodeId
 from replication.values.versions import VersionVector
 
 SAMPLES_MAX = 5_000  # of more writes, an evenly spaced sample
 
 KeyRange: TypeAlias = tuple[str, str | None] | None
-Contains: TypeAlias = Callable[[Any], bool]  # whether a report includes one particular write
+ContainsWrite: TypeAlias = Callable[[Any], bool]  # whether a report includes one particular write
 Arrival: TypeAlias = tuple[int, Progress]
 
 
 @dataclass(slots=True)
-class _Timeline:
-    """The reports of one node about one key or one log, in order of time."""
+class _ProgressTimeline:
+    """One node's replication progress reports about one key or one log, in time order."""
 
     node: NodeId
     times_ns: list[int] = field(default_factory=list)
     reports: list[Any] = field(default_factory=list)
-    highest: list[int] = field(default_factory=list)  # logs: running maximum of the last index
-    regroupings: list[int] = field(default_factory=list)  # positions where ``replicas`` is new
+    highest_indexes: list[int] = field(
+        default_factory=list
+    )  # logs: running maximum of the last index
+    replica_set_changes: list[int] = field(
+        default_factory=list
+    )  # positions where ``replicas`` is new
 
     def add(self, time_ns: int, progress: Progress) -> None:
         if not self.reports or self.reports[-1].replicas != progress.replicas:
-            self.regroupings.append(len(self.reports))
+            self.replica_set_changes.append(len(self.reports))
         if isinstance(progress, LogProgress):
-            self.highest.append(max([progress.last_index, *self.highest[-1:]]))
+            self.highest_indexes.append(max([progress.last_index, *self.highest_indexes[-1:]]))
         self.times_ns.append(time_ns)
         self.reports.append(progress)
 
-    def first(self, write: Operation, contains: Contains) -> Arrival | None:
-        """Return the first report that contains ``write``."""
+    def first_report_containing(self, write: Operation, contains: ContainsWrite) -> Arrival | None:
+        """Return (time, report) of the first report that includes ``write``, or None."""
         # The last report before the write may already have its winner under last-write-wins.
         start = max(0, bisect_left(self.times_ns, write.invoke_ns) - 1)
-        start = max(start, bisect_left(self.highest, write.log_index or 0))
+        start = max(start, bisect_left(self.highest_indexes, write.log_index or 0))
         for position in range(start, len(self.reports)):
             if contains(self.reports[position]):
                 return self.times_ns[position], self.reports[position]
         return None
 
 
-class _Index:
-    """All reports of a run, by key or by log."""
+class _ProgressIndex:
+    """The replication progress reports of all nodes in a run, indexed by key or by log."""
 
-    def __init__(self, reports: Iterable[Report]) -> None:
-        self._keys: dict[str, dict[NodeId, _Timeline]] = defaultdict(dict)
-        self._logs: dict[KeyRange, dict[NodeId, _Timeline]] = defaultdict(dict)
-        self._logs_by_key: dict[str, list[_Timeline]] = {}
+    def __init__(self, reports: Iterable[ProgressReport]) -> None:
+        self._keys: dict[str, dict[NodeId, _ProgressTimeline]] = defaultdict(dict)
+        self._logs: dict[KeyRange, dict[NodeId, _ProgressTimeline]] = defaultdict(dict)
+        self._logs_by_key: dict[str, list[_ProgressTimeline]] = {}
         self._dots: dict[str, tuple[str, int]] = {}  # by write id; of several attempts the last
         for time_ns, node, batch in reports:
             for progress in batch:
@@ -73,14 +77,19 @@ class _Index:
                     bounds = progress.key_range
                     timelines = self._logs[bounds and (bounds[0], bounds[1])]
                 if node not in timelines:
-                    timelines[node] = _Timeline(node)
+                    timelines[node] = _ProgressTimeline(node)
                 timelines[node].add(time_ns, progress)
 
-    def locate(self, write: Operation) -> tuple[Sequence[_Timeline], Contains] | None:
-        """Return where ``write`` is to arrive and how to recognize it; None if it is unknown."""
-        return self._in_log(write) if self._logs else self._in_key(write)
+    def locate(self, write: Operation) -> tuple[Sequence[_ProgressTimeline], ContainsWrite] | None:
+        """Return the timelines in which to look for ``write``, and a test for a report having it.
 
-    def _in_log(self, write: Operation) -> tuple[Sequence[_Timeline], Contains] | None:
+        Returns None if the write cannot be identified in the nodes' progress reports.
+        """
+        return self._locate_in_log(write) if self._logs else self._locate_by_key(write)
+
+    def _locate_in_log(
+        self, write: Operation
+    ) -> tuple[Sequence[_ProgressTimeline], ContainsWrite] | None:
         if write.term is None or write.log_index is None:
             return None
         if write.transaction is not None and None not in self._logs:
@@ -95,7 +104,9 @@ class _Index:
             ]
         return self._logs_by_key[key], partial(_log_contains, write.term, write.log_index)
 
-    def _in_key(self, write: Operation) -> tuple[Sequence[_Timeline], Contains] | None:
+    def _locate_by_key(
+        self, write: Operation
+    ) -> tuple[Sequence[_ProgressTimeline], ContainsWrite] | None:
         if write.dot is not None:
             actor, _, digits = write.dot.rpartition(":")
             counter = int(digits)
@@ -112,7 +123,9 @@ class _Index:
             return timelines, covers
         # Under last-write-wins any later timestamp supersedes the write. A node that has merged the
         # write holds at least the write's timestamp.
-        merged = filter(None, (timeline.first(write, covers) for timeline in timelines))
+        merged = filter(
+            None, (timeline.first_report_containing(write, covers) for timeline in timelines)
+        )
         winners = [report.timestamp_ns for _, report in merged if isinstance(report, KeyProgress)]
         if not winners:
             return timelines, covers
@@ -127,13 +140,13 @@ def _log_contains(term: int, index: int, log: LogProgress) -> bool:
     return not terms or terms[-1] == term
 
 
-def _replicated_ns(
-    write: Operation, timelines: Sequence[_Timeline], contains: Contains
+def _fully_replicated_at_ns(
+    write: Operation, timelines: Sequence[_ProgressTimeline], contains: ContainsWrite
 ) -> int | None:
-    """Return when the last replica stored ``write``, None if some replica never did."""
+    """Return the time at which the last replica stored ``write``, or None if one never did."""
     arrivals: dict[NodeId, Arrival] = {}
     for timeline in timelines:
-        arrival = timeline.first(write, contains)
+        arrival = timeline.first_report_containing(write, contains)
         if arrival and (timeline.node not in arrivals or arrival[0] < arrivals[timeline.node][0]):
             arrivals[timeline.node] = arrival
     if not arrivals:
@@ -142,7 +155,7 @@ def _replicated_ns(
     done_ns = {node: arrivals[node][0] for node in first.replicas if node in arrivals}
     # A replica that is removed from the key's replicas no longer needs the write.
     for timeline in timelines:
-        for position in timeline.regroupings:
+        for position in timeline.replica_set_changes:
             time_ns, report = timeline.times_ns[position], timeline.reports[position]
             if time_ns > first_ns and contains(report):
                 for node in first.replicas:
@@ -151,18 +164,19 @@ def _replicated_ns(
     return max(done_ns.values(), default=first_ns) if len(done_ns) == len(first.replicas) else None
 
 
-def lag_samples(
-    operations: Iterable[Operation], reports: Sequence[Report], end_ns: int
+def replication_lag_samples(
+    operations: Iterable[Operation], reports: Sequence[ProgressReport], end_ns: int
 ) -> LagSamples:
-    """Return the replication lag of the acknowledged writes of the load.
+    """Return the replication lags of the workload's acknowledged writes.
 
-    ``reports`` are in order of time for each node. Those after ``end_ns``, the end of settling,
-    don't count: the final reads trigger read repair that the workload would not have.
+    Each node's ``reports`` must be in time order. ``end_ns`` is the end of the wait for
+    convergence. Later reports are ignored, because the final reads trigger read repairs that the
+    workload would not have caused.
     """
     samples = LagSamples()
     if not reports:
         return samples
-    index = _Index(reports)
+    index = _ProgressIndex(reports)
     writes = [
         operation
         for operation in operations
@@ -175,7 +189,7 @@ def lag_samples(
         if located is None:
             continue
         assert write.complete_ns is not None, "an acknowledged write has completed"
-        replicated_ns = _replicated_ns(write, *located)
+        replicated_ns = _fully_replicated_at_ns(write, *located)
         if replicated_ns is None or replicated_ns > end_ns:
             samples.censored_ns.append(max(0, end_ns - write.complete_ns))
         else:

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Protocol
 
-from replication.client.session import Attempt, Session, Sink, Step, Wait
+from replication.client.session import Attempt, AttemptSink, Session, Step, Wait
 from replication.errors import OperationError, Unreachable
 from replication.history import (
     CPU_SHARE_MAX,
@@ -32,20 +32,23 @@ from replication.protocol import StorageResponse
 from replication.system import Clock, Connection
 
 
-class Target(Protocol):
+class LoadTarget(Protocol):
     """The part of ``replication.system.System`` that the load driver needs."""
 
     @property
     def clock(self) -> Clock:
-        """The clock of the history's timestamps."""
+        """The clock from which the timestamps in the history are taken."""
 
-    def connect(self, client: str, sink: Sink) -> Connection:
+    def connect(self, client: str, sink: AttemptSink) -> Connection:
         """Return the connection of ``client`` to the nodes; results go to ``sink``."""
 
 
 @dataclass(slots=True)
-class Window:
-    """When operations may start, and their phase. Times as in the history."""
+class LoadWindow:
+    """The time span in which operations may start, and the phase of the run they belong to.
+
+    Times are in nanoseconds since the start of the run.
+    """
 
     start_ns: int  # due times count from here
     end_ns: int | None  # no operation starts later; None: until the plan ends
@@ -53,15 +56,15 @@ class Window:
     measure_start_ns: int = 0  # earlier operations of a load are warm-up
 
     def phase_at(self, intended_ns: int) -> Phase:
-        """Return the phase of an operation that was meant to start then."""
+        """Return the phase of an operation that was scheduled to start at ``intended_ns``."""
         warm_up = self.phase is Phase.LOAD and intended_ns < self.measure_start_ns
         return Phase.WARMUP if warm_up else self.phase
 
 
-class Driver:
-    """Runs sessions against a target and records the outcome of every operation."""
+class LoadDriver:
+    """Runs client sessions against a cluster, and records the outcome of every operation."""
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: LoadTarget) -> None:
         self.target = target
         self.clock = target.clock
         self.operations: list[Operation] = []  # in the order in which they completed
@@ -69,14 +72,14 @@ class Driver:
         self.sent = 0
         self.unsent = 0  # due before the end of the load, but their client was busy until then
         self.failure: BaseException | None = None  # an internal error that ended the load
-        self.active = 0
-        self.lags_ns = array("q")  # send lag of operations started by a timer
+        self.active_clients = 0
+        self.send_lags_ns = array("q")  # send lag of operations started by a timer
         self._sent_before = 0  # operations that ``report`` leaves out
         self._clients: list[_Client] = []
         self._idle = asyncio.Event()
 
     async def run(
-        self, work: Iterable[tuple[Session, Iterator[PlannedOperation]]], window: Window
+        self, work: Iterable[tuple[Session, Iterator[PlannedOperation]]], window: LoadWindow
     ) -> None:
         """Run the sessions within ``window`` and wait until every operation has ended.
 
@@ -85,7 +88,7 @@ class Driver:
         """
         self._clients = [_Client(self, *session_work, window) for session_work in work]
         self._idle.clear()
-        self.active = len(self._clients)
+        self.active_clients = len(self._clients)
         if not self._clients:
             return
         for client in self._clients:
@@ -104,14 +107,14 @@ class Driver:
         self.counts[operation.outcome] += 1
 
     def reset_counts(self) -> None:
-        """Leave the operations so far out of ``counts`` and ``report``; they stay recorded."""
+        """Reset the counters behind ``counts`` and ``report``, keeping the recorded operations."""
         self.counts = dict.fromkeys(Outcome, 0)
         self._sent_before = self.sent
 
-    def client_done(self) -> None:
+    def mark_client_finished(self) -> None:
         """Note that one client has finished."""
-        self.active -= 1
-        if not self.active:
+        self.active_clients -= 1
+        if not self.active_clients:
             self._idle.set()
 
     def fail(self, error: BaseException) -> None:
@@ -120,8 +123,11 @@ class Driver:
         self._idle.set()
 
     def report(self, cpu_seconds: float, seconds: float) -> DriverReport:
-        """Report how well the load kept to its schedule, given ``cpu_seconds`` in ``seconds``."""
-        lags = sorted(self.lags_ns)
+        """Return statistics on how closely this driver kept to the workload's schedule.
+
+        ``cpu_seconds`` is the CPU time that the driver used during ``seconds`` of elapsed time.
+        """
+        lags = sorted(self.send_lags_ns)
         p50, p99 = (lags[int(len(lags) * quantile)] if lags else 0 for quantile in (0.5, 0.99))
         cpu_share = cpu_seconds / seconds if seconds > 0 else 0.0
         return DriverReport(
@@ -136,14 +142,14 @@ class Driver:
 
 
 class _Client:
-    """Runs one session, which waits for at most one attempt or one scheduled time."""
+    """Drives one client session through its planned operations, one at a time."""
 
     def __init__(
         self,
-        driver: Driver,
+        driver: LoadDriver,
         session: Session,
         planned: Iterator[PlannedOperation],
-        window: Window,
+        window: LoadWindow,
     ) -> None:
         self._driver = driver
         self._session = session
@@ -152,84 +158,91 @@ class _Client:
         self._clock = driver.clock
         self._connection = driver.target.connect(session.client.name, self)
         self._attempt: Attempt | None = None  # the outstanding attempt
-        self._alarm_ns: int | None = None  # time of the next timeout check
+        self._timeout_check_ns: int | None = None  # time of the next timeout check
         self._stopped = False
         self._transaction = "", 0  # id and intended start of the latest transaction
 
     def start(self) -> None:
-        self._go_on(self._next, 0)
+        self._run_steps(self._start_next_operation, 0)
 
     def stop(self) -> None:
-        """Stop; an operation in progress is recorded as it stands."""
+        """Stop this client. An operation in progress is recorded without a completion time."""
         self._stopped = True
         self._attempt = None
         operation = self._session.abandon()
         if operation is not None:
             self._record(operation)
 
-    def answered(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
-        """Handle a result; a late one is dropped."""
+    def on_result(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
+        """Pass the result of ``attempt`` to the session, unless the attempt was given up."""
         if attempt is self._attempt:
             self._attempt = None
-            self._go_on(self._session.answered, self._clock.now_ns(), result)
+            self._run_steps(self._session.on_result, self._clock.now_ns(), result)
 
-    def _look_at_deadline(self, when_ns: int) -> None:
-        """Check for a timeout. One timer per client suffices, since most attempts are answered."""
-        if when_ns != self._alarm_ns:
+    def _check_deadline(self, when_ns: int) -> None:
+        """Time out the outstanding attempt if its deadline has passed.
+
+        Most attempts are answered in time, so a client keeps one timer instead of one per attempt.
+        """
+        if when_ns != self._timeout_check_ns:
             return
-        self._alarm_ns = None
+        self._timeout_check_ns = None
         if self._attempt is None:
             return
         if self._attempt.deadline_ns > when_ns:
-            self._set_alarm(self._attempt.deadline_ns)
+            self._schedule_timeout_check(self._attempt.deadline_ns)
             return
         self._attempt = None
-        self._go_on(self._session.timed_out, self._clock.now_ns())
+        self._run_steps(self._session.on_timeout, self._clock.now_ns())
 
-    def _set_alarm(self, when_ns: int) -> None:
-        if self._alarm_ns is None or self._alarm_ns > when_ns:
-            self._alarm_ns = when_ns
-            self._clock.at(when_ns, partial(self._look_at_deadline, when_ns))
+    def _schedule_timeout_check(self, when_ns: int) -> None:
+        if self._timeout_check_ns is None or self._timeout_check_ns > when_ns:
+            self._timeout_check_ns = when_ns
+            self._clock.at(when_ns, partial(self._check_deadline, when_ns))
 
     def _resume(self) -> None:
-        self._go_on(self._session.resume, self._clock.now_ns())
+        self._run_steps(self._session.resume, self._clock.now_ns())
 
-    def _go_on(self, decide: Callable[..., Step | None], *arguments: Any) -> None:
-        """Run steps until one has to wait."""
+    def _run_steps(self, first_step: Callable[..., Step | None], *arguments: Any) -> None:
+        """Run the session's steps, from ``first_step`` on, until one waits for a reply or timer."""
         if self._stopped:
             return
         try:
-            step = decide(*arguments)
+            step = first_step(*arguments)
             while step is not None:
-                step = self._do(step)
+                step = self._run_step(step)
         except Exception as error:
             # Called by the loop or by a stream, where an error would be lost.
             self._driver.fail(error)
 
-    def _do(self, step: Step) -> Step | None:
-        """Do one step; return the next one if it can be done at once."""
+    def _run_step(self, step: Step) -> Step | None:
+        """Perform one step of the session, and return the next step or None to wait."""
         if isinstance(step, Attempt):
             self._attempt = step
             if self._connection.submit(step):
-                self._set_alarm(step.deadline_ns)
+                self._schedule_timeout_check(step.deadline_ns)
                 return None
             self._attempt = None
-            return self._session.answered(self._clock.now_ns(), Unreachable(step.node))
+            return self._session.on_result(self._clock.now_ns(), Unreachable(step.node))
         if isinstance(step, Wait):
             self._clock.at(step.until_ns, self._resume)
             return None
         self._record(step.operation)
-        return self._next(step.rest_ns)
+        return self._start_next_operation(step.backoff_ns)
 
     def _record(self, operation: Operation) -> None:
         """Record an operation that has ended, and the other operations of its transaction."""
         self._driver.record(operation)
         if operation.transaction is not None:
-            for other in self._session.others():
+            for other in self._session.pop_other_transaction_operations():
                 self._driver.record(other)
 
-    def _next(self, rest_ns: int) -> Step | None:
-        """Begin the next operation if it is time; None when there is nothing to do right now."""
+    def _start_next_operation(self, rest_ns: int) -> Step | None:
+        """Start the next planned operation if it is due, and return its first step.
+
+        Returns None if the operation was scheduled for later, or if the client has finished. An
+        operation without a planned time is delayed by at least ``rest_ns``.
+        """
         window = self._window
         planned = next(self._planned, None)
         now_ns = self._clock.now_ns()
@@ -243,17 +256,17 @@ class _Client:
             self._finish(None)
             return None
         if due_ns > now_ns:
-            self._clock.at(due_ns, partial(self._on_time, planned, due_ns))
+            self._clock.at(due_ns, partial(self._on_operation_due, planned, due_ns))
             return None
-        return self._begin(planned, now_ns, due_ns)
+        return self._begin_operation(planned, now_ns, due_ns)
 
-    def _on_time(self, planned: PlannedOperation, due_ns: int) -> None:
+    def _on_operation_due(self, planned: PlannedOperation, due_ns: int) -> None:
         now_ns = self._clock.now_ns()
         if planned.due_ns is not None:
-            self._driver.lags_ns.append(now_ns - due_ns)
-        self._go_on(self._begin, planned, now_ns, due_ns)
+            self._driver.send_lags_ns.append(now_ns - due_ns)
+        self._run_steps(self._begin_operation, planned, now_ns, due_ns)
 
-    def _begin(self, planned: PlannedOperation, now_ns: int, due_ns: int) -> Step:
+    def _begin_operation(self, planned: PlannedOperation, now_ns: int, due_ns: int) -> Step:
         driver = self._driver
         index = driver.sent + 1
         driver.sent += 1 + len(planned.also)
@@ -271,7 +284,10 @@ class _Client:
         )
 
     def _finish(self, planned: PlannedOperation | None) -> None:
-        """Finish this client; ``planned``, if given, was not sent before the window closed."""
+        """Mark this client as finished, and count the operations that were due but never sent.
+
+        ``planned`` is the first operation that was not sent, if there is one.
+        """
         if planned is not None and planned.due_ns is not None:
             assert self._window.end_ns is not None, (
                 "only a window with an end has unsent operations"
@@ -281,11 +297,11 @@ class _Client:
             self._driver.unsent += planned.due_ns < last_ns
             self._driver.unsent += sum(due_ns is not None and due_ns < last_ns for due_ns in late)
         self._stopped = True
-        self._driver.client_done()
+        self._driver.mark_client_finished()
 
 
 @contextmanager
-def quiet_collector() -> Iterator[None]:
+def garbage_collector_disabled() -> Iterator[None]:
     """Disable the garbage collector while the history grows.
 
     A full collection over the history would stall every client for tens of milliseconds.

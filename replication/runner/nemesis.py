@@ -10,16 +10,23 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from replication.history import FaultRecord
-from replication.plan.faults import Action, Step, Unresolvable, parse_target, resolve, schedule
+from replication.plan.faults import (
+    Action,
+    Step,
+    UnresolvableTarget,
+    parse_target,
+    resolve,
+    schedule,
+)
 from replication.plan.model import ClusterView, FaultKind, PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
-from replication.runner.convergence import all_contents
-from replication.runner.faults import HANDLERS, Course, Links, course
-from replication.runner.node_state import Machine
-from replication.runner.operator import COMMAND_KINDS, VIEW_TIMEOUT_S, Operator
+from replication.runner.convergence import fetch_contents
+from replication.runner.faults import HANDLERS, FaultHandler, LinkRuleSet, create_handler
+from replication.runner.node_state import NodeFaultState
+from replication.runner.operator import COMMAND_KINDS, STATUS_TIMEOUT_S, Operator
 from replication.system import Evidence, System
-from replication.tasks import even_if_one_fails
+from replication.tasks import gather_to_completion
 from replication.v1 import event_pb2
 
 RESOLVE_TIMEOUT_NS = 2_000_000_000  # for an election to fill a vacant role
@@ -28,9 +35,9 @@ VIEW_TIMEOUT_S_MAX = 2.0
 
 
 def _require_handlers() -> None:
-    """Raise NotImplementedError if a kind of fault could be planned but not injected."""
+    """Raise NotImplementedError if any kind of fault has no handler to inject it."""
     for kind in FaultKind:
-        if not (kind.is_of_links or kind in (COMMAND_KINDS if kind.is_command else HANDLERS)):
+        if not (kind.affects_links or kind in (COMMAND_KINDS if kind.is_command else HANDLERS)):
             module = "operator" if kind.is_command else "faults"
             raise NotImplementedError(
                 f'fault kind "{kind}" has no handler in replication/runner/{module}.py; '
@@ -42,38 +49,40 @@ _require_handlers()
 
 
 @dataclass(slots=True)
-class _Active:
-    """A fault from its injection to its healing."""
+class _ActiveFault:
+    """A fault that has been injected and not yet healed, with its handlers and evidence."""
 
     record: FaultRecord
     resolved: ResolvedFault
-    courses: list[tuple[Course, asyncio.Lock]] = field(default_factory=list)  # one for each node
+    handlers: list[tuple[FaultHandler, asyncio.Lock]] = field(
+        default_factory=list
+    )  # one for each node
     evidence: list[Evidence] = field(default_factory=list)
 
-    def note(self, *evidence: Evidence) -> None:
+    def add_evidence(self, *evidence: Evidence) -> None:
         self.evidence += evidence
 
-    async def begin(self) -> None:
-        await even_if_one_fails(_begin(*handler) for handler in self.courses)
+    async def inject(self) -> None:
+        await gather_to_completion(_run_injection(*handler) for handler in self.handlers)
 
-    async def end(self) -> None:
-        """Heal the fault; inject it first, if it is momentary."""
-        await even_if_one_fails(_end(*handler) for handler in self.courses)
-
-
-async def _begin(course: Course, busy: asyncio.Lock) -> None:
-    async with busy:
-        await anext(course, None)
+    async def heal(self) -> None:
+        """Heal the fault. A momentary fault, such as a restart, is injected and healed here."""
+        await gather_to_completion(_run_to_completion(*handler) for handler in self.handlers)
 
 
-async def _end(course: Course, busy: asyncio.Lock) -> None:
-    async with busy:
-        async for _ in course:
+async def _run_injection(handler: FaultHandler, lock: asyncio.Lock) -> None:
+    async with lock:
+        await anext(handler, None)
+
+
+async def _run_to_completion(handler: FaultHandler, lock: asyncio.Lock) -> None:
+    async with lock:
+        async for _ in handler:
             pass
 
 
 class Nemesis:
-    """All faults of one side of a run."""
+    """Injects and heals the planned faults on one cluster, and records their effects."""
 
     def __init__(
         self,
@@ -81,12 +90,13 @@ class Nemesis:
         family: Family,
         has_leader: bool,
         system: System,
-        links: Links,
+        links: LinkRuleSet,
         earlier: Mapping[int, ResolvedFault],
     ) -> None:
-        """``earlier`` holds the faults as resolved by the side that ran first.
+        """Prepare to inject the faults of ``plan`` into ``system``.
 
-        Their ``planned.at_ns`` is the time at which they were actually injected on that side.
+        ``earlier`` holds the faults as resolved for the cluster that ran first in a comparison.
+        Their ``planned.at_ns`` is the time at which they were actually injected into that cluster.
         """
         self.records: list[FaultRecord] = []
         self.resolved: dict[int, ResolvedFault] = {}
@@ -96,16 +106,18 @@ class Nemesis:
         self._has_leader = has_leader
         self._system = system
         self._links = links
-        self._earlier = earlier
+        self._first_side_faults = earlier
         self._load_start_ns = 0
-        self._active: dict[int, _Active] = {}
-        self._machines = {node: Machine(system, node) for node in (*plan.nodes, *plan.spares)}
+        self._active: dict[int, _ActiveFault] = {}
+        self._machines = {
+            node: NodeFaultState(system, node) for node in (*plan.nodes, *plan.spares)
+        }
         self.operator = Operator(system, plan.nodes, self._machines)
 
     async def run(self, load_start_ns: int) -> None:
-        """Carry out the whole schedule; return when everything is healed.
+        """Inject and heal all planned faults on schedule, and return when the last is healed.
 
-        Raises NodeFailed when a node does not come back.
+        Raises NodeFailed if a node fails to restart.
         """
         self._load_start_ns = load_start_ns
         # Steps that are due at the same time keep their order in the schedule.
@@ -120,21 +132,25 @@ class Nemesis:
                     if step.action is Action.INJECT:
                         injected[number] = tasks.create_task(self.inject(step.fault))
                     else:
-                        tasks.create_task(self.heal_after(injected[number], number))
+                        tasks.create_task(self.heal_after_injection(injected[number], number))
         except ExceptionGroup as errors:
             raise errors.exceptions[0] from None
 
-    def in_force(self) -> list[ResolvedFault]:
+    def active_faults(self) -> list[ResolvedFault]:
         """Return the active faults."""
         return [active.resolved for active in self._active.values()]
 
-    def words(self) -> str:
+    def describe_active_faults(self) -> str:
         """Describe the active faults."""
-        return "; ".join(resolved.words for resolved in self.in_force())
+        return "; ".join(resolved.words for resolved in self.active_faults())
 
     def _due_ns(self, step: Step) -> int:
-        """Return when a step is due; a shared fault is injected as late as on the first side."""
-        fault, before = step.fault, self._earlier.get(step.fault.number)
+        """Return when ``step`` is due, in nanoseconds after the start of the workload.
+
+        If both clusters of a comparison share a fault's target, the second cluster gets the fault
+        at the time at which the first actually got it.
+        """
+        fault, before = step.fault, self._first_side_faults.get(step.fault.number)
         if step.action is Action.HEAL or before is None or not fault.shared_target:
             return step.at_ns
         until_ns = self._plan.timing.duration_ns if fault.until_ns is None else fault.until_ns
@@ -148,14 +164,14 @@ class Nemesis:
         for number in sorted(self._active):
             active = self._active[number]
             if active.resolved.planned.takes_down:
-                for handler, _ in active.courses:
+                for handler, _ in active.handlers:
                     await handler.aclose()
             else:
-                await active.end()
-            self._close(self._active.pop(number))
+                await active.heal()
+            self._complete_record(self._active.pop(number))
         for record in self.records:
             if record.injected_ns is None and record.problem is None:
-                record.problem = "the run ended before it was injected"
+                record.problem = "the run ended before the fault was injected"
 
     # One fault.
 
@@ -179,30 +195,31 @@ class Nemesis:
         resolved, leader = resolution
         record.words, record.nodes = resolved.words, list(resolved.nodes)
         record.sides = [list(side) for side in resolved.sides]
-        active = self._active[fault.number] = _Active(record, resolved)
+        active = self._active[fault.number] = _ActiveFault(record, resolved)
         record.injected_ns = self._now_ns()
         at_ns = record.injected_ns - self._load_start_ns
         self.resolved[fault.number] = replace(resolved, planned=replace(fault, at_ns=at_ns))
         if fault.kind.is_command:
-            await self.operator.carry_out(resolved, leader, active.note)
-        elif fault.kind.is_of_links:
-            handler = self._links.strike(fault.number, resolved.links, active.note)
-            active.courses = [(handler, asyncio.Lock())]
-            await active.begin()
+            await self.operator.execute_command(resolved, leader, active.add_evidence)
+        elif fault.kind.affects_links:
+            handler = self._links.inject(fault.number, resolved.links, active.add_evidence)
+            active.handlers = [(handler, asyncio.Lock())]
+            await active.inject()
             # Messages passed until every node had the rules, so operations acknowledged before now
             # say nothing about the fault.
             record.injected_ns = self._now_ns()
         else:
             machines = [self._machines[node] for node in resolved.nodes]
-            active.courses = [
-                (course(machine, fault, active.note), machine.busy) for machine in machines
+            active.handlers = [
+                (create_handler(machine, fault, active.add_evidence), machine.lock)
+                for machine in machines
             ]
-            await (active.end() if fault.kind.is_momentary else active.begin())
+            await (active.heal() if fault.kind.is_momentary else active.inject())
         if fault.kind.is_momentary:
-            self._close(self._active.pop(fault.number))
+            self._complete_record(self._active.pop(fault.number))
 
-    async def heal_after(self, injection: asyncio.Task[None], number: int) -> None:
-        """Undo the fault of that number once its injection is done."""
+    async def heal_after_injection(self, injection: asyncio.Task[None], number: int) -> None:
+        """Wait for the task ``injection`` to finish, then heal the fault with this ``number``."""
         await injection
         active = self._active.get(number)
         if active is None:
@@ -210,50 +227,56 @@ class Nemesis:
         # Some links carry messages again from here on, so operations acknowledged after now say
         # nothing about the fault.
         ended_ns = self._now_ns() if active.resolved.links else None
-        await active.end()
+        await active.heal()
         # Removed only after healing: a run that ends meanwhile has to heal what is left.
         del self._active[number]
-        self._close(active, ended_ns)
+        self._complete_record(active, ended_ns)
 
-    def _close(self, active: _Active, ended_ns: int | None = None) -> None:
+    def _complete_record(self, active: _ActiveFault, ended_ns: int | None = None) -> None:
         record = active.record
         self.healed_ns = self._now_ns()
         record.healed_ns = self.healed_ns if ended_ns is None else ended_ns
-        record.evidence = [evidence.words for evidence in active.evidence]
-        doubts = [evidence.words for evidence in active.evidence if not evidence.shown]
+        record.evidence = [evidence.description for evidence in active.evidence]
+        doubts = [evidence.description for evidence in active.evidence if not evidence.confirmed]
         record.effective = bool(active.evidence) and not doubts
         if doubts:
             record.problem = "; ".join(doubts)
         elif not active.evidence:
-            record.problem = "the run ended before there was evidence that it took effect"
+            record.problem = "the run ended before there was evidence that the fault took effect"
 
     # Targets.
 
     async def _resolve(
         self, fault: PlannedFault, record: FaultRecord
     ) -> tuple[ResolvedFault, NodeId | None] | None:
-        """Return the targets of a fault and the leader; None if a role stays vacant."""
+        """Resolve a fault's target to nodes, and return the resolved fault and the current leader.
+
+        Retries while no node matches the target, for example during an election. Returns None if
+        that times out, with the reason in ``record.problem``.
+        """
         give_up_ns = self._now_ns() + RESOLVE_TIMEOUT_NS
         if fault.until_ns is not None:
             # The rest of a long fault still shows its effect, so wait for a slow election.
             half_ns = (fault.at_ns + fault.until_ns) // 2
             give_up_ns = max(give_up_ns, self._load_start_ns + half_ns)
             give_up_ns = min(give_up_ns, self._load_start_ns + fault.until_ns)
-        rng = self._plan.fault_random(fault)
-        timeout_s = VIEW_TIMEOUT_S
+        rng = self._plan.fault_rng(fault)
+        timeout_s = STATUS_TIMEOUT_S
         while True:
-            view = await self._view(fault, timeout_s)
+            view = await self._cluster_view(fault, timeout_s)
             # On a busy machine the leader may need longer to say that it leads.
             timeout_s = min(2 * timeout_s, VIEW_TIMEOUT_S_MAX)
             try:
-                return resolve(fault, view, rng, self._earlier.get(fault.number)), view.leader
-            except Unresolvable as problem:
+                return resolve(
+                    fault, view, rng, self._first_side_faults.get(fault.number)
+                ), view.leader
+            except UnresolvableTarget as problem:
                 if self._now_ns() >= give_up_ns:
                     record.problem = str(problem)
                     return None
             await asyncio.sleep(RESOLVE_POLL_S)
 
-    async def _view(self, fault: PlannedFault, timeout_s: float) -> ClusterView:
+    async def _cluster_view(self, fault: PlannedFault, timeout_s: float) -> ClusterView:
         system, members = self._system, tuple(self.operator.members)
         up = [node for node in members if system.is_up(node)]
         statuses = await system.statuses(up, timeout_s)
@@ -265,7 +288,7 @@ class Nemesis:
         owners: dict[str, tuple[NodeId, ...]] = {}
         of_key = parse_target(fault.targets[self._family]).key is not None
         if of_key and not self._has_leader:
-            for contents in (await all_contents(system, statuses)).values():
+            for contents in (await fetch_contents(system, statuses)).values():
                 for entry in contents or ():
                     owners.setdefault(entry.key, tuple(entry.owners))
         return ClusterView(

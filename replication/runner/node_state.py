@@ -10,39 +10,44 @@ from replication.system import DiskCounts, DiskState, Evidence, NoAnswer, System
 T = TypeVar("T")
 
 
-class Machine:
+class NodeFaultState:
     """The active process, clock and disk faults of one node, by fault number.
 
-    Hold ``busy`` to inject or heal a fault: a node must not be killed while it is being started.
+    Hold ``lock`` to inject or heal a fault: a node must not be killed while it is being started.
     """
 
     def __init__(self, system: System, node: NodeId) -> None:
         self.system = system
         self.node = node
-        self.busy = asyncio.Lock()
-        self._down: set[int] = set()  # faults that keep it down
-        self._clocks: dict[int, ClockFault] = {}
-        self._disks: dict[int, DiskFault] = {}
+        self.lock = asyncio.Lock()
+        self._down_faults: set[int] = set()  # faults that keep it down
+        self._clock_faults: dict[int, ClockFault] = {}
+        self._disk_faults: dict[int, DiskFault] = {}
 
     def keep_down(self, number: int) -> None:
-        """Keep the node down until this fault is healed, even if other faults are."""
-        self._down.add(number)
+        """Keep the node down until fault ``number`` is healed, even if other faults end first."""
+        self._down_faults.add(number)
 
-    async def bring_back(self, number: int) -> list[Evidence]:
-        """Start the node, unless it is running or another fault keeps it down."""
-        self._down.discard(number)
-        if self._down or self.system.is_running(self.node):
+    async def release_and_restart(self, number: int) -> list[Evidence]:
+        """Stop keeping the node down for fault ``number``, and restart the node.
+
+        Returns the evidence of the restart. The list is empty if the node is already running, or if
+        another fault still keeps it down.
+        """
+        self._down_faults.discard(number)
+        if self._down_faults or self.system.is_running(self.node):
             return []
         return [await self.system.start_node(self.node)]
 
     async def set_clock(self, number: int, fault: ClockFault | None) -> tuple[int, int] | NoAnswer:
-        """Set the clock fault ``number``, or clear it with None; active faults add up.
+        """Set the clock fault ``number``, or clear it if ``fault`` is None.
 
-        Returns the wall clock's error before and after, in ns, or NoAnswer with the reason. A
-        paused node gets the change when it resumes.
+        The effects of all active clock faults add up. Returns the wall clock's error in nanoseconds
+        before and after the change, or NoAnswer if the node did not respond. A paused node gets the
+        change when it resumes.
         """
-        _put(self._clocks, number, fault)
-        faults = self._clocks.values()
+        _set_or_clear(self._clock_faults, number, fault)
+        faults = self._clock_faults.values()
         combined = ClockFault(
             offset_ns=sum(active.offset_ns for active in faults),
             drift_ppm=sum(active.drift_ppm for active in faults),
@@ -54,12 +59,13 @@ class Machine:
             return reason
 
     async def set_disk(self, number: int, fault: DiskFault | None) -> DiskCounts | NoAnswer:
-        """Set the disk fault ``number``, or clear it with None; active faults add up.
+        """Set the disk fault ``number``, or clear it if ``fault`` is None.
 
-        Returns how many syncs were affected so far, or NoAnswer with the reason.
+        The effects of all active disk faults add up. Returns how many syncs were affected so far,
+        or NoAnswer if the node did not respond.
         """
-        _put(self._disks, number, fault)
-        faults = self._disks.values()
+        _set_or_clear(self._disk_faults, number, fault)
+        faults = self._disk_faults.values()
         effects = {active.effect for active in faults}
         combined = DiskState(
             slow_ns=sum(active.slow_ns for active in faults),
@@ -72,7 +78,7 @@ class Machine:
             return reason
 
 
-def _put(faults: dict[int, T], number: int, fault: T | None) -> None:
+def _set_or_clear(faults: dict[int, T], number: int, fault: T | None) -> None:
     if fault is None:
         del faults[number]
     else:

@@ -8,131 +8,155 @@ from replication.client.command import CommandSession
 from replication.errors import Indefinite, OperationError
 from replication.plan.model import FaultKind, PlannedFault, ResolvedFault
 from replication.protocol import NodeId
-from replication.runner.faults import Note
-from replication.runner.node_state import Machine
+from replication.runner.faults import EvidenceRecorder
+from replication.runner.node_state import NodeFaultState
 from replication.system import Evidence, System
 from replication.v1 import control_pb2
 
-VIEW_TIMEOUT_S = 0.25
-# The faults that ``Operator.carry_out`` implements.
+STATUS_TIMEOUT_S = 0.25
+# The faults that ``Operator.execute_command`` implements.
 COMMAND_KINDS = (FaultKind.TRANSFER, FaultKind.JOIN, FaultKind.LEAVE, FaultKind.REPLACE)
 
 
 class Operator:
-    """Sends operator commands to one cluster; commands may overlap."""
+    """Sends membership changes and leadership transfers to one cluster. They may overlap."""
 
     def __init__(
-        self, system: System, members: Sequence[NodeId], machines: Mapping[NodeId, Machine]
+        self, system: System, members: Sequence[NodeId], machines: Mapping[NodeId, NodeFaultState]
     ) -> None:
         self.members = list(members)  # current members, updated by commands
-        self.ran = list(members)  # past and present members
+        self.all_time_members = list(members)  # past and present members
         self._system = system
         self._machines = machines
-        self._unsure = False  # True if ``members`` may be out of date
+        self._members_uncertain = False  # True if ``members`` may be out of date
 
-    async def carry_out(self, resolved: ResolvedFault, leader: NodeId | None, note: Note) -> None:
-        """Carry out a fault that is a command, and note the result."""
+    async def execute_command(
+        self, resolved: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
+    ) -> None:
+        """Perform a planned membership change or leadership transfer.
+
+        The outcome is passed to ``note`` as evidence.
+        """
         node = resolved.nodes[0] if resolved.nodes else None
         kind = resolved.planned.kind
         if kind is FaultKind.TRANSFER:
-            await self._ask(command.transfer(node), node, leader, node, note)
+            await self._send_command(
+                command.transfer_leadership_request(node), node, leader, node, note
+            )
             return
         assert node is not None, "a membership change has a target"
         if kind is FaultKind.JOIN:
-            await self._start(node, note)
-            await self._change(command.add(node), None, leader, node, note)
+            await self._start_spare(node, note)
+            await self._change_membership(
+                command.add_member_request(node), None, leader, node, note
+            )
         elif kind is FaultKind.LEAVE:
-            await self._change(command.remove(node), node, leader, None, note)
+            await self._change_membership(
+                command.remove_member_request(node), node, leader, None, note
+            )
         else:
             await self._replace(resolved.planned, node, leader, note)
 
-    async def _start(self, node: NodeId, note: Note) -> None:
-        self.ran.append(node)
+    async def _start_spare(self, node: NodeId, note: EvidenceRecorder) -> None:
+        self.all_time_members.append(node)
         note(await self._system.start_node(node))
 
     async def _replace(
-        self, fault: PlannedFault, node: NodeId, leader: NodeId | None, note: Note
+        self, fault: PlannedFault, node: NodeId, leader: NodeId | None, note: EvidenceRecorder
     ) -> None:
         """Kill ``node`` and replace it with a spare; restart it if the change is refused."""
         machine = self._machines[node]
-        async with machine.busy:
+        async with machine.lock:
             machine.keep_down(fault.number)
             if self._system.is_running(node):
                 note(await self._system.kill(node))
             else:
                 note(Evidence(f"{node} was already down", True))
-        await self._start(fault.spare, note)
+        await self._start_spare(fault.spare, note)
         leader = None if leader == node else leader
-        request = command.replace(node, fault.spare)
-        done = await self._change(request, node, leader, fault.spare, note)
+        request = command.replace_member_request(node, fault.spare)
+        done = await self._change_membership(request, node, leader, fault.spare, note)
         if not done and node in self.members:
-            async with machine.busy:
-                note(*await machine.bring_back(fault.number))
+            async with machine.lock:
+                note(*await machine.release_and_restart(fault.number))
 
-    async def _change(
+    async def _change_membership(
         self,
         request: control_pb2.CommandRequest,
-        leaves: NodeId | None,
+        leaving: NodeId | None,
         leader: NodeId | None,
-        comes: NodeId | None,
-        note: Note,
+        joining: NodeId | None,
+        note: EvidenceRecorder,
     ) -> bool:
-        """Request a membership change; query the members if it appears to have failed."""
-        done = await self._ask(request, leaves, leader, comes, note)
+        """Request a membership change, and return whether it succeeded.
+
+        If it appears to have failed, the cluster is asked for its current members.
+        """
+        done = await self._send_command(request, leaving, leader, joining, note)
         if done:
-            self.members[:] = [member for member in self.members if member != leaves]
-            self.members += () if comes is None else (comes,)
+            self.members[:] = [member for member in self.members if member != leaving]
+            self.members += () if joining is None else (joining,)
         else:
-            self._unsure = True
-            await self.review()
+            self._members_uncertain = True
+            await self.refresh_members()
         return done
 
-    async def _ask(
+    async def _send_command(
         self,
         request: control_pb2.CommandRequest,
-        last: NodeId | None,
+        contact_last: NodeId | None,
         leader: NodeId | None,
-        about: NodeId | None,
-        note: Note,
+        evidence_node: NodeId | None,
+        note: EvidenceRecorder,
     ) -> bool:
-        """Retry a command until it succeeds, is refused for good or times out; True on success.
+        """Send a command to the cluster, and return whether it succeeded.
 
-        After success, the status of the node ``about`` is recorded as evidence.
+        The command is retried until it succeeds, is permanently refused or times out.
+
+        After success, the status of the node ``evidence_node`` is recorded as evidence.
         """
         # A leaving node is asked last, since the others stay; a replaced one is dead.
         replaced = request.replace_member.node
         candidates = sorted(
             (member for member in self.members if member != replaced),
-            key=lambda member: member == last,
+            key=lambda member: member == contact_last,
         )
         session = CommandSession(candidates, leader, request)
-        response = await self._answer(session)
+        response = await self._retry_until_response(session)
         if response is None:
-            note(Evidence(session.problem(), False))
+            note(Evidence(session.describe_failure(), False))
             return False
-        note(Evidence(session.words(response), True))
-        if about is not None:
-            statuses = await self._system.statuses([about])
-            silent = Evidence(f"{about} does not respond", False)
-            note(Evidence(command.looks(statuses[about]), True) if about in statuses else silent)
+        note(Evidence(session.describe_response(response), True))
+        if evidence_node is not None:
+            statuses = await self._system.statuses([evidence_node])
+            silent = Evidence(f"{evidence_node} does not respond", False)
+            note(
+                Evidence(command.describe_role(statuses[evidence_node]), True)
+                if evidence_node in statuses
+                else silent
+            )
         return True
 
-    async def _answer(self, session: CommandSession) -> control_pb2.CommandResponse | None:
+    async def _retry_until_response(
+        self, session: CommandSession
+    ) -> control_pb2.CommandResponse | None:
         clock = self._system.clock
-        give_up_ns = clock.now_ns() + command.LIMIT_NS
+        give_up_ns = clock.now_ns() + command.COMMAND_TIMEOUT_NS
         while (left_ns := give_up_ns - clock.now_ns()) > 0:
-            timeout_s = min(command.ATTEMPT_NS, left_ns) / 1e9
+            timeout_s = min(command.ATTEMPT_TIMEOUT_NS, left_ns) / 1e9
             try:
                 return await self._system.command(session.node, session.request, timeout_s)
             except OperationError as error:
-                if not session.failed(error):
-                    return session.done_before()
-            await asyncio.sleep(command.PAUSE_NS / 1e9)
-        session.failed(Indefinite("TIMEOUT", "the command did not complete in time"))
+                if not session.retry_after_error(error):
+                    return session.response_if_already_applied()
+            await asyncio.sleep(command.RETRY_PAUSE_NS / 1e9)
+        session.retry_after_error(Indefinite("TIMEOUT", "the command did not complete in time"))
         return None
 
-    async def review(self) -> None:
-        """Ask the cluster for its members, if a change may have failed."""
-        if self._unsure:
-            statuses = await self._system.statuses(self.ran, VIEW_TIMEOUT_S)
-            self.members[:] = command.members(self.ran, [*statuses.values()]) or self.members
+    async def refresh_members(self) -> None:
+        """Update ``members`` from the cluster if a membership change may have failed."""
+        if self._members_uncertain:
+            statuses = await self._system.statuses(self.all_time_members, STATUS_TIMEOUT_S)
+            self.members[:] = (
+                command.current_members(self.all_time_members, [*statuses.values()]) or self.members
+            )

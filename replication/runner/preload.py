@@ -4,17 +4,17 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from itertools import count
 
-from replication.client.requests import Carried
+from replication.client.requests import CausalContext
 from replication.client.session import Session
 from replication.errors import ReplicationError
 from replication.history import PRELOAD_CLIENT_PREFIX, Operation, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.plan import Plan
-from replication.plan.preload import KeyGroup, group_operations, key_groups
+from replication.plan.preload import KeyGroup, key_groups, preload_operations
 from replication.protocol import Family
-from replication.runner.load import Driver, Window
+from replication.runner.load import LoadDriver, LoadWindow
 
-CLIENTS = 16
+PRELOAD_CLIENTS = 16
 BATCH_GROUPS = 64  # small, so that a cluster that refuses writes is detected early
 ATTEMPTS_MAX = 10  # per key
 TIMEOUT_NS_MIN = 1_000_000_000  # the scenario's timeout may be too short for a bulk load
@@ -27,36 +27,41 @@ class PreloadFailed(ReplicationError):
 async def preload(
     plan: Plan,
     family: Family,
-    driver: Driver,
+    driver: LoadDriver,
     until_serving: Callable[[], Awaitable[None]],
     *,
     has_leader: bool,
-) -> dict[str, Carried]:
-    """Write every key and return its causal context; raise PreloadFailed if that fails.
+) -> dict[str, CausalContext]:
+    """Write an initial value to every key, and return the causal context of each key.
 
-    The operations are recorded by ``driver`` as warm-up. Their clients are in no region.
+    Raises PreloadFailed if a key cannot be written. ``driver`` records the operations as warm-up.
+    The clients that send them are not in any region.
     """
-    sessions = [_session(plan, family, number, has_leader) for number in range(CLIENTS)]
+    sessions = [
+        _preload_session(plan, family, number, has_leader) for number in range(PRELOAD_CLIENTS)
+    ]
     sequences = {session.client.name: count(1) for session in sessions}
     failures: Counter[KeyGroup] = Counter()
 
     def operations(client: str, groups: Sequence[KeyGroup]) -> Iterator[PlannedOperation]:
         for keys in groups:
             retry = keys in failures
-            yield from group_operations(plan.workload, client, sequences[client], keys, retry=retry)
+            yield from preload_operations(
+                plan.workload, client, sequences[client], keys, retry=retry
+            )
 
-    contexts: dict[str, Carried] = {}
+    contexts: dict[str, CausalContext] = {}
     pending = key_groups(plan.workload)
     while pending:
         batch, recorded = pending[:BATCH_GROUPS], len(driver.operations)
-        assigned = [batch[number::CLIENTS] for number in range(CLIENTS)]
+        assigned = [batch[number::PRELOAD_CLIENTS] for number in range(PRELOAD_CLIENTS)]
         work = [
-            (session, plan.on_side(operations(session.client.name, groups), family))
+            (session, plan.adapt_operations(operations(session.client.name, groups), family))
             for session, groups in zip(sessions, assigned, strict=True)
             if groups
         ]
-        await driver.run(work, Window(driver.clock.now_ns(), None, Phase.WARMUP))
-        errors = _first_errors(driver.operations[recorded:])
+        await driver.run(work, LoadWindow(driver.clock.now_ns(), None, Phase.WARMUP))
+        errors = _first_error_by_unwritten_key(driver.operations[recorded:])
         failed = [keys for keys in batch if not errors.keys().isdisjoint(keys)]
         for session, groups in zip(sessions, assigned, strict=True):
             written = (key for keys in groups for key in keys if key in session.contexts)
@@ -75,7 +80,7 @@ async def preload(
     return contexts
 
 
-def _session(plan: Plan, family: Family, number: int, has_leader: bool) -> Session:
+def _preload_session(plan: Plan, family: Family, number: int, has_leader: bool) -> Session:
     client = PlannedClient(
         f"{PRELOAD_CLIENT_PREFIX}{number + 1}",
         plan.nodes[number % len(plan.nodes)],
@@ -86,8 +91,8 @@ def _session(plan: Plan, family: Family, number: int, has_leader: bool) -> Sessi
     return Session(client, family, plan.nodes, timeout_ns, has_leader=has_leader)
 
 
-def _first_errors(operations: Sequence[Operation]) -> dict[str, Operation]:
-    """Return the first unsuccessful operation of each key that has no acknowledged write."""
+def _first_error_by_unwritten_key(operations: Sequence[Operation]) -> dict[str, Operation]:
+    """Map each key that has no acknowledged write to its first unsuccessful operation."""
     written = {op.key for op in operations if op.kind.is_write and op.outcome is Outcome.OK}
     return {
         op.key: op

@@ -33,7 +33,10 @@ class NodeStates(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class KillTrigger:
-    """Kills a node once it has executed a matching request, so that the response is lost."""
+    """A rule that kills a node after it executes a request that contains ``text``.
+
+    The kill happens before the response is forwarded, so the client never receives it.
+    """
 
     text: bytes  # upper-case bytes to look for in requests
     node: str  # or LEADER
@@ -41,7 +44,10 @@ class KillTrigger:
 
 
 class ClientProxy:
-    """The client proxy of one cluster, with all its listeners. Needs a running event loop."""
+    """A TCP proxy that forwards application connections to the nodes of one cluster.
+
+    It needs a running event loop.
+    """
 
     def __init__(
         self,
@@ -54,7 +60,10 @@ class ClientProxy:
         *,
         has_leader: bool = True,
     ) -> None:
-        """The first listener has the data port; other ports lead to monitors such as Sentinel.
+        """Create the proxy; ``update_listeners`` makes it accept connections.
+
+        The first listener's port is the database's. Listeners on other ports lead to monitors such
+        as Redis Sentinel.
 
         ``node_address`` maps a node and a listener's port to the node's own host and port.
         ``is_response`` distinguishes a response from protocol overhead. Without ``has_leader``, the
@@ -75,12 +84,12 @@ class ClientProxy:
         self._tasks = BackgroundTasks()
         self._is_closed = False
 
-    def arm(self, trigger: KillTrigger) -> None:
-        """Set a trigger that kills its node on the next matching request."""
+    def set_kill_trigger(self, trigger: KillTrigger) -> None:
+        """Set the trigger that kills a node after the next request with the trigger's text."""
         self._trigger = trigger
 
-    def disarm(self) -> KillTrigger | None:
-        """Remove the trigger; return it if it has not fired."""
+    def remove_kill_trigger(self) -> KillTrigger | None:
+        """Remove the kill trigger and return it; None if none was set or it has fired."""
         unfired, self._trigger, self._matched = self._trigger, None, None
         return unfired
 
@@ -110,7 +119,10 @@ class ClientProxy:
 
     @property
     def default_node(self) -> str:
-        """The leader, or any node that is up if the cluster is leaderless; "" if there is none."""
+        """The node to which the leader's address forwards connections; "" if there is none.
+
+        This is the leader or, in a leaderless cluster, the first node that is up.
+        """
         if self._has_leader:
             return self._timeline.leader
         return next(filter(self._states.is_up, self._nodes), "")
@@ -151,7 +163,7 @@ class ClientProxy:
         writer: asyncio.StreamWriter,
         node_writer: asyncio.StreamWriter,
     ) -> None:
-        """Forward a client's requests to the node, and match them against the trigger."""
+        """Forward a client's requests to the node, searching them for the kill trigger's text."""
         tail = b""
 
         async def inspect(data: bytes) -> bool:
@@ -171,7 +183,11 @@ class ClientProxy:
     def _match_trigger(
         self, connection: ClientConnection, trigger: KillTrigger, data: bytes
     ) -> bytes:
-        """Search ``data`` for the trigger's text; return the tail, where a match may begin."""
+        """Mark ``connection`` if it leads to the trigger's node and ``data`` has its text.
+
+        Returns the last bytes of ``data``, so that the caller can find a match that spans two
+        chunks.
+        """
         target = self._timeline.leader if trigger.node == LEADER else trigger.node
         if connection.node == target and trigger.text in data:
             self._matched = connection
@@ -183,11 +199,14 @@ class ClientProxy:
         node_reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
     ) -> None:
-        """Forward a node's responses; if the trigger fires, kill the node instead."""
+        """Forward a node's responses to the client.
+
+        If the request matched the kill trigger, kill the node and drop the response instead.
+        """
 
         async def inspect(data: bytes) -> bool:
             is_match = connection is self._matched and self._is_response(data)
-            if is_match and (trigger := self.disarm()):
+            if is_match and (trigger := self.remove_kill_trigger()):
                 await trigger.kill(connection.node)
                 return False
             await self._link_up.wait()

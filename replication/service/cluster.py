@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from replication.client.session import Attempt
 from replication.engines.sandbox.relay import Listener
 from replication.errors import ConfigError
-from replication.node.messages import fill
+from replication.node.messages import pack_result
 from replication.plan.model import LinkRule
 from replication.protocol import MILLISECOND_NS, NodeId
 from replication.service.client_proxy import ClientProxy, KillTrigger
@@ -17,7 +17,7 @@ from replication.service.deployment import Deployment
 from replication.service.messages import CLIENTS, FOLLOWER, LEADER, DaemonConfig, Request
 from replication.service.timeline import Timeline
 from replication.system import Evidence, NodeFailed
-from replication.tasks import even_if_one_fails
+from replication.tasks import gather_to_completion
 from replication.v1 import event_pb2, storage_pb2
 
 HEAL_POLL_INTERVAL_S = 0.02
@@ -37,7 +37,10 @@ def highest_term_leader(roles: Mapping[NodeId, event_pb2.RoleChanged]) -> NodeId
 
 
 class ManagedCluster:
-    """A cluster, its client proxy and its fault commands. Needs a running event loop."""
+    """A long-running cluster in the daemon: executes status, fault and heal requests.
+
+    It also owns the cluster's client proxy, and needs a running event loop.
+    """
 
     def __init__(self, config: DaemonConfig, deployment: Deployment) -> None:
         self._nodes = config.nodes
@@ -68,15 +71,15 @@ class ManagedCluster:
     async def start(self) -> None:
         """Start the nodes; return when the client proxy accepts connections."""
         await self._deployment.start()
-        await self._refresh()
+        await self._refresh_node_states()
 
     async def monitor(self) -> None:
         """Track leader changes and node failures until cancelled."""
         while True:
-            await self._refresh()
+            await self._refresh_node_states()
             await asyncio.sleep(self._traits.poll_interval_s)
 
-    async def _refresh(self) -> None:
+    async def _refresh_node_states(self) -> None:
         """Bring the timeline and the client proxy up to date with the nodes."""
         roles = await self._deployment.roles()
         running = {node: role for node, role in roles.items() if self._system.is_running(node)}
@@ -104,7 +107,7 @@ class ManagedCluster:
             case "processes":
                 return self._deployment.processes()
             case "leader":
-                await self._refresh()
+                await self._refresh_node_states()
                 return self._timeline.leader
             case "timeline":
                 return self._timeline.format_report()
@@ -112,7 +115,7 @@ class ManagedCluster:
                 return await self._perform_operation(request)
         async with self._fault_lock:
             await self._deployment.sync_processes()
-            await self._refresh()
+            await self._refresh_node_states()
             try:
                 return await self._handle_fault(request)
             finally:
@@ -124,13 +127,13 @@ class ManagedCluster:
             case "kill" if request.trigger_text:
                 return self._arm_kill_trigger(request.nodes, request.trigger_text)
             case "kill":
-                return await self._inject(request.nodes, system.kill, "was killed")
+                return await self._inject_fault(request.nodes, system.kill, "was killed")
             case "stop":
-                return await self._inject(request.nodes, system.terminate, "was shut down")
+                return await self._inject_fault(request.nodes, system.terminate, "was shut down")
             case "pause":
-                return await self._inject(request.nodes, system.pause, "was paused")
+                return await self._inject_fault(request.nodes, system.pause, "was paused")
             case "resume":
-                nodes = self._resolve_running(request.nodes)
+                nodes = self._resolve_running_targets(request.nodes)
                 unpaused = [f"{node} was not paused" for node in nodes if system.is_up(node)]
                 return [*await self._resume_nodes(nodes), *unpaused]
             case "partition" if request.nodes == [CLIENTS]:
@@ -152,13 +155,16 @@ class ManagedCluster:
         (node,) = request.nodes
         attempt = Attempt(node, body, operation.timeout_ms * MILLISECOND_NS, 0)
         result = storage_pb2.PipelineResult()
-        fill(result, await self._deployment.perform(attempt))
+        pack_result(result, await self._deployment.perform(attempt))
         return result.SerializeToString()
 
     # Targets.
 
     def _resolve_targets(self, names: Iterable[str]) -> list[NodeId]:
-        """Resolve node names and roles to nodes; raise ConfigError with all that don't resolve."""
+        """Convert targets (node names, "leader" or "follower") to a list of nodes.
+
+        Raises ConfigError with one problem for each target that matches no node.
+        """
         resolved: list[NodeId] = []
         problems = []
         leader = self._timeline.leader
@@ -171,8 +177,10 @@ class ManagedCluster:
                 problems.append(f"{self._traits.title} has no leader{when}; {known}")
             elif name == FOLLOWER and not candidates:
                 problems.append(f"no follower is available at the moment; {known}")
-            elif name in (LEADER, FOLLOWER):
-                resolved.append(leader if name == LEADER else candidates[-1])
+            elif name == LEADER:
+                resolved.append(leader)
+            elif name == FOLLOWER:
+                resolved.append(candidates[self._traits.follower_index])
             elif name in self._nodes:
                 resolved.append(name)
             else:
@@ -181,8 +189,8 @@ class ManagedCluster:
             raise ConfigError(problems)
         return list(dict.fromkeys(resolved))
 
-    def _resolve_running(self, names: Iterable[str]) -> list[NodeId]:
-        """Like ``_resolve_targets``, but also raise ConfigError for nodes that are down."""
+    def _resolve_running_targets(self, names: Iterable[str]) -> list[NodeId]:
+        """Convert targets to nodes; raise ConfigError if a target is unknown or is down."""
         nodes = self._resolve_targets(names)
         if down := [node for node in nodes if not self._system.is_running(node)]:
             raise ConfigError([f"{node} is not running" for node in down])
@@ -196,36 +204,40 @@ class ManagedCluster:
         pids = {node: process.pid for node, process in self._deployment.processes().items()}
         return {node: f"{node} (pid {pids[node]})" if pids.get(node) else node for node in nodes}
 
-    def _record_change(self, node: NodeId, label: str, change: str) -> str:
-        """Add a node's change to the timeline and the log; return it as a line for the user."""
+    def _record_node_event(self, node: NodeId, label: str, change: str) -> str:
+        """Record an event of a node, such as "was killed", in the timeline and the log.
+
+        Returns the line to show to the user, which begins with ``label``, the node's name and PID.
+        """
         self._timeline.add_event(f"{node} {change}")
         log.info("%s %s", label, change)
         return f"{label} {change}"
 
     # Faults.
 
-    async def _inject(
+    async def _inject_fault(
         self,
         names: Sequence[str],
         fault: Callable[[NodeId], Awaitable[Evidence]],
         change: str,
         occasion: str = "",
     ) -> list[str]:
-        """Inject a fault into nodes; raise NodeFailed unless it took effect.
+        """Apply ``fault`` to the named nodes; return one line per node for the user.
 
-        ``change`` describes it ("was killed"), and ``occasion`` the trigger that timed it, if any.
+        ``change`` describes the fault ("was killed"), and ``occasion`` the request that triggered
+        it, if any. Raises NodeFailed if the fault did not take effect.
         """
-        labels = self._node_labels(self._resolve_running(names))
+        labels = self._node_labels(self._resolve_running_targets(names))
         for node in labels:
             self._record_fault_start(node, change, occasion)
-        for evidence in await even_if_one_fails(map(fault, labels)):
-            if not evidence.shown:
-                raise NodeFailed("", evidence.words)
+        for evidence in await gather_to_completion(map(fault, labels)):
+            if not evidence.confirmed:
+                raise NodeFailed("", evidence.description)
         self._proxy.update_listeners()
-        return [self._record_change(node, label, change) for node, label in labels.items()]
+        return [self._record_node_event(node, label, change) for node, label in labels.items()]
 
     def _record_fault_start(self, node: NodeId, change: str, occasion: str = "") -> None:
-        """Record that a fault is about to affect a node, which may be the leader."""
+        """If ``node`` is the leader, record that a fault is about to cause a failover."""
         self._timeline.record_fault(node, change, occasion)
         if node == self._timeline.leader:
             self._failed_leader = node
@@ -233,7 +245,7 @@ class ManagedCluster:
     def _arm_kill_trigger(self, names: Sequence[str], text: str) -> list[str]:
         """Kill a node once it has executed a client request that contains ``text``."""
         if len(names) != 1:
-            raise ConfigError([f'at="{text}" kills one node, but {len(names)} were given'])
+            raise ConfigError([f'at="{text}" can kill only one node, but {len(names)} were given'])
         (target,) = names
         if target != LEADER or not self._traits.has_leader:  # the leader is resolved when it fires
             [target] = self._resolve_targets([target])
@@ -243,9 +255,9 @@ class ManagedCluster:
             async with self._fault_lock:
                 if heal_count == self._heal_count:  # otherwise a heal has cancelled this trigger
                     occasion = f"after executing {text}, before your application got the response"
-                    await self._inject([node], self._system.kill, "was killed", occasion)
+                    await self._inject_fault([node], self._system.kill, "was killed", occasion)
 
-        self._proxy.arm(KillTrigger(text.encode().upper(), target, kill))
+        self._proxy.set_kill_trigger(KillTrigger(text.encode().upper(), target, kill))
         return []
 
     def _partition_clients(self) -> list[str]:
@@ -290,7 +302,7 @@ class ManagedCluster:
         lines = []
         for node, label in self._node_labels(paused).items():
             await system.resume(node)
-            lines.append(self._record_change(node, label, "was resumed"))
+            lines.append(self._record_node_event(node, label, "was resumed"))
         return lines
 
     async def _restart_nodes(self, names: Sequence[str]) -> list[str]:
@@ -300,18 +312,21 @@ class ManagedCluster:
             raise ConfigError(["all nodes are already running"])
         if running := [node for node in nodes if self._system.is_running(node)]:
             raise ConfigError([f"{node} is already running" for node in running])
-        lines, failures = await self._try_to_start(nodes)
+        lines, failures = await self._try_to_start_nodes(nodes)
         if failures:
             raise NodeFailed("", "\n".join(failures))
         return lines
 
-    async def _try_to_start(self, nodes: Sequence[NodeId]) -> tuple[list[str], list[str]]:
-        """Start nodes concurrently; return a line for each that started, and for each failure."""
+    async def _try_to_start_nodes(self, nodes: Sequence[NodeId]) -> tuple[list[str], list[str]]:
+        """Start nodes concurrently; return (success messages, failure messages).
+
+        Each node contributes one message to one of the two lists.
+        """
 
         async def start(node: NodeId) -> str:
             await self._system.start_node(node)
             self._proxy.update_listeners()
-            return self._record_change(node, self._node_labels([node])[node], "was restarted")
+            return self._record_node_event(node, self._node_labels([node])[node], "was restarted")
 
         results = await asyncio.gather(*map(start, nodes), return_exceptions=True)
         lines, failures = [], []
@@ -324,7 +339,7 @@ class ManagedCluster:
 
     async def _heal(self) -> list[str]:
         """Undo all faults; return when all nodes serve and agree on the leader."""
-        unfired = self._proxy.disarm()
+        unfired = self._proxy.remove_kill_trigger()
         self._heal_count += 1
         self._proxy.heal()
         self._timeline.set_clients_partitioned(False)
@@ -336,7 +351,7 @@ class ManagedCluster:
                 lines.append("the network partition was healed")
             lines += await self._resume_nodes(self._nodes)
             while down := self._down_nodes():
-                started, failures = await self._try_to_start(down)
+                started, failures = await self._try_to_start_nodes(down)
                 lines += started
                 self._waiting_for = "\n".join(failures)
                 if failures and not self._traits.retries_node_start:
@@ -351,7 +366,10 @@ class ManagedCluster:
 
     @asynccontextmanager
     async def _healing_deadline(self) -> AsyncIterator[None]:
-        """Raise NodeFailed, with the latest reason, if the block takes too long."""
+        """Limit the enclosed block to the time that the cluster is allowed for recovery.
+
+        On timeout, raise NodeFailed with the last known reason why the cluster was not ready.
+        """
         timeout_s = self._traits.heal_timeout_s
         self._waiting_for = "a node did not respond"
         try:
@@ -365,12 +383,13 @@ class ManagedCluster:
         while reason := await self._deployment.not_ready_reason():
             self._waiting_for = reason
             await asyncio.sleep(HEAL_POLL_INTERVAL_S)
-        await self._refresh()
+        await self._refresh_node_states()
 
     async def _wait_for_failover(self) -> None:
-        """Wait for a failover, if one is possible, so that the next leader is not down to timing.
+        """Wait until a new leader has replaced the failed one, if an election is possible.
 
-        A leader that comes back too early leads again, and the application notices little.
+        Without this wait, timing would decide who leads after healing. An old leader that comes
+        back too early leads again, and the application notices little of the fault.
         """
         failed, self._failed_leader = self._failed_leader, ""
         if not failed or not self._traits.heals_after_failover:
@@ -384,13 +403,13 @@ class ManagedCluster:
         self._waiting_for = f"no node has taken over from {failed}"
         while self._timeline.leader in ("", failed):
             await asyncio.sleep(HEAL_POLL_INTERVAL_S)
-            await self._refresh()
+            await self._refresh_node_states()
 
     async def _reset(self, script: str) -> str:
         """Heal all faults and erase the data for the next test; return the database's name."""
         if script and not self._traits.accepts_script:
             raise ConfigError([f"load: {self._traits.title} does not support loading a script"])
-        self._proxy.disarm()
+        self._proxy.remove_kill_trigger()
         await self._heal()
         database = await self._deployment.erase_data(self._proxy.default_node, script)
         async with self._healing_deadline():

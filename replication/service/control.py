@@ -24,7 +24,10 @@ class DaemonGone(NodeFailed):
 
 @contextlib.contextmanager
 def _socket_path(folder: Path) -> Iterator[str]:
-    """Yield a short path to the folder's socket: the full path may be too long for AF_UNIX."""
+    """Yield a short path to the daemon's socket in ``folder``.
+
+    The real path may exceed the length limit of Unix socket addresses.
+    """
     descriptor = os.open(folder, os.O_PATH | os.O_DIRECTORY)
     try:
         yield f"/proc/self/fd/{descriptor}/{SOCKET_FILE}"
@@ -33,7 +36,10 @@ def _socket_path(folder: Path) -> Iterator[str]:
 
 
 def create_control_socket(folder: Path) -> socket.socket:
-    """Return the listening control socket for the daemon of ``folder``, open to its owner only."""
+    """Create the daemon's listening control socket in ``folder``, and return it.
+
+    Only the current user may connect to it.
+    """
     new = folder / f"{SOCKET_FILE}.new"
     new.unlink(missing_ok=True)
     sock = socket.socket(socket.AF_UNIX)
@@ -41,11 +47,11 @@ def create_control_socket(folder: Path) -> socket.socket:
         sock.bind(f"{path}.new")
     new.chmod(0o600)
     sock.listen()
-    new.rename(folder / SOCKET_FILE)  # only once it is listening: see ``is_abandoned``
+    new.rename(folder / SOCKET_FILE)  # only once it is listening: see ``has_stale_control_socket``
     return sock
 
 
-def is_abandoned(folder: Path) -> bool:
+def has_stale_control_socket(folder: Path) -> bool:
     """Return whether the daemon of ``folder`` exited without removing its socket."""
     with socket.socket(socket.AF_UNIX) as connection:
         try:
@@ -79,7 +85,10 @@ def send_request(folder: Path, request: Request, result_type: type[_T]) -> _T:
 
 
 def decode_reply(line: bytes) -> Any:
-    """Return the result in a daemon's reply, or raise its error."""
+    """Decode a daemon's reply and return its result.
+
+    Raises ConfigError if the request was invalid, and NodeFailed if it failed.
+    """
     reply = msgspec.json.decode(line, type=Reply)
     if reply.problems:
         raise ConfigError(reply.problems)

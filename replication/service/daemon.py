@@ -34,7 +34,10 @@ OPEN_FILES_MAX = 1 << 16  # two per client; bounded because MariaDB sizes a tabl
 
 
 def create_deployment(config: DaemonConfig) -> Deployment:
-    """Return the deployment for ``config`` without starting it. Needs a running event loop."""
+    """Create the object that manages the nodes of ``config``, without starting them.
+
+    It needs a running event loop.
+    """
     if load_backend(config.backend).engine is None:
         return ProtocolDeployment(config)
     from replication.service.database_deployment import DatabaseDeployment  # slow to import
@@ -139,7 +142,7 @@ def main() -> int:
 
 
 def _remove_runtime_files(config: DaemonConfig) -> None:
-    """Remove the socket and the state file, and the whole folder of a temporary cluster."""
+    """Remove the control socket and the state file, or the whole folder if it is temporary."""
     folder = Path(config.folder)
     for name in (SOCKET_FILE, STATE_FILE):
         (folder / name).unlink(missing_ok=True)

@@ -1,4 +1,4 @@
-"""A real database in the cluster daemon."""
+"""Lets the cluster daemon run the nodes of a real database."""
 
 import asyncio
 from collections.abc import Mapping
@@ -8,8 +8,8 @@ from random import Random
 from replication.backends.registry import backend_path, load_backend
 from replication.client.session import Attempt
 from replication.engines.engine import Engine
-from replication.engines.kv_adapter import Work
-from replication.engines.system import Databases
+from replication.engines.kv_adapter import KvAdapter
+from replication.engines.system import DatabaseCluster
 from replication.errors import OperationError, Unreachable
 from replication.plan.model import BackendChoice
 from replication.plan.problems import Problems
@@ -17,29 +17,29 @@ from replication.plan.settings import read_settings
 from replication.protocol import NodeId, StorageResponse
 from replication.service.deployment import DeploymentTraits, role_from_status
 from replication.service.messages import DaemonConfig, ProcessInfo
-from replication.system import not_serving
+from replication.system import not_serving_reason
 from replication.v1 import control_pb2, event_pb2
 
 HEAL_TIMEOUT_S = 90.0
 
 
 class _ResultSink:
-    """Receives the result of one attempt."""
+    """Captures the result of one client request in a future that can be awaited."""
 
     def __init__(self) -> None:
         loop = asyncio.get_running_loop()
         self.result: asyncio.Future[StorageResponse | OperationError] = loop.create_future()
 
-    def answered(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
+    def on_result(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
         self.result.set_result(result)
 
 
 class DatabaseDeployment:
-    """The servers of a real database."""
+    """The ``Deployment`` through which the daemon manages the servers of a real database."""
 
     def __init__(self, config: DaemonConfig) -> None:
         backend = load_backend(config.backend)
-        assert backend.engine is not None, "it is a real database"
+        assert backend.engine is not None, "the backend is a real database"
         engine: type[Engine] = backend.engine
         problems = Problems(config.backend)
         settings = read_settings(backend, config.settings, (), len(config.nodes), problems)
@@ -53,44 +53,55 @@ class DatabaseDeployment:
             heal_timeout_s=HEAL_TIMEOUT_S,
             heals_after_failover=True,
             retries_node_start=True,
-            accepts_script=engine.loads,
-            expiry_note=engine.lapses,
+            accepts_script=engine.supports_load_script,
+            expiry_note=engine.expiry_note,
         )
-        self.system = Databases(
+        self.system = DatabaseCluster(
             config.nodes, choice, Path(config.folder), Random(0), config.address_block, synced=False
         )
         self._nodes = config.nodes
-        self._adapter: Work  # set by ``start``
+        self._adapter: KvAdapter  # set by ``start``
 
     async def start(self) -> None:
-        """See ``Deployment``."""
+        """Start the database servers; return when they serve requests, or raise NodeFailed."""
         await self.system.start()
-        self._adapter = Work(self.system.engine, "", self.system.is_up, contexts=False, shared=True)
+        self._adapter = KvAdapter(
+            self.system.engine, "", self.system.is_up, contexts=False, shared=True
+        )
         await self.not_ready_reason()  # records the leader before clients connect
 
     def node_address(self, node: NodeId, proxy_port: int) -> tuple[str, int]:
-        """Return the node's bind address; it listens on the same ports as the proxy."""
+        """Return the host and port to which the client proxy forwards a node's connections.
+
+        The node listens on the same port number as the proxy.
+        """
         return self.system.engine.hosts[node].binds, proxy_port
 
     def is_response(self, data: bytes) -> bool:
-        """See ``Deployment``."""
+        """Return whether bytes from a node are a response, not just protocol overhead."""
         return self.system.engine.is_answer(data)
 
     async def statuses(self, timeout_s: float) -> dict[NodeId, control_pb2.StatusResponse]:
-        """See ``Deployment``. Some drivers are slow, so each gets at least a second."""
+        """Return the status of each node that responds in time.
+
+        The timeout is at least one second, because some drivers are slow.
+        """
         statuses = await self.system.statuses(self._nodes, max(timeout_s, 1.0))
         return {
             node: control_pb2.StatusResponse(status=status) for node, status in statuses.items()
         }
 
     async def roles(self) -> Mapping[NodeId, event_pb2.RoleChanged]:
-        """Return the roles that the system polls in the background."""
+        """Return the role that each node reported at the latest background poll."""
         return self.system.roles
 
     async def not_ready_reason(self) -> str:
-        """See ``Deployment``."""
+        """Return why the cluster is not fully serving requests, or "" if it is.
+
+        When the cluster is serving, the recorded roles are updated too.
+        """
         statuses = await self.system.statuses(self._nodes)
-        reason = not_serving(self._nodes, statuses)
+        reason = not_serving_reason(self._nodes, statuses)
         if not reason:
             self.system.roles.update(
                 {node: role_from_status(status) for node, status in statuses.items()}
@@ -98,11 +109,14 @@ class DatabaseDeployment:
         return reason
 
     def processes(self) -> dict[NodeId, ProcessInfo]:
-        """Return none: the PIDs may belong to namespaces that users cannot see."""
+        """Return an empty mapping, because users may not be able to see the nodes' PIDs.
+
+        The database's processes may run in their own PID namespaces.
+        """
         return {}
 
     async def sync_processes(self) -> None:
-        """Do nothing: no PIDs are published."""
+        """Do nothing: users are not shown the PIDs of a database, so none need updating."""
 
     async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
         """Read or write a key on one node, as an application would."""
@@ -112,6 +126,6 @@ class DatabaseDeployment:
         return await sink.result
 
     async def erase_data(self, leader: NodeId, script: str) -> str:
-        """See ``Deployment``."""
+        """Erase all data and run ``script``; return the new database's name, or ""."""
         engine = self.system.engine
-        return await engine.renew(engine.hosts[leader], script)
+        return await engine.reset_database(engine.hosts[leader], script)

@@ -1,4 +1,7 @@
-"""The operations that the cluster daemon needs in addition to those of a ``System``."""
+"""The interface through which the cluster daemon manages any kind of cluster.
+
+It adds what the daemon needs beyond ``replication.system.System``.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -22,18 +25,19 @@ class DeploymentTraits:
     heal_timeout_s: float
     heals_after_failover: bool  # healing first waits until a failed leader has been replaced
     retries_node_start: bool  # a node may fail to start only because its leader is down
+    follower_index: int = -1  # which of the running followers the target "follower" selects
     accepts_script: bool = False  # ``erase_data`` can load initial data
     expiry_note: str = ""  # one sentence on what expires when a client is unreachable
 
 
 class Deployment(Protocol):
-    """The nodes of a long-running cluster."""
+    """The daemon's interface to the nodes of a built-in protocol or of a real database."""
 
     traits: DeploymentTraits
 
     @property
     def system(self) -> System:
-        """The nodes, for fault injection."""
+        """The ``System`` through which faults are injected into the nodes."""
 
     async def start(self) -> None:
         """Start the nodes; return when they serve, or raise NodeFailed."""
@@ -51,13 +55,22 @@ class Deployment(Protocol):
         """Return the role that each node last reported."""
 
     async def not_ready_reason(self) -> str:
-        """Return why the cluster is not fully serving, or "" once it is and ``roles`` shows it."""
+        """Return why the cluster is not fully serving requests, or "" if it is.
+
+        Once "" has been returned, ``roles`` reflects the serving cluster.
+        """
 
     def processes(self) -> dict[NodeId, ProcessInfo]:
-        """Return the nodes' processes, if users can see and signal them."""
+        """Return each node's address, PID and pause state.
+
+        The result is empty if users cannot see or signal the nodes' processes.
+        """
 
     async def sync_processes(self) -> None:
-        """Adopt the effects of signals that users sent to nodes, and publish the current PIDs."""
+        """Detect nodes that a user has killed, paused or resumed by sending a signal.
+
+        The recorded node states and the PIDs in the state file are updated to match.
+        """
 
     async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
         """Run one key-value operation on a node that has no gRPC API of its own."""

@@ -1,4 +1,7 @@
-"""Clusters that outlive the command that started them: ``up``, ``down``, ``status``, ``fault``."""
+"""Starts, queries and stops clusters that keep running in the background.
+
+This module implements the commands ``up``, ``down``, ``status`` and ``fault``.
+"""
 
 import asyncio
 import contextlib
@@ -15,11 +18,11 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from replication.backends.registry import load_backend
 from replication.client.grpc_client import UnaryClient
 from replication.client.session import Attempt
-from replication.cluster.launcher import ClusterSpec, refuse_other_systems
+from replication.cluster.launcher import ClusterSpec, require_linux
 from replication.cluster.process import LOG_FILE as NODE_LOG_FILE
 from replication.errors import ConfigError, OperationError, Unreachable
 from replication.host.config import CONFIG_FILE
-from replication.node.messages import numbered, result_of
+from replication.node.messages import unpack_result, wrap_request
 from replication.protocol import MILLISECOND_NS, NodeId, StorageResponse
 from replication.service.control import SOCKET_FILE, DaemonGone, send_request
 from replication.service.messages import LEADER, Action, ProcessInfo, Request
@@ -45,7 +48,7 @@ POLL_INTERVAL_S = 0.01
 _T = TypeVar("_T")
 
 
-def start_protocol(name: str, spec: ClusterSpec) -> ClusterState:
+def start_protocol_cluster(name: str, spec: ClusterSpec) -> ClusterState:
     """Start a cluster of a built-in protocol in ``spec.folder``; return once it serves.
 
     Nodes keep the data of an earlier cluster of the same name and kind. Raises ConfigError if that
@@ -53,7 +56,7 @@ def start_protocol(name: str, spec: ClusterSpec) -> ClusterState:
     """
     from replication.service.launcher import start_daemon  # slow to import, and ``kv`` needs none
 
-    refuse_other_systems()
+    require_linux()
     folder = spec.folder.resolve()
     _remove_stale_state(name, folder)
     folder.mkdir(parents=True, exist_ok=True)
@@ -61,7 +64,7 @@ def start_protocol(name: str, spec: ClusterSpec) -> ClusterState:
     daemon = start_daemon(spec.backend.name, spec.nodes, folder, {})
     processes = send_request(folder, Request("processes"), dict[NodeId, ProcessInfo])
     state = replace(
-        _new_state(name, spec.backend.name, daemon),
+        _new_cluster_state(name, spec.backend.name, daemon),
         endpoints={node: process.address for node, process in processes.items()},
         secret=json.loads((folder / spec.nodes[0] / CONFIG_FILE).read_text())["secret"],
         pids={node: process.pid for node, process in processes.items() if process.pid},
@@ -70,7 +73,7 @@ def start_protocol(name: str, spec: ClusterSpec) -> ClusterState:
     return state
 
 
-def start_database(
+def start_database_cluster(
     name: str, backend: str, nodes: int, settings: Mapping[str, Any], folder: Path
 ) -> ClusterState:
     """Start an empty cluster of a real database in ``folder``; return once it serves."""
@@ -90,7 +93,9 @@ def start_database(
     endpoints = {
         node: f"{host}:{daemon.ports[0]}" for node, host in daemon.hosts.items() if node != LEADER
     }
-    state = replace(_new_state(name, backend, daemon), endpoints=endpoints, url=daemon.url())
+    state = replace(
+        _new_cluster_state(name, backend, daemon), endpoints=endpoints, url=daemon.url()
+    )
     state.write()
     return state
 
@@ -106,7 +111,7 @@ def _remove_stale_state(name: str, folder: Path) -> None:
     (folder / STATE_FILE).unlink(missing_ok=True)
 
 
-def _new_state(name: str, backend: str, daemon: "DaemonHandle") -> ClusterState:
+def _new_cluster_state(name: str, backend: str, daemon: "DaemonHandle") -> ClusterState:
     """Return the state of a cluster that has just started, without its addresses."""
     pid = daemon.pid
     started = process_start_ticks(pid)
@@ -127,9 +132,9 @@ def _new_state(name: str, backend: str, daemon: "DaemonHandle") -> ClusterState:
 
 
 def stop_cluster(state: ClusterState) -> bool:
-    """Stop a cluster and wait for its exit; return False if it was already gone (a stale file).
+    """Stop a cluster's daemon and wait for it to exit; return whether it was running.
 
-    It uses signals only, so it also stops the clusters of earlier releases.
+    Only signals are used, so this also stops clusters started by earlier releases.
     """
     was_alive = state.is_alive
     if was_alive:
@@ -178,19 +183,25 @@ def _request(state: ClusterState, request: Request, result_type: type[_T]) -> _T
 
 
 def run_fault_action(state: ClusterState, action: Action, nodes: Sequence[str] = ()) -> list[str]:
-    """Inject a fault into nodes, or heal it; return one line per change."""
+    """Ask the cluster's daemon to inject or heal a fault, such as "kill" or "heal".
+
+    Returns one line of text for each change that the daemon made.
+    """
     return _request(state, Request(action, list(nodes)), list[str])
 
 
 def query_processes(state: ClusterState) -> dict[NodeId, ProcessInfo]:
-    """Return the process of each node of a built-in protocol."""
+    """Return the address, PID and pause state of each node of a built-in protocol."""
     return _request(state, Request("processes"), dict[NodeId, ProcessInfo])
 
 
 def query_statuses(
     state: ClusterState, timeout_s: float = 1.0
 ) -> dict[NodeId, control_pb2.StatusResponse]:
-    """Return the status of each node that responds in time; none if the daemon has just exited."""
+    """Return the status of each node that responds within ``timeout_s``.
+
+    The result is empty if the daemon has just exited.
+    """
     try:
         encoded = _request(state, Request("status", timeout_s=timeout_s), dict[NodeId, bytes])
     except DaemonGone:
@@ -211,12 +222,12 @@ class _DatabaseClient(UnaryClient):
         self._state = state
 
     async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
-        """See ``UnaryClient``."""
-        operation = numbered(1, attempt.request)
+        """Send one key-value operation through the daemon; return its response or error."""
+        operation = wrap_request(1, attempt.request)
         operation.timeout_ms = max(1, attempt.node_timeout_ns // MILLISECOND_NS)
         request = Request("operate", [attempt.node], operation=operation.SerializeToString())
         reply = await asyncio.to_thread(_request, self._state, request, bytes)
         result = storage_pb2.PipelineResult.FromString(reply)
         if result.failure.reason == Unreachable.__name__:  # set by the daemon, never by a node
             return Unreachable(attempt.node)
-        return result_of(result)
+        return unpack_result(result)

@@ -16,13 +16,17 @@ from typing import Any
 import msgspec
 
 from replication.backends.registry import backend_path, load_backend
-from replication.cluster.cpu_contention import descendants
-from replication.cluster.launcher import ClusterSpec, refuse_other_systems
+from replication.cluster.cpu_contention import process_tree
+from replication.cluster.launcher import ClusterSpec, require_linux
 from replication.cluster.process import child_environment
 from replication.engines.engine import Engine
-from replication.engines.install.preflight import missing
-from replication.engines.sandbox.addresses import DOOR, TOLD, take
-from replication.engines.sandbox.namespaces import apart, namespaces
+from replication.engines.install.preflight import missing_prerequisites
+from replication.engines.sandbox.addresses import (
+    ADVERTISED_OCTET,
+    CLIENT_PROXY_OCTET,
+    reserve_address_block,
+)
+from replication.engines.sandbox.namespaces import isolation_prefix, supports_namespaces
 from replication.engines.sandbox.relay import bind_socket
 from replication.errors import ConfigError
 from replication.plan.model import BackendChoice
@@ -30,7 +34,11 @@ from replication.plan.problems import Problems
 from replication.plan.schema import PROCESSES_MAX
 from replication.plan.settings import read_settings
 from replication.protocol import Backend
-from replication.service.control import create_control_socket, decode_reply, is_abandoned
+from replication.service.control import (
+    create_control_socket,
+    decode_reply,
+    has_stale_control_socket,
+)
 from replication.service.messages import LEADER, DaemonConfig, ListenerConfig
 from replication.service.state import LOG_FILE, read_spec, write_spec
 from replication.system import NodeFailed
@@ -54,10 +62,13 @@ class DaemonHandle:
 
     @property
     def pid(self) -> int:
-        """The daemon's process id; after it has exited, that of the spawned process."""
-        if self.engine is None or not namespaces():
+        """The daemon's process id.
+
+        If the daemon ran under ``unshare`` and has exited, this is the id of ``unshare``.
+        """
+        if self.engine is None or not supports_namespaces():
             return self.spawned_pid
-        return [*descendants(self.spawned_pid)][:2][-1]
+        return [*process_tree(self.spawned_pid)][:2][-1]
 
     def url(self, node: str = LEADER, database: str = "") -> str:
         """Return the connection URL or gRPC target of a node, by default the current leader."""
@@ -66,12 +77,15 @@ class DaemonHandle:
 
 
 def node_names(count: int) -> list[str]:
-    """Return n1, n2 and so on."""
+    """Return ``count`` node names: n1, n2 and so on."""
     return [f"n{number}" for number in range(1, count + 1)]
 
 
 def load_startable_backend(name: str, nodes: int) -> Backend:
-    """Return a backend that the daemon can run here; raise ConfigError with all problems."""
+    """Load the backend ``name``, and check that this machine can run ``nodes`` nodes of it.
+
+    Raises ConfigError with the problems if it cannot.
+    """
     backend = load_backend(name)
     engine: type[Engine] | None = backend.engine
     if backend.system is not None or (engine is not None and engine.site is not None):
@@ -82,8 +96,8 @@ def load_startable_backend(name: str, nodes: int) -> Backend:
     if not 1 <= nodes <= nodes_max:
         raise ConfigError([f"nodes is {nodes}, expected 1 to {nodes_max}"])
     if engine is None:
-        refuse_other_systems()
-    elif problems := list(missing(backend, nodes)):
+        require_linux()
+    elif problems := list(missing_prerequisites(backend, nodes)):
         raise ConfigError(problems)
     return backend
 
@@ -135,15 +149,21 @@ def start_daemon(
         hosts: dict[str, str] = {}
         ports: list[int] = []
         if engine is not None or is_temporary:
-            client_ports = [GRPC_PORT] if engine is None else engine.doors
-            block, claim = take(sorted({*client_ports, *(engine.ports if engine else ())}))
+            client_ports = [GRPC_PORT] if engine is None else engine.client_ports
+            block, claim = reserve_address_block(
+                sorted({*client_ports, *(engine.ports if engine else ())})
+            )
             descriptors.append(stack.enter_context(claim).fileno())
             config.address_block = block
             # Without namespaces, a database's advertised addresses belong to the partition proxy.
-            octet = DOOR if engine is not None and not namespaces() else TOLD
+            octet = (
+                CLIENT_PROXY_OCTET
+                if engine is not None and not supports_namespaces()
+                else ADVERTISED_OCTET
+            )
             hosts = {node: block.address(number, octet) for number, node in enumerate(nodes, 1)}
             hosts[LEADER] = block.address(LEADER_HOST_NUMBER)
-            ports = [port + block.shift for port in client_ports]
+            ports = [port + block.port_offset for port in client_ports]
             config.listeners = [
                 ListenerConfig(stack.enter_context(bind_socket(host, port)).fileno(), port, node)
                 for node, host in hosts.items()
@@ -154,14 +174,19 @@ def start_daemon(
             config.owner_pidfd = os.pidfd_open(os.getpid())
             stack.callback(os.close, config.owner_pidfd)
             descriptors.append(config.owner_pidfd)
-        pid = _spawn_daemon(config, () if engine is None else apart(), descriptors, timeout_s)
+        pid = _spawn_daemon(
+            config, () if engine is None else isolation_prefix(), descriptors, timeout_s
+        )
     return DaemonHandle(folder, engine, hosts, ports, pid)
 
 
 def _spawn_daemon(
     config: DaemonConfig, prefix: Sequence[str], descriptors: Sequence[int], timeout_s: float
 ) -> int:
-    """Spawn the daemon, which inherits ``descriptors``; return the pid when it is ready."""
+    """Start the daemon process, wait until its cluster is ready, and return the pid.
+
+    The daemon inherits the file ``descriptors``. ``prefix`` is put before its command line.
+    """
     arguments = msgspec.json.encode(config).decode()
     command = [*prefix, sys.executable, "-m", "replication.service.daemon", arguments]
     reader, writer = os.pipe()
@@ -169,7 +194,9 @@ def _spawn_daemon(
     with (
         open(reader, "rb") as pipe,
         open(writer, "wb") as daemon_stdout,
-        open(Path(config.folder) / LOG_FILE, "a+", errors="replace", opener=_open_private) as log,
+        open(
+            Path(config.folder) / LOG_FILE, "a+", errors="replace", opener=_open_owner_only
+        ) as log,
     ):
         # Not subprocess.Popen, which expects to reap its children.
         pid = os.posix_spawnp(
@@ -198,14 +225,14 @@ def _spawn_daemon(
             raise
 
 
-def _open_private(path: str, flags: int) -> int:
-    """Open a file, and create it readable by its owner only."""
+def _open_owner_only(path: str, flags: int) -> int:
+    """Open a file and return its descriptor; a new file is accessible only to its owner."""
     return os.open(path, flags, 0o600)
 
 
 def _kill_daemon(spawned_pid: int) -> None:
     """Kill a daemon, and with it the whole cluster."""
-    for pid in [*descendants(spawned_pid)][:2]:  # the daemon may be the child of ``unshare``
+    for pid in [*process_tree(spawned_pid)][:2]:  # the daemon may be the child of ``unshare``
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
     with contextlib.suppress(ChildProcessError):
@@ -213,7 +240,7 @@ def _kill_daemon(spawned_pid: int) -> None:
 
 
 def stop_temporary(daemon: DaemonHandle) -> None:
-    """Stop a cluster that this process owns; return when it is completely removed."""
+    """Stop a temporary cluster that this process started, and delete its folder."""
     with contextlib.suppress(ProcessLookupError):
         os.kill(daemon.pid, signal.SIGTERM)
     with contextlib.suppress(ChildProcessError):
@@ -225,5 +252,5 @@ def stop_temporary(daemon: DaemonHandle) -> None:
 def remove_abandoned_folders() -> None:
     """Remove temporary folders left by daemons that exited without cleaning up."""
     for folder in Path(tempfile.gettempdir()).glob(f"{TEMPORARY_PREFIX}*"):
-        if is_abandoned(folder):
+        if has_stale_control_socket(folder):
             shutil.rmtree(folder, ignore_errors=True)

@@ -4,7 +4,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 import msgspec
 
-from replication.engines.sandbox.addresses import Street
+from replication.engines.sandbox.addresses import AddressBlock
 
 # Fault targets other than node names.
 LEADER: Final = "leader"
@@ -29,7 +29,7 @@ Action: TypeAlias = Literal[
 
 
 class ListenerConfig(msgspec.Struct):
-    """A socket of the client proxy, as a file descriptor, and its target node."""
+    """A listening socket that the daemon inherits, and the node that it forwards to."""
 
     descriptor: int
     port: int
@@ -45,7 +45,7 @@ class DaemonConfig(msgspec.Struct):
     control_socket: int  # file descriptor
     # Of a real database, as in a scenario. A built-in protocol's are in the folder's spec file.
     settings: dict[str, Any] = {}
-    address_block: Street | None = None  # None if there is no client proxy
+    address_block: AddressBlock | None = None  # None if there is no client proxy
     listeners: list[ListenerConfig] = []
     owner_pidfd: int | None = None  # of the process that a temporary cluster ends with
 
@@ -70,7 +70,7 @@ class Reply(msgspec.Struct, omit_defaults=True):
 
 
 class ProcessInfo(msgspec.Struct):
-    """The process of one node of a built-in protocol."""
+    """The address, PID and pause state of one node of a built-in protocol."""
 
     address: str  # host:port of its gRPC server
     pid: int | None  # None if the node is down

@@ -1,4 +1,4 @@
-"""A built-in protocol, such as Raft or Dynamo, in the cluster daemon."""
+"""Lets the cluster daemon run the nodes of a built-in protocol, such as Raft or Dynamo."""
 
 import asyncio
 import shutil
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from replication.backends.registry import load_backend
 from replication.client.session import Attempt
-from replication.cluster.launcher import what_is_missing
+from replication.cluster.launcher import not_ready_reason
 from replication.cluster.process import LOG_FILE, has_exited, is_stopped
 from replication.cluster.processes import ProcessSystem
 from replication.errors import ConfigError, OperationError
@@ -17,7 +17,7 @@ from replication.protocol import NodeId, StorageResponse
 from replication.service.deployment import DeploymentTraits, role_from_status
 from replication.service.messages import DaemonConfig, ProcessInfo
 from replication.service.state import read_spec, read_state
-from replication.tasks import even_if_one_fails
+from replication.tasks import gather_to_completion
 from replication.v1 import control_pb2, event_pb2
 
 ROLE_TIMEOUT_S = 0.5  # of the status calls that track the leader
@@ -26,7 +26,10 @@ HTTP2_RESPONSE_FRAMES = (0, 1)  # DATA and HEADERS
 
 
 class ProtocolDeployment:
-    """The node processes of a built-in protocol, as the folder's spec file describes them."""
+    """The ``Deployment`` through which the daemon manages a built-in protocol's nodes.
+
+    The nodes are configured by the spec file in the cluster's folder.
+    """
 
     def __init__(self, config: DaemonConfig) -> None:
         spec = self._spec = read_spec(Path(config.folder))
@@ -41,6 +44,7 @@ class ProtocolDeployment:
             poll_interval_s=0.05 if is_for_tests else 1.0,
             heal_timeout_s=spec.serving_timeout_s * (2 if is_for_tests else 1),
             heals_after_failover=is_for_tests and promises.has_leader and not is_manual,
+            follower_index=0,
             retries_node_start=False,
         )
         self.system = ProcessSystem(spec, long_running=True)
@@ -48,9 +52,9 @@ class ProtocolDeployment:
         self._is_unused = True  # until the first ``erase_data``, which follows the start
 
     async def start(self) -> None:
-        """See ``Deployment``. Nodes whose data is corrupt stay down."""
+        """Start the nodes and wait until they serve. Nodes with corrupt data stay down."""
         await self.system.start()
-        self.system.failures += self.system.cluster.lost.values()
+        self.system.failures += self.system.cluster.corrupt_nodes.values()
 
     def node_address(self, node: NodeId, proxy_port: int) -> tuple[str, int]:
         """Return the address of the node's gRPC server."""
@@ -84,7 +88,7 @@ class ProtocolDeployment:
         return {node: statuses[node] for node in running if node in statuses}
 
     async def roles(self) -> Mapping[NodeId, event_pb2.RoleChanged]:
-        """Query the roles. A paused node keeps its last one."""
+        """Query each node's current role. A paused node keeps the role it last reported."""
         await self.statuses(ROLE_TIMEOUT_S)
         for node, process in self.processes().items():
             if process.pid is None:
@@ -92,8 +96,11 @@ class ProtocolDeployment:
         return self._roles
 
     async def not_ready_reason(self) -> str:
-        """See ``Deployment``. The nodes must also be connected to one another."""
-        return what_is_missing(self._spec.nodes, await self.statuses(ROLE_TIMEOUT_S))
+        """Return why the cluster is not fully serving requests, or "" if it is.
+
+        All nodes must also be connected to one another.
+        """
+        return not_ready_reason(self._spec.nodes, await self.statuses(ROLE_TIMEOUT_S))
 
     def processes(self) -> dict[NodeId, ProcessInfo]:
         """Return the nodes' processes as /proc shows them now."""
@@ -105,7 +112,11 @@ class ProtocolDeployment:
         }
 
     async def sync_processes(self) -> None:
-        """See ``Deployment``: ``replication up`` prints the PIDs, so users may signal them."""
+        """Detect nodes that a user has killed, paused or resumed by sending a signal.
+
+        Users can do so because ``replication up`` prints the PIDs. The recorded node states and the
+        PIDs in the state file are updated to match.
+        """
         system, processes = self.system, self.processes()
         for node, process in processes.items():
             if process.pid is None:
@@ -121,8 +132,10 @@ class ProtocolDeployment:
             replace(state, pids=pids).write()
 
     async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
-        """Raise ConfigError: clients call these nodes directly."""
-        raise ConfigError([f"{self.traits.title} takes operations through its gRPC API only"])
+        """Always raise ConfigError: clients send operations to these nodes directly by gRPC."""
+        raise ConfigError(
+            [f"{self.traits.title} accepts reads and writes only through its gRPC API"]
+        )
 
     async def erase_data(self, leader: NodeId, script: str) -> str:
         """Restart all nodes with empty stores, at the same addresses."""
@@ -130,11 +143,11 @@ class ProtocolDeployment:
             self._is_unused = False
             return ""
         nodes = self._spec.nodes
-        await even_if_one_fails(map(self.system.kill, nodes))
+        await gather_to_completion(map(self.system.kill, nodes))
         for node in nodes:  # not ``wipe``: a hosted core may have files besides its store
             for path in (self._spec.folder / node).iterdir():
                 if path.name not in (CONFIG_FILE, LOG_FILE):
                     shutil.rmtree(path) if path.is_dir() else path.unlink()
         self._roles.clear()
-        await even_if_one_fails(map(self.system.start_node, nodes))
+        await gather_to_completion(map(self.system.start_node, nodes))
         return ""

@@ -51,13 +51,16 @@ class ClusterState:
 
     @property
     def is_alive(self) -> bool:
-        """Whether the daemon is running, and not another process that reuses its PID."""
+        """Whether the cluster's daemon is still running.
+
+        The start time is compared too, so another process that reuses the PID does not count.
+        """
         pid = self.supervisor_pid
         return not has_exited(pid) and process_start_ticks(pid) == self.supervisor_started
 
     @property
     def is_database(self) -> bool:
-        """Whether it is a real database, and not a built-in protocol."""
+        """Whether the cluster runs a real database rather than a built-in protocol."""
         return bool(self.url)
 
     def write(self) -> None:
@@ -71,7 +74,9 @@ class ClusterState:
 
 
 def read_state(folder: Path) -> ClusterState | None:
-    """Return the cluster in ``folder``, alive or stale; None when there is no state file.
+    """Read the state file of the cluster in ``folder``; return None if there is no file.
+
+    The cluster may have exited since the file was written: see ``ClusterState.is_alive``.
 
     Raises ConfigError if the file is not a valid state file.
     """
@@ -115,7 +120,10 @@ def read_spec(folder: Path) -> ClusterSpec:
 
 
 def write_spec(name: str, spec: ClusterSpec) -> None:
-    """Write the spec to its folder; raise ConfigError if that holds another kind of cluster."""
+    """Save a cluster's configuration as spec.json in the cluster's folder.
+
+    Raises ConfigError if the folder holds data of another backend or of other nodes.
+    """
     record: dict[str, Any] = {
         "format": SPEC_FORMAT,
         "name": name,

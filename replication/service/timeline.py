@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from replication.protocol import SECOND_NS
-from replication.wording.phrases import plural
+from replication.wording.phrases import pluralize
 
 CLOSE_GRACE_NS = SECOND_NS // 10  # time for a client to notice a closed connection
 
@@ -56,7 +56,7 @@ class _ClientPartition:
 
 @dataclass(slots=True)
 class Timeline:
-    """Records the events since the last ``clear``."""
+    """Records faults, leader changes and application activity during one test."""
 
     now_ns: Callable[[], int]
     expiry_note: str = ""  # a sentence on what the database expires when a client is silent
@@ -86,11 +86,14 @@ class Timeline:
     # The cluster.
 
     def add_event(self, description: str) -> None:
-        """Record an action on the cluster."""
+        """Add an event, such as "n1 was killed", to the timeline at the current time."""
         self._events.append((self.now_ns(), description))
 
     def record_fault(self, node: str, change: str, occasion: str = "") -> None:
-        """Record the start of a fault on ``node``, if it is the leader."""
+        """Record the start of a failover if the fault affects the leader; otherwise do nothing.
+
+        ``change`` describes the fault, and ``occasion`` the request that triggered it, if any.
+        """
         if node == self.leader:
             self._failovers.append(_Failover(node, change, occasion, self.now_ns()))
 
@@ -195,7 +198,7 @@ class Timeline:
                     f" Your application reached it at {when}: {outage_s:.1f} s without a leader."
                 )
         if failover.closed_connections:
-            connections = plural(failover.closed_connections, "connection")
+            connections = pluralize(failover.closed_connections, "connection")
             text += f" The fault closed {connections} to {node}."
         return text
 

@@ -1,4 +1,4 @@
-"""Deterministic simulation: the same cores and plans in virtual time, from one seed.
+"""Deterministic simulation: runs the real protocol code in virtual time, from one seed.
 
 ``replication.runner`` executes a plan here as it does on real processes, and produces the same kind
 of history; only ``simulated`` distinguishes them. There is no real clock and no thread: one queue
@@ -7,8 +7,8 @@ streams of the seed. Equal arguments give equal histories, byte for byte, in eve
 
     execute     ``simulate``: one side of a plan
     cluster     a ``replication.system.System`` backed by a ``World``
-    world       ``node`` (turns, timer) with ``effects`` (order, group commit), ``disk``,
-    ``network`` loop        the queue of actions, and an asyncio event loop on top of it
+    world       ``node`` (turns, timer), ``effects`` (order, group commit), ``disk``, ``network``
+    loop        the queue of actions, and an asyncio event loop on top of it
     probes      samples message latency
     invariants  checks a family's invariants at every step
     recording   records which message caused which step, on request
@@ -23,3 +23,7 @@ resumes with all inputs that queued up and with its timers overdue.
 Unlike with real processes, processing has a constant cost, clients cost nothing, and the machine
 has no other load. So latencies have the right magnitude but no long tail of their own.
 """
+
+from replication.compat import old_names
+
+__getattr__ = old_names(__name__)

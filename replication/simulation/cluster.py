@@ -1,73 +1,79 @@
-"""A cluster in virtual time as a ``replication.system.System``."""
+"""Implements the ``replication.system.System`` interface for a simulated cluster."""
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TypeVar
 
-from replication.client.session import Attempt, Sink
+from replication.client.session import Attempt, AttemptSink
 from replication.errors import Indefinite, OperationError
 from replication.history import NodeEvent
 from replication.node.clock import ClockFault
 from replication.node.events import event_record
 from replication.plan.model import LinkRule
 from replication.protocol import MILLISECOND_NS, NodeId
-from replication.simulation.invariants import Call, CoreFailed, Result
-from replication.simulation.loop import VirtualClock, answer_to
+from replication.simulation.invariants import ClientCall, CoreFailed, Result
+from replication.simulation.loop import VirtualClock, result_setter
 from replication.simulation.node import WALL_START_NS
-from replication.simulation.probes import Probes
+from replication.simulation.probes import LatencyProbes
 from replication.simulation.world import World
 from replication.system import (
-    Account,
     DiskCounts,
     DiskState,
     Evidence,
     Link,
     NoAnswer,
     NodeFailed,
-    not_serving,
+    SystemObservations,
+    not_serving_reason,
 )
 from replication.v1 import control_pb2
 
-SETTLED_IN_NS = 10 * MILLISECOND_NS  # settling time after the last connection is made
+CONNECT_SETTLE_NS = 10 * MILLISECOND_NS  # settling time after the last connection is made
 
 T = TypeVar("T")
 
 
 class VirtualCluster:
-    """Controls a ``World`` as ``replication.cluster.processes`` controls real processes.
+    """A simulated cluster, with the same interface as a cluster of real processes.
 
-    A core that raises, or violates an invariant of its family, counts as an unexpected node exit
-    and ends the whole simulation.
+    It controls a ``World``, which holds the simulation state. If a node's protocol code raises or
+    violates an invariant, that counts as an unexpected node exit and ends the whole simulation.
     """
 
     simulated = True
 
-    def __init__(self, world: World, probes: Probes | None = None) -> None:
+    def __init__(self, world: World, probes: LatencyProbes | None = None) -> None:
         self.world = world
         self._probes = probes
         self.clock = VirtualClock(world.timeline, WALL_START_NS)
         self.failures: list[NodeFailed] = []
         self.failed = asyncio.Event()
-        self.broken: CoreFailed | None = None
-        self.broken_ns = 0
+        self.core_failure: CoreFailed | None = None
+        self.core_failure_ns = 0
 
     def fail(self, error: Exception) -> None:
-        """Handle an error from a step of the world: the first failure of a core ends the run."""
+        """Record that a node's protocol code failed, and end the simulation.
+
+        Any ``error`` other than CoreFailed is re-raised.
+        """
         if not isinstance(error, CoreFailed):
             raise error
-        self.broken, self.broken_ns = error, self.world.now_ns
-        after_s = self.broken_ns / 1e9
-        message = f"{error.node} failed after {after_s:.6f} s: {error.words}{error.where}"
+        self.core_failure, self.core_failure_ns = error, self.world.now_ns
+        after_s = self.core_failure_ns / 1e9
+        message = f"{error.node} failed after {after_s:.6f} s: {error.description}{error.where}"
         self.failures.append(NodeFailed(error.node, message))
         self.failed.set()
         self.world.end()
 
-    async def _do(self, action: Callable[[], T]) -> T:
-        """Run ``action`` as its own timeline step, so that its errors reach ``fail``."""
+    async def _run_as_step(self, action: Callable[[], T]) -> T:
+        """Run ``action`` as a separate step of the simulation, and return its result.
+
+        An exception in ``action`` is passed to ``fail`` rather than to the caller.
+        """
         done: asyncio.Future[T] = asyncio.get_running_loop().create_future()
-        answer = answer_to(done)
-        self.world.timeline.after(0, lambda _: answer(action()))
+        answer = result_setter(done)
+        self.world.timeline.schedule_after(0, lambda _: answer(action()))
         return await done
 
     # Cluster lifecycle.
@@ -75,14 +81,14 @@ class VirtualCluster:
     async def start(self) -> None:
         """Start all members and wait until they are connected."""
         self.world.start()
-        connected_ns = self.world.settings.processor.reconnect_ns + SETTLED_IN_NS
+        connected_ns = self.world.settings.processor.reconnect_ns + CONNECT_SETTLE_NS
         await self.clock.sleep_until(self.world.now_ns + connected_ns)
 
-    async def missing(self, members: Sequence[NodeId]) -> str:
-        return not_serving(members, await self.statuses(members))
+    async def unavailability_reason(self, members: Sequence[NodeId]) -> str:
+        return not_serving_reason(members, await self.statuses(members))
 
     async def stop(self) -> None:
-        """Do nothing: virtual nodes stop when the timeline does."""
+        """Do nothing, because simulated nodes stop when the simulation ends."""
 
     # Nodes.
 
@@ -93,21 +99,24 @@ class VirtualCluster:
         return self.world.nodes[node].alive and not self.world.nodes[node].paused
 
     async def start_node(self, node: NodeId) -> Evidence:
-        """Start a node that is down, which takes a while."""
+        """Start a node that is down, and wait for its simulated startup time."""
         if self.is_running(node):
             return Evidence(f"{node} was already running", False)
-        again = " again" if self.world.nodes[node].life else ""
+        again = " again" if self.world.nodes[node].incarnation else ""
         started: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self.world.launch(node, partial(answer_to(started), None))
+        self.world.launch(node, partial(result_setter(started), None))
         await started
         return Evidence(f"{node} was started{again}", True)
 
     async def kill(self, node: NodeId) -> Evidence:
-        """Kill a process; a random prefix of a sync in flight survives."""
+        """Kill a node's process.
+
+        If a disk sync is in progress, a random prefix of its writes survives.
+        """
         if not self.is_running(node):
             return Evidence(f"{node} was not running", False)
-        life = self.world.nodes[node].life
-        lost = await self._do(self.world.nodes[node].kill)
+        life = self.world.nodes[node].incarnation
+        lost = await self._run_as_step(self.world.nodes[node].kill)
         message = f"{node} was killed (virtual process {life}); {lost} commits in flight were lost"
         return Evidence(message, True)
 
@@ -115,20 +124,23 @@ class VirtualCluster:
         if not self.is_running(node):
             return [Evidence(f"{node} was not running", False)]
         kill = partial(self.world.nodes[node].kill, lose_unsynced=True, torn=torn)
-        lost = await self._do(kill)
+        lost = await self._run_as_step(kill)
         return [Evidence(f"{node} lost power; {lost} unsynced commits were lost", True)]
 
     async def terminate(self, node: NodeId) -> Evidence:
-        """Shut a process down cleanly, resuming it if paused; a leader hands over first."""
+        """Shut a node down gracefully.
+
+        A paused node is resumed first, and a leader first tries to transfer its leadership.
+        """
         await self.resume(node)
         stopped: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        await self._do(lambda: self.world.stop(node, answer_to(stopped)))
+        await self._run_as_step(lambda: self.world.stop(node, result_setter(stopped)))
         cleanly = await stopped
         outcome = "shut down cleanly" if cleanly else "crashed before it could shut down"
         return Evidence(f"{node} {outcome}", cleanly)
 
     async def wipe(self, node: NodeId) -> Evidence:
-        records = await self._do(self.world.nodes[node].wipe)
+        records = await self._run_as_step(self.world.nodes[node].wipe)
         return Evidence(f"{records} records of {node} were erased", records > 0)
 
     async def pause(self, node: NodeId) -> Evidence:
@@ -141,7 +153,7 @@ class VirtualCluster:
     async def resume(self, node: NodeId) -> Evidence:
         if self.is_up(node) or not self.is_running(node):
             return Evidence(f"{node} was not paused", True)
-        await self._do(partial(self.world.resume, node))
+        await self._run_as_step(partial(self.world.resume, node))
         return Evidence(f"{node} was resumed", True)
 
     # Links, clocks and disks.
@@ -150,12 +162,12 @@ class VirtualCluster:
         self.world.network.set_rules(rules)
         return ()
 
-    async def struck(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
-        return self.world.network.struck(verb, links)
+    async def affected_message_counts(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
+        return self.world.network.affected_message_counts(verb, links)
 
     async def set_clock(self, node: NodeId, fault: ClockFault) -> tuple[int, int]:
         before_ns = self._wall_error_ns(node)
-        await self._do(partial(self.world.nodes[node].set_clock, fault))
+        await self._run_as_step(partial(self.world.nodes[node].set_clock, fault))
         return before_ns, self._wall_error_ns(node)
 
     def _wall_error_ns(self, node: NodeId) -> int:
@@ -164,11 +176,15 @@ class VirtualCluster:
 
     async def set_disk(self, node: NodeId, state: DiskState) -> DiskCounts:
         disk = self.world.nodes[node].disk
-        await self._do(partial(self.world.nodes[node].set_disk, state))
+        await self._run_as_step(partial(self.world.nodes[node].set_disk, state))
         return DiskCounts(disk.slowed, disk.stuck)
 
-    def refused_write(self, node: NodeId) -> Evidence:
-        """Report a refused write if the node is down: virtual processes exit for no other cause."""
+    def full_disk_evidence(self, node: NodeId) -> Evidence:
+        """Return evidence that the node exited because its disk was full.
+
+        The evidence is confirmed if the node is down, since simulated processes exit on their own
+        for no other reason.
+        """
         return Evidence(f"{node} exited: its disk refused a write", not self.is_running(node))
 
     # Inspection.
@@ -184,10 +200,10 @@ class VirtualCluster:
             raise NoAnswer(f"{node} does not answer")
         return [*core.contents()]
 
-    async def watch_machine(self, until_ns: int) -> None:
+    async def measure_cpu_contention(self, until_ns: int) -> None:
         """Do nothing: virtual nodes never wait for a real CPU."""
 
-    def account(self) -> Account:
+    def observations(self) -> SystemObservations:
         world = self.world
         links = world.network.totals()
         links.dropped += sum(node.dropped for node in world.nodes.values())
@@ -196,7 +212,7 @@ class VirtualCluster:
             for node in world.nodes.values()
             for duration_ns in node.disk.sync_durations_ns
         )
-        return Account(
+        return SystemObservations(
             events=[
                 NodeEvent(time_ns, node, *event_record(event))
                 for time_ns, node, event in sorted(world.events, key=lambda entry: entry[0])
@@ -216,7 +232,7 @@ class VirtualCluster:
 
     # Client requests and operator commands.
 
-    def connect(self, client: str, sink: Sink) -> "VirtualConnection":
+    def connect(self, client: str, sink: AttemptSink) -> "VirtualConnection":
         return VirtualConnection(self.world, client, sink)
 
     async def command(
@@ -224,7 +240,9 @@ class VirtualCluster:
     ) -> control_pb2.CommandResponse:
         """Send an operator's command; network faults do not apply to the operator."""
         answered: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-        call: Call = self.world.command(node, request, round(timeout_s * 1e9), answer_to(answered))
+        call: ClientCall = self.world.command(
+            node, request, round(timeout_s * 1e9), result_setter(answered)
+        )
         try:
             async with asyncio.timeout(timeout_s):
                 result = await answered
@@ -243,13 +261,13 @@ class VirtualCluster:
 class VirtualConnection:
     """One client's connection to all nodes."""
 
-    def __init__(self, world: World, client: str, sink: Sink) -> None:
+    def __init__(self, world: World, client: str, sink: AttemptSink) -> None:
         self._world = world
         self._client = client
         self._sink = sink
 
     def submit(self, attempt: Attempt) -> bool:
-        """Begin the attempt: a virtual client is always connected."""
-        done = partial(self._sink.answered, attempt)
+        """Send the attempt's request and return True, as simulated clients are always connected."""
+        done = partial(self._sink.on_result, attempt)
         self._world.call(self._client, attempt.node, attempt.request, attempt.node_timeout_ns, done)
         return True

@@ -9,20 +9,21 @@ from replication.protocol import Persist, Put
 
 
 class DiskFull(Exception):
-    """The operating system refuses to write: the process that owns the store ends."""
+    """Raised by a write to a full simulated disk. The node's process then exits."""
 
 
 class Disk:
-    """Named maps of bytes to bytes that outlive a process. Implements ``protocol.Saved``.
+    """A node's simulated disk: named key-value spaces that survive a restart of the process.
 
-    Each ``Persist`` is an atomic commit: commits are checksummed and recovery truncates a torn one,
-    so a crash keeps the earlier commits and no part of the torn one.
+    It implements ``protocol.Saved``. Each ``Persist`` is an atomic commit. As with a real log,
+    whose recovery truncates a commit with a bad checksum, a crash keeps the earlier commits and no
+    part of a torn one.
     """
 
     def __init__(self, settings: DiskSettings, rng: Random) -> None:
         self._settings = settings
         self._rng = rng
-        self._draw: Sampler = settings.commit.sampler(rng)
+        self._draw_sync_ns: Sampler = settings.commit.sampler(rng)
         self._spaces: defaultdict[str, dict[bytes, bytes]] = defaultdict(dict)
         self._in_flight: Sequence[Persist] = ()
         self._unsynced: deque[tuple[int, Persist]] = deque()  # only with sync off
@@ -36,47 +37,51 @@ class Disk:
     # For the core, when it starts.
 
     def get(self, space: str, key: bytes) -> bytes | None:
-        """Return the value, or None."""
+        """Return the value stored under ``key`` in ``space``, or None if there is none."""
         return self._spaces.get(space, {}).get(key)
 
     def scan(self, space: str) -> Iterator[tuple[bytes, bytes]]:
-        """Yield the pairs of ``space`` in ascending order of their keys."""
+        """Yield the (key, value) pairs stored in ``space``, in ascending order of key."""
         return iter(sorted(self._spaces.get(space, {}).items()))
 
     @property
-    def records(self) -> int:
-        """How many pairs are stored."""
+    def record_count(self) -> int:
+        """The number of key-value pairs stored in all spaces."""
         return sum(len(space) for space in self._spaces.values())
 
     # For the host.
 
     @property
-    def syncs(self) -> bool:
-        """Whether effects wait for the disk at all."""
+    def is_sync_enabled(self) -> bool:
+        """Whether syncing is enabled, so that a node waits for its writes to become durable."""
         return self._settings.sync
 
     def begin_sync(self, persists: Sequence[Persist]) -> int:
-        """Start one sync that covers ``persists``; return how long it takes. One at a time.
+        """Start a sync of ``persists``, and return how many nanoseconds it will take.
 
-        Raises DiskFull, having written nothing.
+        Only one sync may be in progress at a time. Raises DiskFull, without writing anything, if
+        the disk is full.
         """
         assert not self._in_flight, "only one sync is in flight at a time"
         if self.full:
             raise DiskFull
         self._in_flight = persists
-        duration_ns = self._draw() + self.slow_ns
+        duration_ns = self._draw_sync_ns() + self.slow_ns
         self.slowed += self.slow_ns > 0
         self.sync_durations_ns.append(duration_ns)
         return duration_ns
 
     def end_sync(self) -> None:
-        """Make the writes of the sync durable."""
+        """Complete the sync in progress, which makes its writes durable."""
         for persist in self._in_flight:
             self._apply(persist)
         self._in_flight = ()
 
     def write_unsynced(self, now_ns: int, persist: Persist) -> None:
-        """Take a commit without waiting for it (sync off). Raises DiskFull."""
+        """Write ``persist`` to the page cache without a sync.
+
+        Raises DiskFull if the disk is full.
+        """
         if self.full:
             raise DiskFull
         unsynced = self._unsynced
@@ -87,11 +92,11 @@ class Disk:
     # Faults.
 
     def crash(self, lose_unsynced: bool, torn: bool = True) -> int:
-        """Simulate a crash, or power loss with ``lose_unsynced``; return the commits lost.
+        """Simulate a crash of the node, and return the number of commits that were lost.
 
-        With ``torn``, a random prefix of the unsynced commits survives the power loss. Of a sync in
-        flight a random number of commits survive, and the next one is torn. A process crash alone
-        loses nothing that was written: the page cache survives it.
+        If a sync is in progress, a random prefix of its commits survives. Commits in the page cache
+        survive a process crash. ``lose_unsynced`` simulates a power loss instead, which discards
+        them all or, with ``torn``, all but a random prefix.
         """
         lost = len(self._in_flight)
         if lost:
@@ -111,8 +116,8 @@ class Disk:
         return lost
 
     def wipe(self) -> int:
-        """Replace the disk with an empty one; return how many pairs were on the old one."""
-        records = self.records
+        """Erase the disk, and return the number of key-value pairs that it held."""
+        records = self.record_count
         self._spaces.clear()
         self._unsynced.clear()
         self._in_flight = ()
@@ -126,9 +131,11 @@ class Disk:
             elif write.end == write.start + b"\0":
                 space.pop(write.start, None)
             else:
-                for key in [stored for stored in space if _within(stored, write.start, write.end)]:
+                for key in [
+                    stored for stored in space if _is_in_range(stored, write.start, write.end)
+                ]:
                     del space[key]
 
 
-def _within(key: bytes, start: bytes, end: bytes | None) -> bool:
+def _is_in_range(key: bytes, start: bytes, end: bytes | None) -> bool:
     return key >= start and (end is None or key < end)

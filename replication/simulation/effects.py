@@ -1,7 +1,7 @@
-"""Performs a core's effects in order, with group commit, in virtual time.
+"""Performs a simulated node's effects (writes, messages, replies) in order, with group commit.
 
 The ordering rule is that of ``host.effects``, and ``tests/host/test_effects.py`` checks both
-against it. A shared implementation would slow the simulation down.
+implementations against the rule. A shared implementation would slow the simulation down.
 """
 
 from collections.abc import Callable, Sequence
@@ -15,14 +15,14 @@ from replication.simulation.network import VirtualLink
 if TYPE_CHECKING:
     from replication.simulation.node import VirtualNode
 
-InLine: TypeAlias = Effect | Callable[[], None]  # a callback runs in order with the effects
+QueuedEffect: TypeAlias = Effect | Callable[[], None]  # a callback runs in order with the effects
 
 
-class VirtualPerformer:
-    """The effect queue of one node for one process lifetime.
+class VirtualEffectQueue:
+    """Performs the effects (disk writes, messages, replies) of one simulated process in order.
 
-    An effect after a ``Persist`` waits for the sync that covers it, and so does every later one.
-    While a sync is in flight, new writes accumulate for the next.
+    Every effect after a ``Persist`` waits for the sync that makes that write durable. While a sync
+    is in progress, new writes accumulate for the next sync.
     """
 
     def __init__(self, node: "VirtualNode") -> None:
@@ -30,24 +30,28 @@ class VirtualPerformer:
         self._node = node
         self._timeline, self._disk, self._links = node.timeline, node.disk, node.links
         self._calls = node.calls  # of this process
-        self._syncs = node.disk.syncs
+        self._syncs = node.disk.is_sync_enabled
         self._unwritten: list[Persist] = []  # gathered for the next sync
-        self._behind: list[InLine] = []  # waits for the next sync
-        self._in_flight: list[InLine] = []  # waits for the sync in flight
+        self._after_next_sync: list[QueuedEffect] = []  # waits for the next sync
+        self._after_current_sync: list[QueuedEffect] = []  # waits for the sync in flight
         self.syncing = False
         self._sync_begin_ns = 0
         self.last_sync = (0, 0)  # (begin, end)
         self.frozen = False  # the process is paused: syncs complete, but effects wait
-        self._ended = False  # the sync in flight completed during the pause
+        self._synced_while_paused = False  # the sync in flight completed during the pause
         self._stalled = False  # the sync in flight is overdue because the disk is stalled
-        self._refused = False  # a write failed because the disk was full
+        self._write_refused = False  # a write failed because the disk was full
         self.closed = False  # the process is dead: queued effects are discarded
 
-    def perform(self, effects: Sequence[InLine], leave_ns: int) -> None:
-        """Release at ``leave_ns`` the effects that need not wait; queue the rest and sync."""
-        queue: list[InLine] | None = None
+    def perform(self, effects: Sequence[QueuedEffect], leave_ns: int) -> None:
+        """Perform ``effects`` in order, queueing those that must wait for a disk sync.
+
+        Messages and replies that need not wait leave the node at ``leave_ns``. A sync is started if
+        there are new writes and none is in progress.
+        """
+        queue: list[QueuedEffect] | None = None
         if self.syncing:
-            queue = self._behind if self._unwritten else self._in_flight
+            queue = self._after_next_sync if self._unwritten else self._after_current_sync
         links = self._links
         touched: list[VirtualLink] = []
         for effect in effects:
@@ -55,9 +59,9 @@ class VirtualPerformer:
             if kind is Persist:
                 if self._syncs:
                     self._unwritten.append(effect)  # type: ignore[arg-type]
-                    queue = self._behind
+                    queue = self._after_next_sync
                 else:
-                    self._write(effect)  # type: ignore[arg-type]
+                    self._write_unsynced(effect)  # type: ignore[arg-type]
                 continue
             if kind is Observe:
                 # Timestamp the core's decision, however long the event is then queued.
@@ -70,59 +74,59 @@ class VirtualPerformer:
                     touched.append(link)
                 link.waiting.append(effect.message)  # type: ignore[union-attr]
             else:
-                self._leave(effect, leave_ns)
+                self._perform_effect(effect, leave_ns)
         for link in touched:
-            link.ship(leave_ns)
+            link.send_frame(leave_ns)
         if self._unwritten and not self.syncing:
             self._begin_sync(leave_ns)
 
     def after_writes(self, call: Callable[[], None]) -> None:
-        """Run ``call`` once all writes made so far are durable, in order with the effects."""
+        """Run ``call`` once earlier writes are durable and earlier effects are performed."""
         if self.syncing:
-            (self._behind if self._unwritten else self._in_flight).append(call)
+            (self._after_next_sync if self._unwritten else self._after_current_sync).append(call)
         else:
             call()
 
-    def thaw(self) -> None:
-        """Resume after a pause, releasing the effects of a sync that completed meanwhile."""
+    def resume(self) -> None:
+        """Resume after a pause, and perform the effects whose sync completed during the pause."""
         self.frozen = False
-        if self._ended:
-            self._ended = False
-            self._let_go()
+        if self._synced_while_paused:
+            self._synced_while_paused = False
+            self._release_effects()
 
-    def finish(self) -> None:
+    def sync_all_writes(self) -> None:
         """Make all writes durable at once, for a clean shutdown."""
-        if self.syncing and not self._ended:
+        if self.syncing and not self._synced_while_paused:
             self._disk.end_sync()
         if self._unwritten and not self._disk.full:
             self._disk.begin_sync(self._unwritten)
             self._disk.end_sync()
 
-    def _write(self, persist: Persist) -> None:
+    def _write_unsynced(self, persist: Persist) -> None:
         try:
             self._disk.write_unsynced(self._timeline.now_ns, persist)
         except DiskFull:
-            self._refuse(self._timeline.now_ns)
+            self._on_disk_full(self._timeline.now_ns)
 
     def _begin_sync(self, when_ns: int) -> None:
         self.syncing = True
         persists, self._unwritten = self._unwritten, []
-        self._in_flight, self._behind = self._behind, []
+        self._after_current_sync, self._after_next_sync = self._after_next_sync, []
         self._sync_begin_ns = when_ns
         try:
             duration_ns = self._disk.begin_sync(persists)
         except DiskFull:
-            self._refuse(when_ns)
+            self._on_disk_full(when_ns)
             return
-        self._timeline.at(when_ns + duration_ns, self._synced)
+        self._timeline.schedule_at(when_ns + duration_ns, self._on_sync_complete)
 
-    def unstall(self) -> None:
-        """Complete the overdue sync, if any, at the end of a disk stall."""
+    def complete_stalled_sync(self) -> None:
+        """End a disk stall by completing the sync that it blocked, if there is one."""
         if self._stalled:
             self._stalled = False
-            self._synced(None)
+            self._on_sync_complete(None)
 
-    def _synced(self, _: None) -> None:
+    def _on_sync_complete(self, _: None) -> None:
         if self.closed:
             return
         if self._disk.stalled:
@@ -131,19 +135,19 @@ class VirtualPerformer:
             return
         self._disk.end_sync()
         if self.frozen:
-            self._ended = True
+            self._synced_while_paused = True
         else:
-            self._let_go()
+            self._release_effects()
 
-    def _let_go(self) -> None:
+    def _release_effects(self) -> None:
         self.syncing = False
-        released = self._in_flight
+        released = self._after_current_sync
         now_ns = self._timeline.now_ns
         self.last_sync = self._sync_begin_ns, now_ns
         if self._unwritten:
             self._begin_sync(now_ns)
         else:
-            self._in_flight = []
+            self._after_current_sync = []
         touched: list[VirtualLink] = []
         links = self._links
         try:
@@ -154,16 +158,16 @@ class VirtualPerformer:
                         touched.append(link)
                     link.waiting.append(effect.message)
                 else:
-                    self._leave(effect, now_ns)
+                    self._perform_effect(effect, now_ns)
         except AssertionError as error:
             raise CoreFailed(self._node.name, error) from error
         for link in touched:
-            link.ship(now_ns)
+            link.send_frame(now_ns)
 
-    def _leave(self, effect: InLine, leave_ns: int) -> None:
+    def _perform_effect(self, effect: QueuedEffect, leave_ns: int) -> None:
         kind = type(effect)
         if kind is Reply:
-            self._reply(effect, leave_ns)  # type: ignore[arg-type]
+            self._send_reply(effect, leave_ns)  # type: ignore[arg-type]
         elif kind is Observe:
             event = effect.event  # type: ignore[union-attr]
             event.node = self._node.name
@@ -171,22 +175,22 @@ class VirtualPerformer:
         else:
             effect()  # type: ignore[operator]
 
-    def _reply(self, effect: Reply, leave_ns: int) -> None:
+    def _send_reply(self, effect: Reply, leave_ns: int) -> None:
         call = self._calls.pop(effect.request_id, None)
         assert call is not None, f"request {effect.request_id} is answered twice"
         if self._node.watcher is not None:
             self._node.watcher.replied(self._node.name, call.body, effect.result)
         call.answer(call, leave_ns, effect.result)
 
-    def _refuse(self, when_ns: int) -> None:
-        self._refused = True
-        self._timeline.at(when_ns, self._fail)
+    def _on_disk_full(self, when_ns: int) -> None:
+        self._write_refused = True
+        self._timeline.schedule_at(when_ns, self._exit_on_disk_failure)
 
-    def fail_if_refused(self) -> None:
-        """End the process now if a write was refused and it is still running."""
-        if self._refused:
-            self._fail(None)
+    def exit_if_write_refused(self) -> None:
+        """End the node's process now if a full disk has refused one of its writes."""
+        if self._write_refused:
+            self._exit_on_disk_failure(None)
 
-    def _fail(self, _: None) -> None:
+    def _exit_on_disk_failure(self, _: None) -> None:
         if not self.closed:
-            self._node.disk_failed()
+            self._node.exit_on_disk_failure()

@@ -1,4 +1,4 @@
-"""One side of a plan, executed in virtual time."""
+"""Runs a plan on a simulated cluster, in virtual time."""
 
 import gc
 from collections.abc import Mapping, Sequence
@@ -12,12 +12,12 @@ from replication.plan.hardware import SimulationSettings
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
-from replication.runner.execute import Tell, execute
+from replication.runner.execute import ProgressCallback, execute
 from replication.simulation.cluster import VirtualCluster
-from replication.simulation.invariants import Traffic, Watcher, find_invariants
-from replication.simulation.isolation import apart
+from replication.simulation.invariants import InvariantWatcher, TrafficObserver, find_invariants
+from replication.simulation.isolation import isolate_backend
 from replication.simulation.loop import VirtualLoop
-from replication.simulation.probes import Probes
+from replication.simulation.probes import LatencyProbes
 from replication.simulation.world import ClusterSpec, World
 
 if TYPE_CHECKING:
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Broken:
-    """An invariant violation or an exception in a core, which ended the simulation."""
+class CoreFailure:
+    """An invariant violation or exception in a node's protocol code, which ended a simulation."""
 
     time_ns: int
     node: NodeId
@@ -35,12 +35,12 @@ class Broken:
 
 
 @dataclass(slots=True)
-class Simulated:
-    """The result of one side of a simulation."""
+class SimulationResult:
+    """The result of simulating a plan on one cluster."""
 
     history: History
     resolved: Mapping[int, ResolvedFault]  # by fault number; for the side that runs second
-    broken: Broken | None = None
+    broken: CoreFailure | None = None
     actions: int = 0  # how many steps the timeline took
     end_ns: int = 0  # how far virtual time went
 
@@ -52,26 +52,29 @@ def simulate(
     resolved: Mapping[int, ResolvedFault] | None = None,
     *,
     invariants: bool = True,
-    watcher: Watcher | None = None,
-    traffic: Traffic | None = None,
+    watcher: InvariantWatcher | None = None,
+    traffic: TrafficObserver | None = None,
     recorder: "Recorder | None" = None,
     load_only: bool = False,
     closely: bool = False,
-    tell: Tell | None = None,
-) -> Simulated:
-    """Execute one side of ``plan`` like a real run, but in virtual time; return its history.
+    tell: ProgressCallback | None = None,
+) -> SimulationResult:
+    """Run ``plan`` on one simulated cluster in virtual time, and return the result.
 
     ``settings`` default to the scenario's ``[simulation]`` table. ``resolved`` holds the faults as
-    they were resolved on the side that ran first. Equal arguments give equal histories, byte for
-    byte. A core that raises, or violates an invariant of its family, ends the simulation; this is
-    reported in ``broken`` and in ``history.problems``. ``watcher`` replaces the invariant checks,
-    and ``traffic`` sees every message. A ``recorder`` also sees every step, and disables the
-    invariant checks. With ``load_only`` the run ends with the load, without final reads.
-    ``closely`` also compares the replicas during the load, measures replication lag and probes
-    one-way message delays (``History.delays``); it is meant for reports, not for swarms. A
-    KeyboardInterrupt ends the run early and sets ``history.interrupted``.
+    they were resolved for the cluster that ran first in a comparison. Equal arguments give equal
+    histories, byte for byte. If a node's protocol code raises or violates an invariant, the
+    simulation ends. The failure is reported in the result's ``broken`` and ``history.problems``.
+
+    ``watcher`` replaces the invariant checks, and ``traffic`` sees every message. A ``recorder``
+    also sees every step, and disables the invariant checks. With ``load_only`` the run ends with
+    the workload, without final reads. ``tell`` receives progress reports.
+
+    With ``closely`` the run also compares the replicas during the workload, measures replication
+    lag and probes one-way message delays (``History.delays``). That is meant for reports, not for
+    fuzzing. A KeyboardInterrupt ends the run early and sets ``history.interrupted``.
     """
-    refuse(plan, [family])
+    require_simulatable(plan, [family])
     # Nearly every object lives as long as the simulation, so garbage collection would waste a tenth
     # of the run time.
     collecting = gc.isenabled()
@@ -88,19 +91,27 @@ def simulate(
         )
         world.progress = [] if closely else None
         probed = closely and world.promises.partial_quorums
-        cluster = VirtualCluster(world, Probes(world) if probed else None)
-        run = execute(plan, family, cluster, resolved, tell, closely=closely, load_only=load_only)
+        cluster = VirtualCluster(world, LatencyProbes(world) if probed else None)
+        run = execute(
+            plan, family, cluster, resolved, tell, compare_during_load=closely, load_only=load_only
+        )
         execution = VirtualLoop(world.timeline).run(run, cluster.fail, world.end)
     finally:
         if collecting:
             gc.enable()
     if recorder is not None:
-        recorder.core_failed = cluster.broken is not None
+        recorder.core_failed = cluster.core_failure is not None
     broken = None
-    if (failure := cluster.broken) is not None:
-        broken = Broken(cluster.broken_ns, failure.node, failure.words, failure.where)
-    return Simulated(
-        execution.history, execution.resolved, broken, world.timeline.actions_run, world.now_ns
+    if (failure := cluster.core_failure) is not None:
+        broken = CoreFailure(
+            cluster.core_failure_ns, failure.node, failure.description, failure.where
+        )
+    return SimulationResult(
+        execution.history,
+        execution.resolved_faults,
+        broken,
+        world.timeline.actions_run,
+        world.now_ns,
     )
 
 
@@ -110,13 +121,13 @@ def make_world(
     settings: SimulationSettings | None = None,
     *,
     invariants: bool = False,
-    watcher: Watcher | None = None,
-    traffic: Traffic | None = None,
+    watcher: InvariantWatcher | None = None,
+    traffic: TrafficObserver | None = None,
     recorder: "Recorder | None" = None,
 ) -> World:
-    """Return the ``World`` for one side of a plan, not yet started."""
+    """Build the simulation state (nodes, disks, network) for one cluster, without starting it."""
     choice = plan.backends[family]
-    backend = apart(load_backend(choice.path), choice.path)
+    backend = isolate_backend(load_backend(choice.path), choice.path)
     sim_settings = settings or plan.room
     sim_settings = replace(
         sim_settings,
@@ -124,14 +135,14 @@ def make_world(
     )
     if recorder is not None:
         assert backend.create is not None, "real databases are never simulated"
-        backend = replace(backend, create=recorder.around(backend.create))
+        backend = replace(backend, create=recorder.wrap_factory(backend.create))
     spec = ClusterSpec(backend, choice.settings, plan.nodes, plan.spares)
     invariants_path = backend.model.backend if backend.model else choice.path
     check_invariants = invariants and watcher is None and recorder is None
-    if plan.sync == "off" and plan.cuts_power(family):
+    if plan.sync == "off" and plan.has_power_loss(family):
         check_invariants = False  # the invariants assume that nodes keep what they have persisted
     make_watcher = find_invariants(invariants_path) if check_invariants else None
-    watcher = watcher if make_watcher is None else make_watcher(choice.settings, spec.everybody)
+    watcher = watcher if make_watcher is None else make_watcher(choice.settings, spec.all_nodes)
     world = World(spec, sim_settings, plan.seed, watcher, recorder or traffic)
     if recorder is not None:
         recorder.now_ns = lambda: world.now_ns
@@ -143,15 +154,16 @@ def simulate_both(
     settings: SimulationSettings | None = None,
     *,
     families: Sequence[Family] = tuple(Family),
-    tell: Tell | None = None,
+    tell: ProgressCallback | None = None,
     load_only: bool = False,
     recorders: "Mapping[Family, Recorder] | None" = None,
-) -> dict[Family, Simulated]:
-    """Execute the leader side, then the leaderless side with the same faults.
+) -> dict[Family, SimulationResult]:
+    """Simulate the plan on the leader cluster, then on the leaderless one with the same faults.
 
-    ``families`` may select one side only. No side runs after one that failed or was interrupted.
+    ``families`` may select only one cluster. If the first run fails or is interrupted, the second
+    is skipped.
     """
-    sides: dict[Family, Simulated] = {}
+    sides: dict[Family, SimulationResult] = {}
     resolved: Mapping[int, ResolvedFault] = {}
     for family in families:
         simulated = sides[family] = simulate(
@@ -170,8 +182,8 @@ def simulate_both(
     return sides
 
 
-def refuse(plan: Plan, families: Sequence[Family]) -> None:
-    """Raise ConfigError unless all these sides can be simulated."""
+def require_simulatable(plan: Plan, families: Sequence[Family]) -> None:
+    """Raise ConfigError if the backend of any of the ``families`` cannot be simulated."""
     problems = []
     for family in families:
         backend = load_backend(plan.backends[family].path)

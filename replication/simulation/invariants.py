@@ -1,7 +1,7 @@
 """Invariant checking: a watcher sees every step and ends the simulation on a violation.
 
 A family defines its own invariants. For the backend at ``package.module:attribute``, the function
-``invariants(settings, nodes)`` returns them as a ``Watcher``. That function is looked up
+``invariants(settings, nodes)`` returns them as a ``InvariantWatcher``. That function is looked up
 
 - as attribute ``invariants`` of ``package.module`` when that is a function or has such a function
   (so a module of one file can define or borrow it), else
@@ -22,31 +22,31 @@ from google.protobuf.message import Message
 
 from replication.errors import OperationError
 from replication.protocol import Core, Effect, NodeId, RequestBody, Response
-from replication.wording.error_location import line_of
+from replication.wording.error_location import format_error_location
 
 Result: TypeAlias = Response | OperationError
 
 
 @dataclass(eq=False, slots=True)
-class Call:
-    """One attempt of a client at one node."""
+class ClientCall:
+    """One request from a client to one simulated node, with the callback for its response."""
 
     client: str
     body: RequestBody
     timeout_ns: int  # for the node
-    answer: Callable[["Call", int, Result], None]  # (call, when it leaves the node, result)
+    answer: Callable[["ClientCall", int, Result], None]  # (call, when it leaves the node, result)
     open: bool = True  # the client still waits
 
 
-class Watcher(Protocol):
-    """Sees every step of every node, and raises AssertionError on an invariant violation.
+class InvariantWatcher(Protocol):
+    """Observes every step of every node, and raises AssertionError if an invariant is violated.
 
-    ``stepped`` sees the core's in-memory state, which may not be durable or visible to others yet.
-    Its result (unless None) is passed to ``released`` once all writes of the step are durable,
-    before the effects that follow them are performed. A crash before then discards the result with
-    those effects. ``stopped`` is called again when the disk is wiped. ``clock_runs`` is called
-    before every start and whenever the rate of a node's clock changes, because some guarantees
-    depend on it.
+    ``stepped`` sees the node's in-memory state, which may not be durable or visible to other nodes
+    yet. If it returns a token other than None, that token is passed to ``released`` once all writes
+    of the step are durable, before the effects that follow those writes are performed. A crash
+    before then discards the token with those effects. ``stopped`` is called a second time if the
+    disk is wiped. ``clock_runs`` is called before every start and whenever the rate of a node's
+    clock changes, because some guarantees depend on that rate.
     """
 
     def clock_runs(self, node: NodeId, ppm: int) -> None: ...
@@ -64,36 +64,44 @@ class Watcher(Protocol):
     def stopped(self, node: NodeId, wiped: bool) -> None: ...
 
 
-class Traffic(Protocol):
-    """Sees every message as it is sent, with its arrival time ``at_ns`` (None if it is lost)."""
+class TrafficObserver(Protocol):
+    """An observer that is notified of every simulated message when it is sent.
 
-    def sent(
+    ``at_ns`` is the time at which the message will arrive, or None if it is lost.
+    """
+
+    def on_peer_messages(
         self, sender: NodeId, receiver: NodeId, messages: Sequence[Message], at_ns: int | None
     ) -> None: ...
 
-    def asked(self, client: str, node: NodeId, body: RequestBody, at_ns: int | None) -> None: ...
+    def on_client_request(
+        self, client: str, node: NodeId, body: RequestBody, at_ns: int | None
+    ) -> None: ...
 
-    def answered(
+    def on_client_response(
         self, node: NodeId, client: str, result: Result, leave_ns: int, at_ns: int | None
     ) -> None: ...
 
 
 class CoreFailed(Exception):
-    """A core or its watcher raised ``error`` in a step of ``node``."""
+    """Raised when a node's protocol code, or an invariant check on it, raises ``error``."""
 
     def __init__(self, node: NodeId, error: Exception) -> None:
-        self.words = f"{type(error).__name__}: {error}".removesuffix(": ")
-        self.where = line_of(error)
-        super().__init__(f"{node}: {self.words}")
+        self.description = f"{type(error).__name__}: {error}".removesuffix(": ")
+        self.where = format_error_location(error)
+        super().__init__(f"{node}: {self.description}")
         self.node = node
         self.error = error
 
 
-MakeWatcher = Callable[[Any, tuple[NodeId, ...]], Watcher]
+WatcherFactory = Callable[[Any, tuple[NodeId, ...]], InvariantWatcher]
 
 
-def find_invariants(path: str) -> MakeWatcher | None:
-    """Return the watcher factory of the backend at ``path``, None if it has no invariants."""
+def find_invariants(path: str) -> WatcherFactory | None:
+    """Return the factory for the invariant checker of the backend at ``path``.
+
+    Returns None if the backend defines no invariants.
+    """
     module_name = path.partition(":")[0]
     module = import_module(module_name)
     factory = getattr(module, "invariants", None)
@@ -102,4 +110,4 @@ def find_invariants(path: str) -> MakeWatcher | None:
         factory = import_module(name) if find_spec(name) is not None else None
     if factory is not None and not callable(factory):
         factory = getattr(factory, "invariants", None)
-    return cast(MakeWatcher | None, factory)
+    return cast(WatcherFactory | None, factory)

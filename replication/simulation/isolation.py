@@ -17,19 +17,24 @@ from typing import Any
 
 from replication.protocol import Backend, Core, Membership
 
-LIVES_MAX = 100
-State = dict[str, str]  # state outside the replica instance: name -> repr
+MODULE_COPIES_MAX = 100
+SharedState = dict[str, str]  # state outside the replica instance: name -> repr
 
 
 @dataclass(eq=False)
-class Apart:
-    """A core factory that creates each core from a fresh copy of its module."""
+class IsolatedCoreFactory:
+    """Creates each node's protocol state machine from a fresh copy of the protocol's module.
+
+    This keeps simulated nodes from sharing globals and class attributes.
+    """
 
     module: ModuleType
     attribute: str  # the name of the backend in the module
     code: CodeType
-    lives: deque[tuple[ModuleType, State]] = field(  # recent copies, with initial state
-        default_factory=lambda: deque(maxlen=LIVES_MAX)
+    module_copies: deque[tuple[ModuleType, SharedState]] = (
+        field(  # recent copies, with initial state
+            default_factory=lambda: deque(maxlen=MODULE_COPIES_MAX)
+        )
     )
 
     def __call__(self, membership: Membership, settings: Any, random: Random) -> Core:
@@ -39,26 +44,29 @@ class Apart:
         sys.modules[name] = copy  # record classes resolve their types there on first use
         try:
             exec(self.code, copy.__dict__)
-            self.lives.append((copy, _state(copy)))
+            self.module_copies.append((copy, _snapshot_shared_state(copy)))
             create = getattr(copy, self.attribute).create
             core: Core = create(membership, settings, random)
         finally:
             sys.modules[name] = self.module
         return core
 
-    def changed(self) -> list[str]:
-        """Return the names of shared state that replicas modified, such as "Quorum.everything"."""
+    def modified_shared_state(self) -> list[str]:
+        """Return the names of the globals, class attributes and defaults that replicas modified."""
         names = {
             name: None
-            for module, before in self.lives
-            for name, text in _state(module).items()
+            for module, before in self.module_copies
+            for name, text in _snapshot_shared_state(module).items()
             if before.get(name) != text
         }
         return [*names]
 
 
-def apart(backend: Backend, path: str) -> Backend:
-    """Return a backend whose nodes share no state; unchanged if it is not a ``Replica``."""
+def isolate_backend(backend: Backend, path: str) -> Backend:
+    """Return a copy of ``backend`` whose simulated nodes share no module-level state.
+
+    A backend that is not written as a ``Replica`` is returned unchanged.
+    """
     replicas = sys.modules.get("replication.replica")  # not loaded in a browser
     if replicas is None or not isinstance(backend.create, replicas.Cores):
         return backend
@@ -68,15 +76,15 @@ def apart(backend: Backend, path: str) -> Backend:
     code = None if get_code is None else get_code(name)
     if code is None or backend.create.replica.__module__ != name:
         return backend
-    return replace(backend, create=Apart(module, attribute, code))
+    return replace(backend, create=IsolatedCoreFactory(module, attribute, code))
 
 
-def _state(module: ModuleType) -> State:
-    return {name: repr(value) for name, value in _shared(module)}
+def _snapshot_shared_state(module: ModuleType) -> SharedState:
+    return {name: repr(value) for name, value in _shared_variables(module)}
 
 
-def _shared(module: ModuleType) -> Iterator[tuple[str, object]]:
-    """Yield the state that a module's replicas would share: globals, class attributes, defaults."""
+def _shared_variables(module: ModuleType) -> Iterator[tuple[str, object]]:
+    """Yield (name, value) for the globals, class attributes and default arguments of ``module``."""
     for name, value in [*vars(module).items()]:
         if name.startswith("__") or isinstance(value, ModuleType):
             continue
@@ -88,18 +96,18 @@ def _shared(module: ModuleType) -> Iterator[tuple[str, object]]:
             for attribute, member in [*vars(value).items()]:
                 if isfunction(member):
                     yield f"{name}.{attribute}()", (member.__defaults__, member.__kwdefaults__)
-                elif not attribute.startswith("__") and type(member).__name__ in _PLAIN:
+                elif not attribute.startswith("__") and type(member).__name__ in _DATA_TYPE_NAMES:
                     yield f"{name}.{attribute}", member
 
 
-_PLAIN = (
+_DATA_TYPE_NAMES = (
     *("dict", "list", "set", "tuple", "deque", "defaultdict", "Counter", "OrderedDict"),
     *("int", "float", "str", "bytes", "bool", "NoneType"),
 )
 
 
-def line_of_name(text: str, name: str) -> int | None:
-    """Return the line of source ``text`` that defines ``name``; None if it is not defined there."""
+def find_definition_line(text: str, name: str) -> int | None:
+    """Return the number of the line in the source ``text`` that defines ``name``, or None."""
     path = name.removesuffix("()").split(".")
     body: list[ast.stmt] = ast.parse(text).body
     for outer in path[:-1]:

@@ -34,17 +34,17 @@ class Timeline:
     def __init__(self) -> None:
         self.now_ns = 0
         self.actions_run = 0
-        # Links and nodes push to the heap directly: calling ``at`` would double the cost.
+        # Links and nodes push to the heap directly: calling ``schedule_at`` would double the cost.
         self.heap: list[tuple[int, int, Action, Any]] = []
         self.next_sequence = count(1).__next__
 
-    def at(self, when_ns: int, action: Action, argument: Any = None) -> None:
-        """Call ``action(argument)`` at ``when_ns``, which has not passed."""
+    def schedule_at(self, when_ns: int, action: Action, argument: Any = None) -> None:
+        """Schedule ``action(argument)`` for the time ``when_ns``, which must not be in the past."""
         heappush(self.heap, (when_ns, self.next_sequence(), action, argument))
 
-    def after(self, delay_ns: int, action: Action, argument: Any = None) -> None:
-        """Call ``action(argument)`` ``delay_ns`` from now."""
-        self.at(self.now_ns + delay_ns, action, argument)
+    def schedule_after(self, delay_ns: int, action: Action, argument: Any = None) -> None:
+        """Schedule ``action(argument)`` to run after ``delay_ns`` of virtual time."""
+        self.schedule_at(self.now_ns + delay_ns, action, argument)
 
     def run(self, until_ns: int) -> None:
         """Perform all actions due by ``until_ns``, new ones included; then advance to that time."""
@@ -61,20 +61,20 @@ class Timeline:
             self.actions_run += done
         self.now_ns = max(self.now_ns, until_ns)
 
-    def next_ns(self) -> int | None:
-        """Return when the next action is due, None when nothing will ever happen again."""
+    def next_action_ns(self) -> int | None:
+        """Return the time at which the next action is due, or None if no action is scheduled."""
         return self.heap[0][0] if self.heap else None
 
 
 # Virtual time per call of ``Timeline.run``: Python 3.11 optimises a function that is called often,
 # not one that loops for long.
-STRETCH_NS = 10_000_000
+RUN_SLICE_NS = 10_000_000
 
 T = TypeVar("T")
 
 
 class VirtualLoop:
-    """The subset of an asyncio event loop that tasks, futures, locks and timeouts need."""
+    """A minimal asyncio event loop in virtual time, for tasks, futures, locks and timeouts."""
 
     def __init__(self, timeline: Timeline) -> None:
         self._timeline = timeline
@@ -92,14 +92,14 @@ class VirtualLoop:
         called on KeyboardInterrupt, after which ``main`` is cancelled. Both must ensure that
         ``main`` ends.
         """
-        with self.running(), no_step_for_ever(lambda: self._timeline.now_ns):
+        with self.as_running_loop(), hang_watchdog(lambda: self._timeline.now_ns):
             task: asyncio.Task[T] = self.create_task(main)
-            task.add_done_callback(lambda _: self._timeline.after(0, _stop))
+            task.add_done_callback(lambda _: self._timeline.schedule_after(0, _stop_loop))
             while not task.done():
                 assert self._timeline.heap, "deadlock: a task waits, but no action is scheduled"
                 try:
-                    self._timeline.run(self._timeline.now_ns + STRETCH_NS)
-                except _Stopped:
+                    self._timeline.run(self._timeline.now_ns + RUN_SLICE_NS)
+                except _StopLoop:
                     pass
                 except KeyboardInterrupt:
                     interrupted()
@@ -109,8 +109,8 @@ class VirtualLoop:
             return task.result()
 
     @contextmanager
-    def running(self) -> Iterator[None]:
-        """Make this asyncio's running loop within the context."""
+    def as_running_loop(self) -> Iterator[None]:
+        """Install this loop as asyncio's running loop for the duration of the ``with`` block."""
         previous = asyncio._get_running_loop()
         asyncio._set_running_loop(self.as_asyncio)
         try:
@@ -121,7 +121,7 @@ class VirtualLoop:
     # The event loop interface that asyncio uses.
 
     def get_debug(self) -> bool:
-        """Return False: nothing is slow in virtual time."""
+        """Return False, since asyncio's slow-callback warnings are useless in virtual time."""
         return False
 
     def time(self) -> float:
@@ -131,7 +131,7 @@ class VirtualLoop:
         return asyncio.Future(loop=self.as_asyncio)
 
     def create_task(self, coro: Any, **options: Any) -> "asyncio.Task[Any]":
-        """Return a task that begins now."""
+        """Wrap ``coro`` in a task that starts at the current virtual time."""
         return asyncio.Task(coro, loop=self.as_asyncio, **options)
 
     def call_soon(
@@ -139,7 +139,7 @@ class VirtualLoop:
     ) -> asyncio.Handle:
         """Call ``callback`` at the current time, after all actions that are already due."""
         handle = asyncio.Handle(callback, args, self.as_asyncio, context)
-        self._timeline.after(0, _run, handle)
+        self._timeline.schedule_after(0, _run_handle, handle)
         return handle
 
     def call_later(
@@ -150,7 +150,7 @@ class VirtualLoop:
         context: Context | None = None,
     ) -> asyncio.TimerHandle:
         handle = asyncio.TimerHandle(self.time() + delay, callback, args, self.as_asyncio, context)
-        self._timeline.after(max(0, round(delay * SECOND_NS)), _run, handle)
+        self._timeline.schedule_after(max(0, round(delay * SECOND_NS)), _run_handle, handle)
         return handle
 
     def call_at(
@@ -166,18 +166,20 @@ class VirtualLoop:
         """Leave the cancelled timer on the timeline, where it will do nothing."""
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """Raise the error of a callback, so that none goes unseen."""
+        """Re-raise the exception of a failed callback, which asyncio would only log."""
         if "handle" in context:
             raise context["exception"]
 
 
-PATIENCE_S = 1.5  # watchdog interval in CPU time; a node's step takes far less than a millisecond
+WATCHDOG_INTERVAL_S = (
+    1.5  # watchdog interval in CPU time; a node's step takes far less than a millisecond
+)
 PROGRESS_NS = 20_000_000  # least virtual time per interval; slower means over a minute per second
 
 
 @contextmanager
-def no_step_for_ever(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
-    """Watchdog: within the context, raise TimeoutError inside a ``Replica`` that hangs.
+def hang_watchdog(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
+    """Raise TimeoutError inside a ``Replica`` that hangs during the ``with`` block.
 
     A hang is either one endless step, or so many steps that ``now_ns`` barely advances. Only the
     main thread can be interrupted; on other threads the watchdog does nothing.
@@ -211,7 +213,7 @@ def no_step_for_ever(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
             )
 
     handler = signal.signal(signal.SIGVTALRM, check_for_hang)
-    signal.setitimer(signal.ITIMER_VIRTUAL, PATIENCE_S, PATIENCE_S)
+    signal.setitimer(signal.ITIMER_VIRTUAL, WATCHDOG_INTERVAL_S, WATCHDOG_INTERVAL_S)
     try:
         yield
     finally:
@@ -219,22 +221,22 @@ def no_step_for_ever(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
         signal.signal(signal.SIGVTALRM, handler)
 
 
-class _Stopped(Exception):
+class _StopLoop(Exception):
     pass
 
 
-def _stop(_: None) -> None:
-    raise _Stopped
+def _stop_loop(_: None) -> None:
+    raise _StopLoop
 
 
-def _run(handle: asyncio.Handle) -> None:
+def _run_handle(handle: asyncio.Handle) -> None:
     if not handle.cancelled():
         handle._run()
 
 
-def answer_to(waiting: "asyncio.Future[T]") -> Callable[[T], None]:
-    """Return a callback that sets the result, unless ``waiting`` is done already."""
-    return lambda result: None if waiting.done() else waiting.set_result(result)
+def result_setter(future: "asyncio.Future[T]") -> Callable[[T], None]:
+    """Return a callback that sets the result of ``future``, unless the future is already done."""
+    return lambda result: None if future.done() else future.set_result(result)
 
 
 class VirtualClock:
@@ -247,26 +249,26 @@ class VirtualClock:
     def now_ns(self) -> int:
         return self._timeline.now_ns
 
-    def soon_ns(self) -> int:
-        """Return the current time: preparation takes no virtual time."""
+    def earliest_start_ns(self) -> int:
+        """Return the earliest time at which the workload can start. In a simulation it is now."""
         return self._timeline.now_ns
 
     def unix_ns(self) -> int:
         return self._zero_unix_ns
 
     def cpu_s(self) -> float:
-        """Return 0: virtual nodes do not share a processor with their clients."""
+        """Return 0 as the CPU time used, since simulated clients need no CPU time."""
         return 0.0
 
     def at(self, when_ns: int, call: Callable[[], None]) -> None:
         now_ns = self._timeline.now_ns
-        self._timeline.at(when_ns if when_ns > now_ns else now_ns, _call, call)
+        self._timeline.schedule_at(when_ns if when_ns > now_ns else now_ns, _run_callback, call)
 
     async def sleep_until(self, when_ns: int) -> None:
         due: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self.at(when_ns, partial(answer_to(due), None))
+        self.at(when_ns, partial(result_setter(due), None))
         await due
 
 
-def _call(call: Callable[[], None]) -> None:
+def _run_callback(call: Callable[[], None]) -> None:
     call()

@@ -14,63 +14,70 @@ from random import Random
 from google.protobuf.message import Message
 
 from replication.history import LinkTotals
-from replication.node.link_faults import Fault, Gate, by_link
-from replication.plan.hardware import Constant, Delay, NetworkSettings
+from replication.node.link_faults import LinkFaultInjector, MessageFault, group_faults_by_link
+from replication.plan.hardware import ConstantDelay, Delay, NetworkSettings
 from replication.plan.model import LinkRule
-from replication.plan.workload import stream
+from replication.plan.workload import named_rng
 from replication.protocol import NodeId
 from replication.simulation.loop import Timeline
 
 Deliver = Callable[[tuple[NodeId, Sequence[Message]]], None]
-Told = Callable[[Sequence[Message], int | None], None]  # with the arrival time; None if lost
+SendObserver = Callable[
+    [Sequence[Message], int | None], None
+]  # with the arrival time; None if lost
 
 
 DRAWN_AHEAD = 4
 
 
-class Way:
-    """A one-way route between two endpoints: its current delay and message loss."""
+class NetworkRoute:
+    """A simulated one-way route between two endpoints, which delays or loses messages."""
 
     def __init__(self, delay: Delay, make_rng: Callable[[], Random]) -> None:
         self._make_rng = make_rng
         self._rng: Random | None = None
-        self._ahead: list[float] | None = None  # pre-drawn random numbers, in reverse order
-        self.draw = _constant(delay) if isinstance(delay, Constant) else delay.sampler(self.rng)
-        self.gate: Gate | None = None  # while a fault is active
+        self._predrawn: list[float] | None = None  # pre-drawn random numbers, in reverse order
+        self.draw_delay_ns = (
+            _constant_sampler(delay)
+            if isinstance(delay, ConstantDelay)
+            else delay.sampler(self.rng)
+        )
+        self.gate: LinkFaultInjector | None = None  # while a fault is active
 
     @property
     def rng(self) -> Random:
         """This route's random generator, created on demand because it takes 2.5 KB."""
         if self._rng is None:
             self._rng = self._make_rng()
-            if self._ahead is not None:
-                for _ in range(DRAWN_AHEAD - len(self._ahead)):
+            if self._predrawn is not None:
+                for _ in range(DRAWN_AHEAD - len(self._predrawn)):
                     self._rng.random()
         return self._rng
 
-    def chance(self) -> float:
-        """Return ``rng.random()``; the first few numbers are pre-drawn, to keep no generator.
+    def next_random(self) -> float:
+        """Return this route's next random number, the same that ``rng.random()`` would return.
 
-        Most of the links in a large cluster carry a message or two.
+        The first few numbers are drawn in advance, and their generator is discarded to save memory.
+        Most links in a large cluster carry only one or two messages.
         """
         if self._rng is None:
-            if self._ahead is None:
+            if self._predrawn is None:
                 draw = self._make_rng().random
-                self._ahead = [draw() for _ in range(DRAWN_AHEAD)][::-1]
-            if self._ahead:
-                return self._ahead.pop()
+                self._predrawn = [draw() for _ in range(DRAWN_AHEAD)][::-1]
+            if self._predrawn:
+                return self._predrawn.pop()
         return self.rng.random()
 
     def delay_ns(self) -> int | None:
-        """Return the delay of one message, None when it is lost."""
+        """Draw and return the delay of one message, or return None if the message is lost."""
         if self.gate is None:
-            return self.draw()
+            return self.draw_delay_ns()
         extra_ns = self.gate.delay_ns()
-        return None if extra_ns is None else self.draw() + extra_ns
+        return None if extra_ns is None else self.draw_delay_ns() + extra_ns
 
 
-class VirtualLink(Way):
-    """The stream from one node to another."""
+class VirtualLink(NetworkRoute):
+    """The simulated connection from one node to another, which sends messages in batches."""
 
     def __init__(
         self,
@@ -91,31 +98,32 @@ class VirtualLink(Way):
         self.bytes = 0
         self.frames = 0
         self._bandwidth = settings.bandwidth_bytes_per_second
-        self._weighs = settings.count_bytes or self._bandwidth > 0
-        self._unsteady = settings.loss > 0 or settings.duplicate > 0 or settings.reorder > 0
-        self.told: Told | None = None  # observer of sent messages
+        self._counts_bytes = settings.count_bytes or self._bandwidth > 0
+        self._is_unreliable = settings.loss > 0 or settings.duplicate > 0 or settings.reorder > 0
+        self.on_send: SendObserver | None = None  # observer of sent messages
         self.waiting: list[Message] = []  # queued until the frame in flight is acknowledged
         self._free_ns = 0  # when that acknowledgement arrives
         self.down_until_ns = 0  # reconnecting until then; messages sent earlier are lost
         self._last_arrival_ns = 0
 
-    def ship(self, leave_ns: int) -> None:
-        """Send ``waiting`` as one frame at ``leave_ns``, or once the last one is acknowledged.
+    def send_frame(self, leave_ns: int) -> None:
+        """Send the messages in ``waiting`` as one frame (batch) at ``leave_ns``.
 
-        To be called once after messages were added to an empty ``waiting``.
+        If the previous frame is unacknowledged at that time, sending waits for the acknowledgement.
+        Call this once each time ``waiting`` becomes non-empty.
         """
         if leave_ns < self._free_ns:
-            self._timeline.at(self._free_ns, self._ship_next)
+            self._timeline.schedule_at(self._free_ns, self._send_next_frame)
             return
         messages, self.waiting = self.waiting, []
         if leave_ns < self.down_until_ns:
             self._totals.dropped += len(messages)
-            if self.told is not None:
-                self.told(messages, None)
+            if self.on_send is not None:
+                self.on_send(messages, None)
             return
         self.frames += 1
-        trip_ns = back_ns = self.draw()
-        if self._weighs:
+        trip_ns = back_ns = self.draw_delay_ns()
+        if self._counts_bytes:
             frame_bytes = 0
             for message in messages:
                 frame_bytes += message.ByteSize()
@@ -129,12 +137,12 @@ class VirtualLink(Way):
             arrival_ns = self._last_arrival_ns
         self._last_arrival_ns = arrival_ns
         self._free_ns = arrival_ns + back_ns
-        if self._unsteady or self.gate is not None:
-            messages = self._stricken(messages, arrival_ns)
+        if self._is_unreliable or self.gate is not None:
+            messages = self._apply_faults(messages, arrival_ns)
             if not messages:
                 return
-        if self.told is not None:
-            self.told(messages, arrival_ns)
+        if self.on_send is not None:
+            self.on_send(messages, arrival_ns)
         timeline = self._timeline
         heappush(
             timeline.heap,
@@ -142,67 +150,78 @@ class VirtualLink(Way):
         )
 
     def arrival_ns(self, leave_ns: int, trip_ns: int) -> int:
-        """Return a message's arrival time, ignoring faults other than a fixed delay."""
+        """Return when a message sent at ``leave_ns`` would arrive if its trip takes ``trip_ns``.
+
+        Queueing and a fixed injected delay are included. Other faults are ignored.
+        """
         fault = None if self.gate is None else self.gate.fault
         distance_ns = 0 if fault is None else fault.delay_ns
         return max(max(leave_ns, self._free_ns) + trip_ns, self._last_arrival_ns) + distance_ns
 
     def reset(self) -> None:
-        """Drop the unsent messages of a sender that died."""
+        """Discard the unsent messages on this link, because its sender has crashed."""
         self.waiting.clear()
         self._free_ns = 0
 
-    def _ship_next(self, _: None) -> None:
+    def _send_next_frame(self, _: None) -> None:
         if self.waiting:
-            self.ship(self._timeline.now_ns)
+            self.send_frame(self._timeline.now_ns)
 
-    def _stricken(self, messages: Sequence[Message], arrival_ns: int) -> list[Message]:
-        """Apply faults; return the messages left in the frame. Late ones and copies go alone."""
+    def _apply_faults(self, messages: Sequence[Message], arrival_ns: int) -> list[Message]:
+        """Apply loss, delay and duplication to ``messages``, and return those that arrive on time.
+
+        Delayed messages and duplicates are scheduled for separate delivery.
+        """
         settings, gate = self._settings, self.gate
-        draw = self.chance if self._rng is None else self._rng.random
+        draw = self.next_random if self._rng is None else self._rng.random
         steady: list[Message] = []
         for message in messages:
             late_ns = 0
             copies: Sequence[int] = ()
             if gate is not None:
-                delays_ns = gate.delays_ns(_weight(message, gate), arrival_ns)
+                delays_ns = gate.delays_ns(_throttled_size(message, gate), arrival_ns)
                 if not delays_ns:
-                    self._lose(message)
+                    self._drop_message(message)
                     continue
                 late_ns, *copies = delays_ns
             if settings.loss and draw() < settings.loss:
-                self._lose(message)
+                self._drop_message(message)
                 continue
             if settings.reorder and draw() < settings.reorder:
                 late_ns += int(draw() * settings.reorder_hold_ns)
             if late_ns:
-                self._alone(message, arrival_ns + late_ns)
+                self._deliver_separately(message, arrival_ns + late_ns)
             else:
                 steady.append(message)
             for copy_ns in copies:
-                self._alone(message, arrival_ns + copy_ns)
+                self._deliver_separately(message, arrival_ns + copy_ns)
             if settings.duplicate and draw() < settings.duplicate:
-                self._alone(message, arrival_ns + late_ns + self.draw())
+                self._deliver_separately(message, arrival_ns + late_ns + self.draw_delay_ns())
         return steady
 
-    def _lose(self, message: Message) -> None:
+    def _drop_message(self, message: Message) -> None:
         self._totals.dropped += 1
-        if self.told is not None:
-            self.told([message], None)
+        if self.on_send is not None:
+            self.on_send([message], None)
 
-    def _alone(self, message: Message, arrival_ns: int) -> None:
+    def _deliver_separately(self, message: Message, arrival_ns: int) -> None:
         alone = [message]
-        if self.told is not None:
-            self.told(alone, arrival_ns)
-        self._timeline.at(arrival_ns, self._deliver, (self._sender, alone))
+        if self.on_send is not None:
+            self.on_send(alone, arrival_ns)
+        self._timeline.schedule_at(arrival_ns, self._deliver, (self._sender, alone))
 
 
-def _weight(message: Message, gate: Gate) -> int:
-    """Return a message's size if the link is throttled, else 0: measuring it is slow."""
+def _throttled_size(message: Message, gate: LinkFaultInjector) -> int:
+    """Return the message's size in bytes if the link has a bandwidth fault, and 0 otherwise.
+
+    Measuring the size is slow, so it is skipped when it is not needed.
+    """
     return message.ByteSize() if gate.fault is not None and gate.fault.bytes_per_s else 0
 
 
-_constant = cache(lambda delay: delay.sampler(Random(0)))  # a constant delay needs no randomness
+_constant_sampler = cache(
+    lambda delay: delay.sampler(Random(0))
+)  # a constant delay needs no randomness
 
 
 class Network:
@@ -213,21 +232,23 @@ class Network:
         self._settings = settings
         self._seed = seed
         self._totals = LinkTotals()
-        self._ways: dict[tuple[str, str], Way] = {}
-        self._faults: dict[tuple[str, ...], Fault] = {}  # active
-        self._gates: dict[tuple[str, str], Gate] = {}  # of every route that ever had a fault
+        self._routes: dict[tuple[str, str], NetworkRoute] = {}
+        self._faults: dict[tuple[str, ...], MessageFault] = {}  # active
+        self._gates: dict[
+            tuple[str, str], LinkFaultInjector
+        ] = {}  # of every route that ever had a fault
 
-    def link(self, sender: NodeId, receiver: NodeId, deliver: Deliver) -> VirtualLink:
-        """Make the link between two nodes; once per ordered pair."""
-        make_rng = partial(stream, self._seed, f"network:{sender}>{receiver}")
+    def create_link(self, sender: NodeId, receiver: NodeId, deliver: Deliver) -> VirtualLink:
+        """Create the link from ``sender`` to ``receiver``. Call this only once per direction."""
+        make_rng = partial(named_rng, self._seed, f"network:{sender}>{receiver}")
         link = VirtualLink(sender, deliver, self._timeline, self._settings, make_rng, self._totals)
-        self._ways[sender, receiver] = link
-        self._close_gate(sender, receiver)
+        self._routes[sender, receiver] = link
+        self._apply_link_fault(sender, receiver)
         return link
 
     def totals(self) -> LinkTotals:
         """Return the totals of the traffic between nodes so far."""
-        links = [way for way in self._ways.values() if isinstance(way, VirtualLink)]
+        links = [way for way in self._routes.values() if isinstance(way, VirtualLink)]
         return LinkTotals(
             messages=sum(link.messages for link in links),
             bytes=sum(link.bytes for link in links),
@@ -236,34 +257,47 @@ class Network:
         )
 
     def link_bytes(self) -> dict[tuple[str, str], int]:
-        """Return the bytes that went between nodes so far, by link."""
-        return {link: way.bytes for link, way in self._ways.items() if isinstance(way, VirtualLink)}
+        """Return the number of bytes sent so far for each (sender, receiver) pair of nodes."""
+        return {
+            link: way.bytes for link, way in self._routes.items() if isinstance(way, VirtualLink)
+        }
 
-    def way(self, source: str, destination: str) -> Way:
-        """Return the route between two endpoints; a client's is created on first use."""
-        route = self._ways.get((source, destination))
+    def get_route(self, source: str, destination: str) -> NetworkRoute:
+        """Return the route between two endpoints. Client routes are created on first use."""
+        route = self._routes.get((source, destination))
         if route is None:
-            make_rng = partial(stream, self._seed, f"network:{source}>{destination}")
-            route = Way(self._settings.clients, make_rng)
-            self._ways[source, destination] = route
-            self._close_gate(source, destination)
+            make_rng = partial(named_rng, self._seed, f"network:{source}>{destination}")
+            route = NetworkRoute(self._settings.clients, make_rng)
+            self._routes[source, destination] = route
+            self._apply_link_fault(source, destination)
         return route
 
     def set_rules(self, rules: Iterable[LinkRule]) -> None:
         """Replace the active link faults with these rules."""
-        before, self._faults = self._faults, by_link(rules, "source", "destination")
+        before, self._faults = self._faults, group_faults_by_link(rules, "source", "destination")
         for way in {**before, **self._faults}:
             if before.get(way) != self._faults.get(way):
-                self._close_gate(*way)
+                self._apply_link_fault(*way)
 
-    def struck(self, verb: str, links: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
-        """Return the gate counter named ``verb`` (such as "dropped") for each of ``links``."""
+    def affected_message_counts(
+        self, verb: str, links: Iterable[tuple[str, str]]
+    ) -> dict[tuple[str, str], int]:
+        """Return, for each of ``links``, how many messages faults have affected so far.
+
+        ``verb`` selects the effect to count, such as "dropped" or "delayed".
+        """
         gates = self._gates
         return {link: getattr(gates[link], verb) if link in gates else 0 for link in links}
 
-    def _close_gate(self, source: str, destination: str) -> None:
-        """Apply the active fault, or none, to a route, if that route exists."""
-        way, fault = self._ways.get((source, destination)), self._faults.get((source, destination))
+    def _apply_link_fault(self, source: str, destination: str) -> None:
+        """Update the route from ``source`` to ``destination`` to match its currently active fault.
+
+        Does nothing if the route has not been created yet.
+        """
+        way, fault = (
+            self._routes.get((source, destination)),
+            self._faults.get((source, destination)),
+        )
         if way is None:
             return
         if fault is None:
@@ -271,6 +305,6 @@ class Network:
             return
         gate = self._gates.get((source, destination))
         if gate is None:
-            gate = self._gates[source, destination] = Gate(way.rng)
+            gate = self._gates[source, destination] = LinkFaultInjector(way.rng)
         gate.fault = fault
         way.gate = gate

@@ -1,7 +1,8 @@
-"""One node: a core, its disk, its clock and one thread of processing, in virtual time.
+"""A simulated node: its protocol state machine (core), disk, clock and single thread.
 
-It fulfils the four duties of ``replication.protocol`` as the real host does: a turn processes all
-inputs that have arrived, asks the core to flush, and performs the effects in order.
+It drives the core as ``replication.protocol`` requires, and as the real host does. Each turn, which
+is one iteration of the event loop, processes all inputs that have arrived, asks the core to flush,
+and performs the resulting effects in order.
 """
 
 from collections.abc import Callable, Sequence
@@ -12,15 +13,15 @@ from typing import TYPE_CHECKING, TypeAlias
 from google.protobuf.message import Message
 
 from replication.errors import Indefinite, Overloaded, Unreachable
-from replication.node.admission import refusal
+from replication.node.admission import check_admission
 from replication.node.clock import ClockFault, FaultyClock
-from replication.node.messages import event_of
-from replication.node.progress import Progress, ReportsProgress, progress_of
-from replication.plan.workload import stream
+from replication.node.messages import wrap_event
+from replication.node.progress import Progress, ReportsProgress, get_progress_reporter
+from replication.plan.workload import named_rng
 from replication.protocol import Core, Effect, Instant, Membership, NodeId, Persist, Request
 from replication.simulation.disk import Disk
-from replication.simulation.effects import VirtualPerformer
-from replication.simulation.invariants import Call, CoreFailed
+from replication.simulation.effects import VirtualEffectQueue
+from replication.simulation.invariants import ClientCall, CoreFailed
 from replication.simulation.network import VirtualLink
 from replication.system import DiskState
 from replication.v1 import event_pb2
@@ -35,19 +36,22 @@ Frame: TypeAlias = tuple[NodeId, Sequence[Message]]
 
 
 class VirtualNode:
-    """One node of the cluster. It outlives its processes; ``life`` counts their starts."""
+    """One simulated node, which persists across crashes and restarts of its process.
+
+    ``incarnation`` counts how often the process has been started.
+    """
 
     def __init__(self, name: NodeId, world: "World") -> None:
         settings, seed = world.settings, world.seed
         self.name = name
-        self.disk = Disk(settings.disk, stream(seed, f"disk:{name}"))
-        rng = stream(seed, f"clock:{name}")
+        self.disk = Disk(settings.disk, named_rng(seed, f"disk:{name}"))
+        rng = named_rng(seed, f"clock:{name}")
         offset_ns, ppm = settings.clock.offset_ns_max, settings.clock.drift_ppm_max
         self.clock = FaultyClock(
             WALL_START_NS + rng.randint(-offset_ns, offset_ns), rng.randint(-ppm, ppm)
         )
         self.links: dict[NodeId, VirtualLink] = {}
-        self.life = 0
+        self.incarnation = 0
         self.alive = False
         self.paused = False
         self.core: Core | None = None
@@ -56,18 +60,18 @@ class VirtualNode:
         self.dropped = 0  # peer messages dropped because of a full inbox or a long pause
         self.timeline, self.events, self.watcher = world.timeline, world.events, world.watcher
         self._settings = settings.processor
-        self._rng = stream(seed, f"host:{name}")
+        self._rng = named_rng(seed, f"host:{name}")
         self._world = world
-        self._performer: VirtualPerformer | None = None
+        self._performer: VirtualEffectQueue | None = None
         self._progress: ReportsProgress | None = None
         self._paused_ns = 0
-        self._forget()
+        self._reset_process_state()
 
-    def _forget(self) -> None:
-        """Reset the memory of a process."""
+    def _reset_process_state(self) -> None:
+        """Clear the in-memory state of the node's process, such as its queues and timers."""
         self._frames: list[Frame] = []  # wait for the next turn
         self._requests: list[tuple[int, Request, int]] = []  # likewise, with arrival times
-        self.calls: dict[int, Call] = {}  # accepted and not yet answered
+        self.calls: dict[int, ClientCall] = {}  # accepted and not yet answered
         self._next_request = 1
         self._turn_due = False
         self._busy_until_ns = 0
@@ -79,18 +83,21 @@ class VirtualNode:
     # Process lifecycle.
 
     def start(self) -> None:
-        """Start a process on the contents of the disk."""
+        """Start the node's process, which recovers its state from the disk."""
         assert not self.alive, f"{self.name} is already running"
-        self.life += 1
+        self.incarnation += 1
         self.alive = True
-        self._forget()
-        self._observe(event_pb2.NodeStarted(recovered_records=self.disk.records))
-        spec, rng = self._world.spec, stream(self._world.seed, f"node:{self.name}:{self.life}")
+        self._reset_process_state()
+        self._record_event(event_pb2.NodeStarted(recovered_records=self.disk.record_count))
+        spec, rng = (
+            self._world.spec,
+            named_rng(self._world.seed, f"node:{self.name}:{self.incarnation}"),
+        )
         assert spec.backend.create is not None, "real databases are never simulated"
         membership = Membership(self.name, spec.nodes)
         core = self.core = spec.backend.create(membership, spec.settings, rng)
-        self._performer = VirtualPerformer(self)
-        self._progress = None if self._world.progress is None else progress_of(core)
+        self._performer = VirtualEffectQueue(self)
+        self._progress = None if self._world.progress is None else get_progress_reporter(core)
         instant = self.clock.instant(self.timeline.now_ns)
         if self.watcher is not None:
             self.watcher.clock_runs(self.name, self.clock.ppm)
@@ -104,7 +111,9 @@ class VirtualNode:
             raise CoreFailed(self.name, error) from error
 
     def kill(self, lose_unsynced: bool = False, torn: bool = True) -> int:
-        """End the process at once; return how many commits its disk lost (see ``Disk.crash``).
+        """Kill the process, and return the number of disk commits that were lost.
+
+        ``lose_unsynced`` and ``torn`` simulate a power loss, as in ``Disk.crash``.
 
         Waiting clients see a broken connection; peers are not notified.
         """
@@ -117,7 +126,7 @@ class VirtualNode:
         calls = [*self.calls.values()]
         for link in self.links.values():
             link.reset()
-        self._forget()
+        self._reset_process_state()
         lost = self.disk.crash(lose_unsynced, torn)
         if self.watcher is not None:
             self.watcher.stopped(self.name, wiped=False)
@@ -126,14 +135,14 @@ class VirtualNode:
             call.answer(call, self.timeline.now_ns, broken)
         return lost
 
-    def freeze_for_good(self) -> None:
+    def freeze_permanently(self) -> None:
         """Freeze the node at the end of the simulation: no more inputs or outputs."""
         self.alive = False
         if self._performer is not None:
             self._performer.closed = True
 
     def wipe(self) -> int:
-        """Replace the disk by an empty one while no process runs; return how many pairs it held."""
+        """Erase the disk of a stopped node, and return the number of key-value pairs it held."""
         assert not self.alive, "only a stopped node's disk can be wiped"
         if self.watcher is not None:
             self.watcher.stopped(self.name, wiped=True)
@@ -147,16 +156,16 @@ class VirtualNode:
         self._performer.frozen = True
 
     def resume(self) -> int:
-        """Resume the process: all queued inputs arrive at once, and overdue timers fire.
+        """Resume the paused process, and return how many nanoseconds it was paused.
 
-        Returns how long it was paused.
+        All queued inputs arrive at once, and overdue timers fire.
         """
         assert self._performer is not None, "a running node has an effect queue"
         self.paused = False
         self._resumed = True
-        self._performer.thaw()
+        self._performer.resume()
         if not self._turn_due:
-            self._plan_turn()
+            self._schedule_turn()
         return self.timeline.now_ns - self._paused_ns
 
     def set_disk(self, state: DiskState) -> None:
@@ -165,20 +174,20 @@ class VirtualNode:
         before_stalled, before_full = disk.stalled, disk.full
         disk.slow_ns, disk.stalled, disk.full = state.slow_ns, state.stalled, state.full
         if performer is not None and before_stalled and not disk.stalled:
-            performer.unstall()
+            performer.complete_stalled_sync()
         if performer is not None and before_full and not disk.full:
             # A refused write still ends its process.
-            performer.fail_if_refused()
+            performer.exit_if_write_refused()
 
     def exit(self) -> None:
-        """End the process cleanly: everything that was written is synced."""
+        """Shut the process down cleanly, after syncing all its writes."""
         assert self._performer is not None, "a running node has an effect queue"
-        self._observe(event_pb2.NodeStopping(reason="shutdown requested"))
-        self._performer.finish()
+        self._record_event(event_pb2.NodeStopping(reason="shutdown requested"))
+        self._performer.sync_all_writes()
         self.kill()
 
     @property
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         """Whether no operation, message or write is pending."""
         assert self._performer is not None, "a running node has an effect queue"
         return not (self.calls or self._frames or self._performer.syncing)
@@ -187,36 +196,39 @@ class VirtualNode:
 
     @property
     def next_turn_ns(self) -> int:
-        """When the core would process an input that arrives now."""
+        """The time at which the node would process a message or request that arrives now."""
         return max(self._busy_until_ns, self.timeline.now_ns) + self._settings.turn_ns
 
     @property
     def last_sync(self) -> tuple[int, int]:
-        """When this process's last sync began and ended; now for both if syncing is off."""
-        if self._performer is None or not self.disk.syncs:
+        """The (begin, end) times of the last disk sync, or (now, now) if syncing is off."""
+        if self._performer is None or not self.disk.is_sync_enabled:
             return self.timeline.now_ns, self.timeline.now_ns
         return self._performer.last_sync
 
     def after_writes(self, call: Callable[[], None]) -> None:
-        """Run ``call`` once all writes made so far are durable, in order with the effects."""
+        """Run ``call`` once earlier writes are durable and earlier effects are performed."""
         assert self._performer is not None, "a running node has an effect queue"
         self._performer.after_writes(call)
 
-    def disk_failed(self) -> None:
-        """End a process that cannot write: it could not keep its guarantees."""
-        self._observe(event_pb2.NodeStopping(reason="the disk is full"))
+    def exit_on_disk_failure(self) -> None:
+        """End the process because its disk is full, so that it cannot keep its guarantees."""
+        self._record_event(event_pb2.NodeStopping(reason="the disk is full"))
         self.kill()
 
-    def _observe(self, happened: Message) -> None:
-        event = event_of(happened)
+    def _record_event(self, payload: Message) -> None:
+        event = wrap_event(payload)
         event.monotonic_ns = self.timeline.now_ns
         event.node = self.name
         self.events.append((event.monotonic_ns, self.name, event))
 
     # Inputs.
 
-    def take_frame(self, frame: Frame) -> None:
-        """Queue a frame of peer messages for the next turn, or drop it."""
+    def receive_frame(self, frame: Frame) -> None:
+        """Queue a frame (batch) of messages from a peer for processing.
+
+        The frame is dropped if the node is down, has been paused for too long, or has a full inbox.
+        """
         if not self.alive:
             return
         now_ns = self.timeline.now_ns
@@ -229,15 +241,17 @@ class VirtualNode:
             return
         frames.append(frame)
         if not self._turn_due and not self.paused:
-            # ``_plan_turn``, inlined because most turns begin here.
+            # ``_schedule_turn``, inlined because most turns begin here.
             self._turn_due = True
             timeline = self.timeline
             busy_ns = self._busy_until_ns
             when_ns = (busy_ns if busy_ns > now_ns else now_ns) + self._settings.turn_ns
-            heappush(timeline.heap, (when_ns, timeline.next_sequence(), self._turn, self.life))
+            heappush(
+                timeline.heap, (when_ns, timeline.next_sequence(), self._run_turn, self.incarnation)
+            )
 
-    def take_call(self, call: Call) -> None:
-        """Queue a client's operation for the next turn, or reject it."""
+    def receive_call(self, call: ClientCall) -> None:
+        """Queue a client's request, or reject it if the node is down, stopping or overloaded."""
         now_ns = self.timeline.now_ns
         if not self.alive:
             call.answer(call, now_ns, Unreachable(self.name))
@@ -250,19 +264,19 @@ class VirtualNode:
         number = self._next_request
         self._next_request = number + 1
         self.calls[number] = call
-        deadline_ns = self.clock.local_ns(now_ns) + call.timeout_ns
+        deadline_ns = self.clock.monotonic_ns_at(now_ns) + call.timeout_ns
         self._requests.append((number, Request(call.body, deadline_ns), now_ns))
         if not self._turn_due and not self.paused:
-            self._plan_turn()
+            self._schedule_turn()
 
-    def _plan_turn(self) -> None:
-        """Schedule a turn; it processes all inputs that arrive until then."""
+    def _schedule_turn(self) -> None:
+        """Schedule the next event loop iteration, which handles all inputs received until then."""
         self._turn_due = True
-        self.timeline.at(self.next_turn_ns, self._turn, self.life)
+        self.timeline.schedule_at(self.next_turn_ns, self._run_turn, self.incarnation)
 
-    def _turn(self, life: int) -> None:
-        """Pass all queued inputs to the core, and wake it if its timer is due."""
-        if life != self.life or not self.alive:
+    def _run_turn(self, incarnation: int) -> None:
+        """Run one event loop iteration: pass the queued inputs and a due timer to the protocol."""
+        if incarnation != self.incarnation or not self.alive:
             return
         self._turn_due = False
         if self.paused:
@@ -290,7 +304,7 @@ class VirtualNode:
             if self._requests:
                 requests, self._requests = self._requests, []
                 for number, request, since_ns in requests:
-                    if self._refuses(number, request, since_ns, cost_ns):
+                    if self._reject_if_overdue(number, request, since_ns, cost_ns):
                         continue
                     if self.watcher is not None:
                         self.watcher.submitted(self.name, request.body)
@@ -302,10 +316,18 @@ class VirtualNode:
         except Exception as error:
             raise CoreFailed(self.name, error) from error
 
-    def _refuses(self, number: int, request: Request, since_ns: int, cost_ns: int) -> bool:
-        """Refuse an operation that has waited for too long, ``cost_ns`` after the turn began."""
+    def _reject_if_overdue(
+        self, number: int, request: Request, since_ns: int, cost_ns: int
+    ) -> bool:
+        """Reject a request that has been queued for too long, and return whether it was rejected.
+
+        ``since_ns`` is the request's arrival time. ``cost_ns`` is the processing time already spent
+        in this event loop iteration.
+        """
         now_ns = self.timeline.now_ns + cost_ns
-        refused = refusal(now_ns - since_ns, request.deadline_ns - self.clock.local_ns(now_ns))
+        refused = check_admission(
+            now_ns - since_ns, request.deadline_ns - self.clock.monotonic_ns_at(now_ns)
+        )
         if refused is None:
             return False
         self.refused += 1
@@ -335,10 +357,10 @@ class VirtualNode:
         # A timer that is set too early stays: a spurious wake-up is cheaper than re-arming it for
         # every message.
         if self._alarm_ns is None or before_ns is None or wake_ns is None or wake_ns < before_ns:
-            self._arm()
+            self._arm_timer()
 
     def _report_progress(self, *, everything: bool) -> None:
-        """Record the core's replication progress when the writes of this turn are durable."""
+        """Record which writes this node has stored, as soon as its pending writes are durable."""
         if self._progress is not None and (progress := self._progress(everything=everything)):
             self.after_writes(partial(self._record_progress, progress))
 
@@ -348,36 +370,36 @@ class VirtualNode:
 
     # Time.
 
-    def _arm(self) -> None:
-        """Make sure that a timer fires no later than the core's wake-up time."""
+    def _arm_timer(self) -> None:
+        """Ensure that a timer fires by the wake-up time that the protocol asked for."""
         if self._wake_ns is None:
             return
         now_ns = self.timeline.now_ns
-        when_ns = max(self.clock.when(self._wake_ns), self._busy_until_ns, now_ns)
+        when_ns = max(self.clock.true_time_of(self._wake_ns), self._busy_until_ns, now_ns)
         if self._alarm_ns is None or when_ns < self._alarm_ns:
             self._alarm_ns = when_ns
-            self.timeline.at(when_ns, self._alarm, (self.life, when_ns))
+            self.timeline.schedule_at(when_ns, self._on_timer, (self.incarnation, when_ns))
 
-    def _alarm(self, which: tuple[int, int]) -> None:
-        life, when_ns = which
-        if life != self.life or not self.alive or when_ns != self._alarm_ns:
+    def _on_timer(self, timer: tuple[int, int]) -> None:
+        life, when_ns = timer
+        if life != self.incarnation or not self.alive or when_ns != self._alarm_ns:
             return
         self._alarm_ns = None
         if self.paused or self._turn_due:
             return  # the next turn checks the timer
-        if self._wake_ns is None or self._wake_ns > self.clock.local_ns(when_ns):
-            self._arm()
+        if self._wake_ns is None or self._wake_ns > self.clock.monotonic_ns_at(when_ns):
+            self._arm_timer()
         elif self._busy_until_ns > when_ns:
-            self._plan_turn()
+            self._schedule_turn()
         else:
-            self._turn(life)
+            self._run_turn(life)
 
     def set_clock(self, fault: ClockFault) -> None:
         """Inject or heal a clock fault, and re-arm the timer for the new clock rate."""
-        self.clock.set(self.timeline.now_ns, fault)
+        self.clock.set_fault(self.timeline.now_ns, fault)
         if self.watcher is not None:
             self.watcher.clock_runs(self.name, self.clock.ppm)
         if self.alive and self.core is not None:
             self._wake_ns = self.core.wake_at()
             self._alarm_ns = None
-            self._arm()
+            self._arm_timer()

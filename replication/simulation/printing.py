@@ -14,33 +14,43 @@ from google.protobuf.message import Message
 from replication.replica import Request, Value
 
 TEXT_MAX = 160
-SHORT = 60  # maximum length of a field that is shown among others
+FIELD_TEXT_MAX = 60  # maximum length of a field that is shown among others
 PARTS_MAX = 2_000  # maximum entries compared per field
 CHANGES_MAX = 5
-FEW = 4  # a collection with more entries is shown as a count
-_OWN = {"me", "members", "peers", "random", "disk", "now_ns", "wall_ns"}  # built-in fields
-_STATUS = {"term", "leader", "last_index", "commit_index", "applied_index"}
-_LIFE = 1 << 32  # request numbers per process lifetime of a replica (``replication.protocol``)
+ENTRIES_SHOWN_MAX = 4  # a collection with more entries is shown as a count
+_BUILT_IN_FIELDS = {
+    "me",
+    "members",
+    "peers",
+    "random",
+    "disk",
+    "now_ns",
+    "wall_ns",
+}  # built-in fields
+_STATUS_FIELDS = {"term", "leader", "last_index", "commit_index", "applied_index"}
+_REQUESTS_PER_INCARNATION = (
+    1 << 32
+)  # request numbers per process lifetime of a replica (``replication.protocol``)
 
 
-class Printer:
-    """Prints values so that equal runs give equal text."""
+class StateFormatter:
+    """Formats replica state and messages as text that is identical for identical runs."""
 
     def __init__(self, data: bool = False) -> None:
-        """With ``data``, a version is shown as its value instead of its write id."""
+        """Create a formatter that shows versions by write id, or by value if ``data`` is True."""
         self._data = data
-        self.lives: set[int] = set()  # process lifetimes: the high bits of request numbers
+        self.incarnations: set[int] = set()  # process lifetimes: the high bits of request numbers
 
-    def text(self, value: object, name: str = "") -> str:
+    def format_value(self, value: object, name: str = "") -> str:
         """Return a value as one line of text."""
-        return cut(self._whole(value, name))
+        return truncate_text(self._format_untruncated(value, name))
 
-    def _whole(self, value: object, name: str = "", depth: int = 0) -> str:
+    def _format_untruncated(self, value: object, name: str = "", depth: int = 0) -> str:
         if depth > 6:
             return "…"
 
         def format_part(part: object, field: str = "") -> str:
-            return self._whole(part, field, depth + 1)
+            return self._format_untruncated(part, field, depth + 1)
 
         match value:
             case str() if value.isidentifier():
@@ -59,31 +69,35 @@ class Printer:
                 return f"{type(value).__name__}({inside})"
             case bool():
                 return repr(value)
-            case int() if value // _LIFE in self.lives:
-                return f"#{value % _LIFE}"
+            case int() if value // _REQUESTS_PER_INCARNATION in self.incarnations:
+                return f"#{value % _REQUESTS_PER_INCARNATION}"
             case int() if name.endswith("_ns"):
                 return f"{value / 1e9:.3f} s"
             case dict():
-                return _listed(
+                return _format_collection(
                     "{}", (f"{format_part(k)}: {format_part(v)}" for k, v in value.items())
                 )
             case list():
-                return _listed("[]", map(format_part, value))
+                return _format_collection("[]", map(format_part, value))
             case tuple():
-                return _listed("()", map(format_part, value))
+                return _format_collection("()", map(format_part, value))
             case set() | frozenset():
-                return _listed("{}", iter(sorted(map(format_part, value)))) if value else "set()"
+                return (
+                    _format_collection("{}", iter(sorted(map(format_part, value))))
+                    if value
+                    else "set()"
+                )
         try:
             return repr(value)
         except Exception as error:
             return f"({type(error).__name__} in its __repr__)"
 
-    def message(self, body: object) -> tuple[str, list[tuple[str, str]]]:
-        """Return a message's name and its fields."""
+    def format_message(self, body: object) -> tuple[str, list[tuple[str, str]]]:
+        """Return a message's name, and its fields as (name, formatted value) pairs."""
         if isinstance(body, msgspec.Struct):
             names = body.__struct_fields__
             return type(body).__name__, [
-                (attr, self.text(getattr(body, attr), attr)) for attr in names
+                (attr, self.format_value(getattr(body, attr), attr)) for attr in names
             ]
         assert isinstance(body, Message), "a message is a msgspec or protobuf message"
         name = type(body).__name__
@@ -93,47 +107,61 @@ class Printer:
         if fields and all(field.is_repeated for field, _ in fields):  # a batch
             name = " and ".join(field.name for field, _ in fields)
         plain = [(field.name, value) for field, value in fields if isinstance(value, int | str)]
-        return name.replace("_", " "), [(attr, self.text(value, attr)) for attr, value in plain]
+        return name.replace("_", " "), [
+            (attr, self.format_value(value, attr)) for attr, value in plain
+        ]
 
-    def parts(self, it: object) -> dict[str, str]:
-        """Return a replica's state entry by entry, for comparison."""
+    def state_entries(self, replica: object) -> dict[str, str]:
+        """Return a replica's state as a flat mapping from name to text, for finding changes.
+
+        Each element of a dict or list is an entry of its own, such as "values[k1]".
+        """
         texts: dict[str, str] = {}
-        for name, value in self._known(it):
+        for name, value in self._visible_fields(replica):
             if isinstance(value, Mapping):
                 last = islice(reversed([*value.items()]), PARTS_MAX)
-                texts |= {f"{name}[{self.text(key)}]": self.text(item) for key, item in last}
+                texts |= {
+                    f"{name}[{self.format_value(key)}]": self.format_value(item)
+                    for key, item in last
+                }
             elif isinstance(value, list):
                 first = max(0, len(value) - PARTS_MAX)
                 entries = enumerate(value[first:], first)
-                texts |= {f"{name}[{place}]": self.text(item) for place, item in entries}
+                texts |= {f"{name}[{place}]": self.format_value(item) for place, item in entries}
             else:
-                texts[name] = self.text(value, name)
+                texts[name] = self.format_value(value, name)
         return texts
 
-    def state(self, it: object) -> list[tuple[str, str]]:
-        """Return a summary of a replica's state, one line per field."""
+    def state_summary(self, replica: object) -> list[tuple[str, str]]:
+        """Return (field name, short text) for each public field of a replica."""
         return [
             (name, f"{len(value):,} entries")
-            if isinstance(value, Mapping | list | set) and len(value) > FEW
-            else (name, cut(self.text(value, name), SHORT))
-            for name, value in self._known(it)
+            if isinstance(value, Mapping | list | set) and len(value) > ENTRIES_SHOWN_MAX
+            else (name, truncate_text(self.format_value(value, name), FIELD_TEXT_MAX))
+            for name, value in self._visible_fields(replica)
         ]
 
-    def _known(self, it: object) -> list[tuple[str, Any]]:
-        if isinstance(it, Message):  # the status of a core that is not a ``Replica``
+    def _visible_fields(self, replica: object) -> list[tuple[str, Any]]:
+        if isinstance(replica, Message):  # the status of a core that is not a ``Replica``
             return [
-                (field.name, value) for field, value in it.ListFields() if field.name in _STATUS
+                (field.name, value)
+                for field, value in replica.ListFields()
+                if field.name in _STATUS_FIELDS
             ]
-        leads = getattr(it, "term", 0) or getattr(it, "leader", "")
-        hidden = _OWN if leads else _OWN | {"role", "term", "leader"}
-        fields = vars(it).items()
+        leads = getattr(replica, "term", 0) or getattr(replica, "leader", "")
+        hidden = _BUILT_IN_FIELDS if leads else _BUILT_IN_FIELDS | {"role", "term", "leader"}
+        fields = vars(replica).items()
         return [(name, value) for name, value in fields if name not in hidden and name[0] != "_"]
 
 
-def differences(
+def state_changes(
     before: dict[str, str], after: dict[str, str], key: str | None = None
 ) -> list[tuple[str, str, str]]:
-    """Return the changes between two results of ``parts``, those about ``key`` first."""
+    """Return (name, old text, new text) for the entries that differ between two states.
+
+    Both states are results of ``StateFormatter.state_entries``. At most ``CHANGES_MAX`` changes are
+    returned, and those that concern ``key`` come first.
+    """
     changed = [name for name in {**before, **after} if before.get(name) != after.get(name)]
     changed.sort(key=lambda name: f"[{key}]" not in name)
     return [
@@ -142,29 +170,29 @@ def differences(
     ]
 
 
-def _listed(around: str, parts: Iterator[str]) -> str:
+def _format_collection(brackets: str, parts: Iterator[str]) -> str:
     shown, size = [], 0
     for part in parts:
         shown.append(part)
         size += len(part)
         if size > TEXT_MAX:
             break
-    return around[0] + ", ".join(shown) + around[1]
+    return brackets[0] + ", ".join(shown) + brackets[1]
 
 
-def cut(text: str, most: int = TEXT_MAX) -> str:
-    """Truncate a long text without splitting a version's name."""
-    if len(text) <= most:
+def truncate_text(text: str, length_max: int = TEXT_MAX) -> str:
+    """Truncate ``text`` to ``length_max`` characters, without splitting a ``⟦write id⟧``."""
+    if len(text) <= length_max:
         return text
-    kept = text[: most - 1]
+    kept = text[: length_max - 1]
     if kept.rfind("⟦") > kept.rfind("⟧"):
         kept = kept[: kept.rfind("⟦")]
     return f"{kept}…"
 
 
-def ids(held: object) -> tuple[str, ...]:
-    """Return the write ids of a key's stored value: one version, or siblings."""
-    versions = held if isinstance(held, list) else [held]
+def stored_write_ids(stored: object) -> tuple[str, ...]:
+    """Return the write ids in ``stored``, which is one version of a key or a list of siblings."""
+    versions = stored if isinstance(stored, list) else [stored]
     return tuple(
         f"{version.writer}:{version.number}" for version in versions if isinstance(version, Value)
     )

@@ -1,7 +1,7 @@
 """Records the steps of a run, and which message caused which.
 
 A ``Recorder`` is passed to ``simulate``; without one, none of this code runs. It wraps each core
-(``replication.protocol.Core``) and sees the messages (``Traffic`` in
+(``replication.protocol.Core``) and sees the messages (``TrafficObserver`` in
 ``replication.simulation.invariants``). Equal runs have equal steps, so a first recording finds the
 steps that matter, and a second one inspects the replicas in those steps only: printing their fields
 at every step would take seconds.
@@ -23,7 +23,7 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication.errors import OperationError
 from replication.history.steps import Message, Step
 from replication.node.events import event_record
-from replication.node.progress import progress_of
+from replication.node.progress import get_progress_reporter
 from replication.protocol import (
     Core,
     Effect,
@@ -37,22 +37,22 @@ from replication.protocol import (
     Response,
     Saved,
     Send,
-    keys_of,
+    request_keys,
 )
 from replication.replica import Replica, ReplicaCore
-from replication.simulation.printing import Printer, ids
+from replication.simulation.printing import StateFormatter, stored_write_ids
 from replication.v1.control_pb2 import CommandRequest
-from replication.wording.error_location import line_of
+from replication.wording.error_location import format_error_location
 
 STEPS_MAX = 200_000  # the last ones are kept
 MESSAGES_MAX = 2 * STEPS_MAX
-_TELLS = {Replica.answer.__code__, Replica.refuse.__code__}
-Create = Callable[[Membership, Any, Random], Core]
+_REPLY_METHODS = {Replica.answer.__code__, Replica.refuse.__code__}
+CoreFactory = Callable[[Membership, Any, Random], Core]
 
 
 @dataclass(slots=True)
-class Look:
-    """A replica before and after a step: each field, or each part of one, as text."""
+class StepInspection:
+    """The state of a replica before and after one step, formatted as text for a trace."""
 
     before: dict[str, str] = field(default_factory=dict)
     after: dict[str, str] = field(default_factory=dict)
@@ -62,53 +62,62 @@ class Look:
 
 
 class Recorder:
-    """Keeps the last steps of a run, and which versions of some keys each node holds."""
+    """Records the most recent steps of a simulation, and each node's versions of chosen keys."""
 
     def __init__(
-        self, keys: Collection[str] = (), looks: Collection[int] = (), most: int | None = None
+        self,
+        keys: Collection[str] = (),
+        inspected_steps: Collection[int] = (),
+        steps_max: int | None = None,
     ) -> None:
-        """Inspect the replica at the step numbers in ``looks``; abort after ``most`` steps."""
-        self.most = most
+        """Create a recorder that tracks the versions of ``keys``.
+
+        The replica's state is captured at the step numbers in ``inspected_steps``. The run is
+        aborted after ``steps_max`` steps.
+        """
+        self.steps_max = steps_max
         self.keys = keys
         self.steps: deque[Step] = deque(maxlen=STEPS_MAX)
-        self.looks = {number: Look() for number in looks}
-        self.printer = Printer()
+        self.inspections = {number: StepInspection() for number in inspected_steps}
+        self.printer = StateFormatter()
         self.now_ns: Callable[[], int] = lambda: 0  # virtual time
         self.count = 0
         self.core_failed = False  # whether an exception in a core ended the run
         self.nodes: list[NodeId] = []
-        self.cores: dict[NodeId, _Recorded] = {}  # the latest core of each node
+        self.cores: dict[NodeId, _RecordingCore] = {}  # the latest core of each node
         self._messages: OrderedDict[tuple[int, str], Message] = OrderedDict()
-        self._numbers = 0
+        self._next_message_number = 0
 
-    def around(self, create: Create) -> Create:
-        """Return a factory that wraps each core from ``create`` for recording."""
+    def wrap_factory(self, create: CoreFactory) -> CoreFactory:
+        """Wrap the factory ``create`` so that the state machines it creates record their steps."""
 
         def create_recorded(membership: Membership, settings: Any, random: Random) -> Core:
             self.nodes = self.nodes or [*membership.members]
             core = create(membership, settings, random)
-            recorded = self.cores[membership.node] = _Recorded(core, membership.node, self)
+            recorded = self.cores[membership.node] = _RecordingCore(core, membership.node, self)
             return recorded
 
         return create_recorded
 
-    # The ``Traffic`` interface. Messages travel as objects, so object identity matches a send to
-    # its receipt.
+    # The ``TrafficObserver`` interface. Messages travel as objects, so object identity matches a
+    # send to its receipt.
 
-    def sent(
+    def on_peer_messages(
         self, sender: NodeId, receiver: NodeId, messages: Sequence[Body], at_ns: int | None
     ) -> None:
-        """Record that a frame was sent or lost."""
+        """Record that ``messages`` were sent. ``at_ns`` is their arrival time, or None if lost."""
         for body in messages:
-            self._left(self._messages.get((id(body), receiver)), at_ns)
+            self._record_departure(self._messages.get((id(body), receiver)), at_ns)
 
-    def asked(self, client: str, node: NodeId, body: RequestBody, at_ns: int | None) -> None:
+    def on_client_request(
+        self, client: str, node: NodeId, body: RequestBody, at_ns: int | None
+    ) -> None:
         """Record a client's request."""
-        request = self.message(client, node, body)
-        request.keys = () if isinstance(body, CommandRequest) else keys_of(body)
-        self._left(request, at_ns)
+        request = self.record_message(client, node, body)
+        request.keys = () if isinstance(body, CommandRequest) else request_keys(body)
+        self._record_departure(request, at_ns)
 
-    def answered(
+    def on_client_response(
         self,
         node: NodeId,
         client: str,
@@ -120,144 +129,155 @@ class Recorder:
         answer = self._messages.get((id(result), ""))
         if answer is not None:
             answer.receiver, answer.left_ns = client, leave_ns
-            self._left(answer, at_ns)
+            self._record_departure(answer, at_ns)
 
-    def _left(self, message: Message | None, at_ns: int | None) -> None:
+    def _record_departure(self, message: Message | None, at_ns: int | None) -> None:
         if message is not None:
-            message.told = True
+            message.has_left = True
             if at_ns is not None:
                 message.arrivals.append(at_ns)
 
-    def message(self, sender: str, receiver: str, body: Any) -> Message:
-        """Record a message. Keeping a reference to ``body`` prevents reuse of its ``id``."""
-        message = Message(self._numbers, sender, receiver, self.now_ns(), body)
-        self._numbers += 1
+    def record_message(self, sender: str, receiver: str, body: Any) -> Message:
+        """Record a message and return its record.
+
+        The record keeps a reference to ``body``, so that Python cannot reuse its ``id``.
+        """
+        message = Message(self._next_message_number, sender, receiver, self.now_ns(), body)
+        self._next_message_number += 1
         self._messages[id(body), receiver] = message
         if len(self._messages) > MESSAGES_MAX:
             self._messages.popitem(last=False)
         return message
 
-    def content(self, body: Any) -> Any:
+    def decode_body(self, body: Any) -> Any:
         """Return a message body, decoded if it comes from a ``Replica``."""
         core = next(iter(self.cores.values())).core
         packed = isinstance(core, ReplicaCore) and isinstance(body, BytesValue)
         return core.decoder.decode(body.value) if packed else body  # type: ignore[attr-defined]
 
-    def taken(self, node: NodeId, body: Any) -> Message | None:
+    def find_delivered(self, node: NodeId, body: Any) -> Message | None:
         """Return the recorded message whose ``body`` was delivered to ``node``."""
         return self._messages.get((id(body), node))
 
 
-class _Recorded:
-    """A wrapper around a core that reports every step to a recorder."""
+class _RecordingCore:
+    """A wrapper around a node's protocol state machine that reports every step to a recorder."""
 
     def __init__(self, core: Core, node: NodeId, recorder: Recorder) -> None:
         self.core, self._node, self._recorder = core, node, recorder
         self._replica = core.replica if isinstance(core, ReplicaCore) else None
-        self._held: dict[str, tuple[str, ...]] = {}
-        self._kept: dict[str, object] = {}
+        self._last_versions: dict[str, tuple[str, ...]] = {}
+        self._last_values: dict[str, object] = {}
         self.wake_at, self.status, self.contents = core.wake_at, core.status, core.contents
-        self.replication_progress = progress_of(core)
+        self.replication_progress = get_progress_reporter(core)
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        return self._step(lambda: self.core.start(now, saved), starts=True)
+        return self._record_step(lambda: self.core.start(now, saved), starts=True)
 
     def receive(self, now: Instant, sender: NodeId, message: Body) -> list[Effect]:
-        received = self._recorder.taken(self._node, message)
-        return self._step(lambda: self.core.receive(now, sender, message), received)
+        received = self._recorder.find_delivered(self._node, message)
+        return self._record_step(lambda: self.core.receive(now, sender, message), received)
 
     def submit(self, now: Instant, request_id: int, request: Request) -> list[Effect]:
-        received = self._recorder.taken(self._node, request.body)
-        return self._step(lambda: self.core.submit(now, request_id, request), received)
+        received = self._recorder.find_delivered(self._node, request.body)
+        return self._record_step(lambda: self.core.submit(now, request_id, request), received)
 
     def wake(self, now: Instant) -> list[Effect]:
         timers = self._replica._timers if self._replica else {}
         due = sorted(name for name, at in timers.items() if at <= now.monotonic_ns)
-        return self._step(lambda: self.core.wake(now), timers=tuple(due))
+        return self._record_step(lambda: self.core.wake(now), timers=tuple(due))
 
     def flush(self, now: Instant) -> list[Effect]:
         effects = self.core.flush(now)
         if effects:  # they belong to the previous step
-            self._note(self._last, effects)
+            self._record_effects(self._last, effects)
         return effects
 
-    def _step(
+    def _record_step(
         self,
         call: Callable[[], list[Effect]],
-        took: Message | None = None,
+        received: Message | None = None,
         timers: tuple[str, ...] = (),
         starts: bool = False,
     ) -> list[Effect]:
         recorder = self._recorder
         step = self._last = Step(
-            recorder.count, recorder.now_ns(), self._node, took, timers, starts
+            recorder.count, recorder.now_ns(), self._node, received, timers, starts
         )
         recorder.count += 1
-        assert recorder.most is None or recorder.count <= recorder.most, "the step limit is reached"
+        assert recorder.steps_max is None or recorder.count <= recorder.steps_max, (
+            "the step limit is reached"
+        )
         recorder.steps.append(step)
-        effects = call() if step.number not in recorder.looks else self._looked(step, call)
-        self._note(step, effects)
+        effects = (
+            call() if step.number not in recorder.inspections else self._run_inspected(step, call)
+        )
+        self._record_effects(step, effects)
         return effects
 
-    def _note(self, step: Step, effects: list[Effect]) -> None:
+    def _record_effects(self, step: Step, effects: list[Effect]) -> None:
         recorder = self._recorder
-        if step.starts and isinstance(self.core, ReplicaCore):
-            recorder.printer.lives.add(self.core.life)
+        if step.is_startup and isinstance(self.core, ReplicaCore):
+            recorder.printer.incarnations.add(self.core.boot_number)
         for effect in effects:
             if type(effect) is Send:
-                step.sent.append(recorder.message(self._node, effect.to, effect.message))
+                step.sent.append(recorder.record_message(self._node, effect.to, effect.message))
             elif type(effect) is Reply:
-                step.answers.append(recorder.message(self._node, "", effect.result))
+                step.answers.append(recorder.record_message(self._node, "", effect.result))
             elif type(effect) is Observe and effect.event.HasField("role_changed"):
                 changed = event_record(effect.event)[1]
                 verb = {"leader": "leads", "candidate": "is a candidate in"}.get(changed["role"])
                 step.role = f"{verb} term {changed['term']}" if verb else ""
         if self._replica:
-            self.holds(step)
-        elif step.number in recorder.looks:  # listing a core's contents is slow
+            self.record_stored_versions(step)
+        elif step.number in recorder.inspections:  # listing a core's contents is slow
             for other in recorder.cores.values():
-                other.holds(step)
+                other.record_stored_versions(step)
 
-    def holds(self, step: Step) -> None:
+    def record_stored_versions(self, step: Step) -> None:
         """Record in ``step`` the versions that this node stores, if they have changed."""
         for key in self._recorder.keys:
             if self._replica:
                 values = self._replica.values
                 stored = values.get(key) if isinstance(values, dict) else None
-                if stored is self._kept.get(key) and not (step.starts or isinstance(stored, list)):
+                if stored is self._last_values.get(key) and not (
+                    step.is_startup or isinstance(stored, list)
+                ):
                     continue  # values are immutable
-                self._kept[key] = stored
-            versions = ids(stored) if self._replica else self._versions(key)
-            if step.starts or versions != self._held.get(key, ()):
-                self._held[key] = step.holds[self._node, key] = versions
+                self._last_values[key] = stored
+            versions = stored_write_ids(stored) if self._replica else self._stored_versions(key)
+            if step.is_startup or versions != self._last_versions.get(key, ()):
+                self._last_versions[key] = step.version_changes[self._node, key] = versions
 
-    def _versions(self, key: str) -> tuple[str, ...]:
+    def _stored_versions(self, key: str) -> tuple[str, ...]:
         contents = next((entry for entry in self.core.contents() if entry.key == key), None)
         write_ids = [version.write_id for version in contents.versions] if contents else []
         return tuple(f"{write_id.client_id}:{write_id.sequence}" for write_id in write_ids)
 
-    def _looked(self, step: Step, call: Callable[[], list[Effect]]) -> list[Effect]:
+    def _run_inspected(self, step: Step, call: Callable[[], list[Effect]]) -> list[Effect]:
         """Run a step and capture the replica's state before and after, even if it raises."""
         printer, subject = self._recorder.printer, self._replica or self.core.status()
-        look = self._recorder.looks[step.number] = Look(printer.parts(subject))
+        look = self._recorder.inspections[step.number] = StepInspection(
+            printer.state_entries(subject)
+        )
 
         def capture_reply_line(frame: FrameType, event: str, _: object) -> None:
-            if event == "call" and frame.f_code in _TELLS and frame.f_back is not None:
-                look.code = line_at(frame.f_back)
+            if event == "call" and frame.f_code in _REPLY_METHODS and frame.f_back is not None:
+                look.code = format_frame_line(frame.f_back)
 
         sys.setprofile(capture_reply_line)
         try:
             return call()
         except Exception as error:
-            look.raised, look.code = type(error).__name__, line_of(error).strip(" ()")
+            look.raised, look.code = type(error).__name__, format_error_location(error).strip(" ()")
             raise
         finally:
             sys.setprofile(None)
             subject = self._replica or self.core.status()
-            look.after, look.state = printer.parts(subject), printer.state(subject)
+            look.after, look.state = printer.state_entries(subject), printer.state_summary(subject)
 
 
-def line_at(frame: FrameType) -> str:
-    """Return the line of a frame: "quorum.py, line 89: self.answer(request)"."""
+def format_frame_line(frame: FrameType) -> str:
+    """Format a stack frame's current line, such as "quorum.py, line 89: self.answer(request)"."""
     name, number = frame.f_code.co_filename, frame.f_lineno
     return f"{PurePath(name).name}, line {number}: {linecache.getline(name, number).strip()}"

@@ -1,4 +1,8 @@
-"""Selects the operations and events that explain a violation, a missed bound or a node error."""
+"""Selects the operations and events that explain why a run failed.
+
+The failure is a violated guarantee, a metric outside its expected range, or an error in a node. The
+selection is called a focus.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -8,75 +12,88 @@ from replication.analysis.findings import SideFindings, Witness
 from replication.analysis.objects.calls import first_sentence
 from replication.errors import Indefinite, NotLeader, QuorumTimeout
 from replication.history import History, NodeEvent, Operation, Outcome, Phase
-from replication.trace.selection import Focus, News
+from replication.trace.selection import ContextEvent, TraceFocus
 
-NEWS_MAX = 6
+CONTEXT_EVENTS_MAX = 6
 SPREAD_NS = 20_000_000  # how long to trace a write's messages after it completes
-SAME_TIME_NS = 20_000_000
+SIMULTANEOUS_NS = 20_000_000
 
 
-def focuses(
-    side: SideFindings, history: History, about: str, said: str, causes: Sequence[str]
-) -> list[Focus]:
-    """Return candidate explanations for the failure of ``about``, a check or a metric.
+def candidate_focuses(
+    side: SideFindings,
+    history: History,
+    check_or_metric: str,
+    verdict_text: str,
+    causes: Sequence[str],
+) -> list[TraceFocus]:
+    """Return alternative selections of operations and events that each explain a failure.
 
-    ``said`` and ``causes`` are the text of the verdict. Each focus is a complete explanation.
+    ``check_or_metric`` names the check or the metric that failed. ``verdict_text`` describes the
+    failure, and ``causes`` are sentences on its likely causes.
     """
-    finding = side.findings.get(about)
+    finding = side.findings.get(check_or_metric)
     if history.problems:
-        return [_failed(history, causes)]
+        return [_focus_on_run_failure(history, causes)]
     if finding is not None and finding.witnesses:
-        return [witnessed(history, witness) for witness in finding.witnesses]
-    plain = Focus(said, said, [*causes], history.settle_end_ns)
-    if about == "terms":
-        leaders = [event for event in history.events if _role(event) == "leader"][:2]
+        return [focus_on_witness(history, witness) for witness in finding.witnesses]
+    plain = TraceFocus(verdict_text, verdict_text, [*causes], history.settle_end_ns)
+    if check_or_metric == "terms":
+        leaders = [event for event in history.events if _new_role(event) == "leader"][:2]
         if len(leaders) > 1:
             first, second = leaders
             plain.headline = f"{second.node} became leader although {first.node} was leader"
-        return [_led(history, leaders, plain)]
-    if about == "stale-reads" and side.staleness.worst:
+        return [_focus_on_elections(history, leaders, plain)]
+    if check_or_metric == "stale-reads" and side.staleness.worst:
         by_index = {op.index: op for op in history.operations}
         reads = [by_index[stale.operation] for stale in side.staleness.worst]
-        return [_read(history, [_overlooked(history, read), read], plain) for read in reads]
-    if about == "most-siblings" and (pair := _piled(history)):
-        return [_read(history, pair, plain)]
-    if about == "messages":
-        return [_spread(history, plain)]
-    return _served(history, about, plain)
+        return [
+            _focus_on_read(history, [_last_write_before(history, read), read], plain)
+            for read in reads
+        ]
+    if check_or_metric == "most-siblings" and (pair := _find_false_siblings(history)):
+        return [_focus_on_read(history, pair, plain)]
+    if check_or_metric == "messages":
+        return [_focus_on_write_messages(history, plain)]
+    return _focus_on_unserved_requests(history, check_or_metric, plain)
 
 
-def witnessed(history: History, witness: Witness) -> Focus:
-    """Return the focus for the violation that a witness proves."""
+def focus_on_witness(history: History, witness: Witness) -> TraceFocus:
+    """Select the operations and events to trace for the violation that ``witness`` proves."""
     until_ns = witness.at_ns or history.settle_end_ns
     headline = first_sentence(witness)
-    plain = Focus(headline, witness.words, witness.causes[:2], until_ns, witness.key)
+    plain = TraceFocus(headline, witness.words, witness.causes[:2], until_ns, witness.key)
     if not witness.operations:
-        return _differing(history, plain)
-    proof = proof_of(history, witness)
+        return _focus_on_divergence(history, plain)
+    proof = witness_operations(history, witness)
     if len(proof) > 1 and proof[-1].kind.is_write:
-        return _vanished(history, proof[0], plain)
-    return _read(history, proof, plain)
+        return _focus_on_lost_update(history, proof[0], plain)
+    return _focus_on_read(history, proof, plain)
 
 
-def proof_of(history: History, witness: Witness) -> list[Operation]:
-    """Return a witness's operations in order of completion, but with the violating one last.
+def witness_operations(history: History, witness: Witness) -> list[Operation]:
+    """Return the operations that prove a violation, with the violating operation last.
+
+    The others are in order of completion.
 
     A supporting operation may complete later, such as a write that was read before it was
     acknowledged.
     """
     by_index = {op.index: op for op in history.operations}
-    proof = sorted((by_index[index] for index in witness.operations if index in by_index), key=_end)
+    proof = sorted(
+        (by_index[index] for index in witness.operations if index in by_index), key=_end_time_ns
+    )
     reads = [op for op in proof if not op.kind.is_write]
     at_violation = [op for op in reads if witness.at_ns in (op.invoke_ns, op.complete_ns)]
     wrong = [*proof, *reads, *at_violation][-1:]
     return [op for op in proof if op not in wrong] + wrong
 
 
-def _read(history: History, proof: Sequence[Operation], plain: Focus) -> Focus:
-    """Return the focus on the last operation, a read that missed a version from earlier ones.
+def _focus_on_read(history: History, proof: Sequence[Operation], base: TraceFocus) -> TraceFocus:
+    """Select what to trace for an incorrect read, which is the last operation in ``proof``.
 
-    The violation may be of another kind, involving several keys or a compare-and-set. Then the
-    headline stays unchanged.
+    Usually the read missed a version that the earlier operations wrote or saw, and the headline is
+    rewritten to say so. For other violations, such as those involving several keys or a
+    compare-and-set, the headline of ``base`` is kept.
     """
     *before, wrong = proof
     returned = [version.write_id for version in wrong.live]
@@ -85,34 +102,40 @@ def _read(history: History, proof: Sequence[Operation], plain: Focus) -> Focus:
     known |= {version.write_id for op in of_key for version in op.live}
     missed = sorted(known - {*returned})
     missed_text, returned_text, headline = (
-        _marks(missed[:1]) or "a write",
-        _marks(returned[:2]),
-        plain.headline,
+        _format_write_ids(missed[:1]) or "a write",
+        _format_write_ids(returned[:2]),
+        base.headline,
     )
     if wrong.phase is Phase.FINAL:
         headline = f"{missed_text} was acknowledged and is lost" + (
             f": {returned_text} is stored instead" if returned_text else ""
         )
     elif not missed:
-        if anomaly := _oddly(history, wrong):
+        if anomaly := _describe_read_anomaly(history, wrong):
             headline = f"{wrong.client} read {returned_text}{anomaly}"
         if before and (replaced := {*before[-1].based_on} & {*returned}):
             returned = [min(replaced), before[-1].write_id or ""]
-            headline = f"{_marks(returned[1:])} replaced {_marks(returned[:1])}, and {headline}"
+            headline = (
+                f"{_format_write_ids(returned[1:])} replaced "
+                f"{_format_write_ids(returned[:1])}, and {headline}"
+            )
     else:
-        done = [op for op in before if _was_done(op, wrong)]
+        done = [op for op in before if _was_acknowledged_before(op, wrong)]
         result = f"read the old {returned_text}" if returned_text else "found nothing"
         if any(op.write_id in missed for op in done):
             headline = f"{wrong.client} {result} after {missed_text} was acknowledged"
         elif any(version.write_id in missed for op in done for version in op.live):
             headline = f"{wrong.client} {result} after {missed_text} was read"
-    plain = replace(plain, headline=headline, until_ns=wrong.complete_ns or plain.until_ns)
+    base = replace(base, headline=headline, until_ns=wrong.complete_ns or base.until_ns)
     followed = [op for op in before if op.write_id not in returned or not missed] + [wrong]
-    return _about(history, followed, plain, missed, returned)
+    return _complete_focus(history, followed, base, missed, returned)
 
 
-def _oddly(history: History, read: Operation) -> str:
-    """Return a phrase for a read anomaly other than staleness; "" if there is none."""
+def _describe_read_anomaly(history: History, read: Operation) -> str:
+    """Return a phrase such as " before it was written" that says what is wrong with a read.
+
+    Return "" if the read is correct or merely stale.
+    """
     if len(read.live) != 1:
         return " as siblings" if read.live else ""
     [seen] = read.live
@@ -123,17 +146,17 @@ def _oddly(history: History, read: Operation) -> str:
         return f" of {read.key}, which was written to {write.key}"
     if write.outcome is Outcome.FAIL:
         return ", whose write had failed"
-    if write.invoke_ns >= _end(read):
+    if write.invoke_ns >= _end_time_ns(read):
         return " before it was written"
     return " with a different value" if write.value != seen.value else ""
 
 
-def _vanished(history: History, write: Operation, plain: Focus) -> Focus:
-    """Return the focus on a version that was replaced by a write that had not read it."""
+def _focus_on_lost_update(history: History, write: Operation, base: TraceFocus) -> TraceFocus:
+    """Select what to trace for ``write``, which a client overwrote without having read it."""
     missed = write.write_id or ""
     of_key = [op for op in history.operations if op.key == write.key and op.write_id]
     return replace(
-        plain,
+        base,
         headline=f"⟦{missed}⟧ was lost",
         until_ns=history.settle_end_ns,
         operations=of_key,
@@ -142,8 +165,11 @@ def _vanished(history: History, write: Operation, plain: Focus) -> Focus:
     )
 
 
-def _piled(history: History) -> list[Operation]:
-    """Return a write, and a read that returns it as a sibling of the version it replaced."""
+def _find_false_siblings(history: History) -> list[Operation]:
+    """Find a read that returned a write together with the version that this write had replaced.
+
+    Return [write, read], or [] if there is no such read.
+    """
     writes = {op.write_id: op for op in history.operations if op.based_on}
     for read in history.operations:
         seen = {version.write_id for version in read.live}
@@ -153,22 +179,22 @@ def _piled(history: History) -> list[Operation]:
     return []
 
 
-def _overlooked(history: History, read: Operation) -> Operation:
-    """Return the last write that was acknowledged before a read began."""
+def _last_write_before(history: History, read: Operation) -> Operation:
+    """Return the last write to the key acknowledged before ``read`` began, or ``read`` if none."""
     before = [
         op
         for op in history.operations
-        if op.kind.is_write and op.key == read.key and _was_done(op, read)
+        if op.kind.is_write and op.key == read.key and _was_acknowledged_before(op, read)
     ]
-    return max(before, key=_end, default=read)
+    return max(before, key=_end_time_ns, default=read)
 
 
-def _differing(history: History, plain: Focus) -> Focus:
-    """Return the focus on diverged replicas: the newest version and the replicas without it."""
+def _focus_on_divergence(history: History, base: TraceFocus) -> TraceFocus:
+    """Select what to trace for diverged replicas: the newest write and the nodes that lack it."""
     stored = {
         replica.node: [version.write_id for version in replica.versions]
         for replica in history.contents
-        if replica.key == plain.key and replica.owner
+        if replica.key == base.key and replica.owner
     }
     writes = {op.write_id: op for op in history.operations if op.write_id}
     known = {
@@ -177,45 +203,56 @@ def _differing(history: History, plain: Focus) -> Focus:
     newest = max(known, key=lambda write_id: writes[write_id].invoke_ns, default="")
     lacking = sorted(node for node, versions in stored.items() if newest not in versions)
     subject = (
-        phrases.listed(lacking) if len(lacking) < 4 else f"{len(lacking)} of {len(stored)} replicas"
+        phrases.join_names(lacking)
+        if len(lacking) < 4
+        else f"{len(lacking)} of {len(stored)} replicas"
     )
-    plain.headline = f"At the end {subject} {'lacks' if len(lacking) == 1 else 'lack'} ⟦{newest}⟧"
+    base.headline = f"At the end {subject} {'lacks' if len(lacking) == 1 else 'lack'} ⟦{newest}⟧"
     older = [write_id for node in lacking[:3] for write_id in stored[node]]
-    focus = _about(history, [writes[newest]] if newest else [], plain, [newest], older)
+    focus = _complete_focus(history, [writes[newest]] if newest else [], base, [newest], older)
     focus.nodes = history.nodes
-    focus.news = [*_news(history, focus)]
-    focus.news += [News(plain.until_ns, node, f"lacks ⟦{newest}⟧") for node in lacking[:1]]
+    focus.context_events = [*_context_events(history, focus)]
+    focus.context_events += [
+        ContextEvent(base.until_ns, node, f"lacks ⟦{newest}⟧") for node in lacking[:1]
+    ]
     return focus
 
 
-def _served(history: History, about: str, plain: Focus) -> list[Focus]:
-    """Return focuses on the first unserved requests, or else on the slowest request."""
-    kinds = [True] if "write" in about else [False] if "read" in about else [True, False]
+def _focus_on_unserved_requests(
+    history: History, metric: str, base: TraceFocus
+) -> list[TraceFocus]:
+    """Select what to trace for each of the first requests that failed or timed out.
+
+    If all requests were served, select the slowest one.
+    """
+    kinds = [True] if "write" in metric else [False] if "read" in metric else [True, False]
     load = [op for op in history.operations if op.phase is not Phase.FINAL]
     load = [operation for operation in load if not operation.is_preload]
     requests = [op for op in load if op.kind.is_write in kinds] or load
     unserved = [op for op in requests if op.outcome is not Outcome.OK]
-    if any(_found_no_leader(history, op) for op in unserved):
-        return [_split(history, plain)]
+    if any(_was_rejected_for_no_leader(history, op) for op in unserved):
+        return [_focus_on_split_vote(history, base)]
     # Prefer timeouts: a broken connection does not indicate a bug.
     timed_out = [op for op in unserved if _has_timed_out(history, op)] or unserved
     if not timed_out:
-        longest = max(requests, key=lambda op: _end(op) - op.invoke_ns, default=None)
-        return [] if longest is None else [_asked(history, longest, plain)]
+        longest = max(requests, key=lambda op: _end_time_ns(op) - op.invoke_ns, default=None)
+        return [] if longest is None else [_focus_on_request(history, longest, base)]
     result = []
     for op in timed_out[:4]:
         action = f"write ⟦{op.write_id}⟧" if op.kind.is_write else f"read {op.key}"
         headline = f"{op.client} tried to {action} and was not served"
-        result.append(_asked(history, op, replace(plain, headline=headline, unserved=True)))
+        result.append(
+            _focus_on_request(history, op, replace(base, headline=headline, unserved=True))
+        )
     return result
 
 
-def _found_no_leader(history: History, operation: Operation) -> bool:
+def _was_rejected_for_no_leader(history: History, operation: Operation) -> bool:
     """Return whether an operation was rejected by a node that knew of no leader."""
     if operation.error != NotLeader.__name__:
         return False
     for event in reversed(history.events):
-        is_earlier = event.node == operation.node and event.time_ns <= _end(operation)
+        is_earlier = event.node == operation.node and event.time_ns <= _end_time_ns(operation)
         if is_earlier and event.name in ("role_changed", "node_started"):
             return not event.fields.get("leader")
     return True
@@ -229,126 +266,155 @@ def _has_timed_out(history: History, operation: Operation) -> bool:
         fault.takes_down
         and operation.node in fault.nodes
         and fault.injected_ns is not None
-        and operation.invoke_ns <= fault.injected_ns <= _end(operation)
+        and operation.invoke_ns <= fault.injected_ns <= _end_time_ns(operation)
         for fault in history.faults
     )
 
 
-def _spread(history: History, plain: Focus) -> Focus:
-    """Return the focus on the messages that the first write caused."""
+def _focus_on_write_messages(history: History, base: TraceFocus) -> TraceFocus:
+    """Select the first write for tracing, including all the messages that it caused."""
     write = next(op for op in history.operations if op.kind.is_write)
-    focus = _asked(history, write, replace(plain, unserved=True))
+    focus = _focus_on_request(history, write, replace(base, unserved=True))
     focus.until_ns += SPREAD_NS
     return focus
 
 
-def _asked(history: History, it: Operation, plain: Focus) -> Focus:
-    plain = replace(plain, key=it.key, until_ns=it.complete_ns or history.load_end_ns)
-    return _about(
-        history, [it], plain, [it.write_id or ""], [version.write_id for version in it.live]
+def _focus_on_request(history: History, operation: Operation, base: TraceFocus) -> TraceFocus:
+    base = replace(base, key=operation.key, until_ns=operation.complete_ns or history.load_end_ns)
+    return _complete_focus(
+        history,
+        [operation],
+        base,
+        [operation.write_id or ""],
+        [version.write_id for version in operation.live],
     )
 
 
-def _about(
+def _complete_focus(
     history: History,
     operations: list[Operation],
-    plain: Focus,
+    base: TraceFocus,
     missed: Sequence[str],
     found: Sequence[str],
-) -> Focus:
-    """Return ``plain`` completed with the nodes, versions and events of ``operations``."""
+) -> TraceFocus:
+    """Return a copy of ``base`` with ``operations`` and their nodes, versions and events added.
+
+    ``missed`` holds the ids of the writes that should have been seen, and ``found`` those that were
+    seen instead.
+    """
     nodes = dict.fromkeys(node for op in operations for node in (op.node, *op.replicas) if node)
     kinds = dict.fromkeys(found, "found") | dict.fromkeys(missed, "missed")
     written = [op.write_id for op in history.operations if op.write_id in kinds]
     focus = replace(
-        plain,
+        base,
         operations=operations,
         nodes=[*nodes],
         versions={write_id: kinds[write_id] for write_id in written if write_id},
     )
-    focus.news = [*_news(history, focus)]
+    focus.context_events = [*_context_events(history, focus)]
     return focus
 
 
-def _failed(history: History, causes: Sequence[str]) -> Focus:
-    """Return the focus on the steps before an exception, or else on a failed election."""
+def _focus_on_run_failure(history: History, causes: Sequence[str]) -> TraceFocus:
+    """Select what to trace for a run that failed: the steps that led to a node's exception.
+
+    If no node raises an exception in the replay, a failed election is traced instead.
+    """
     problem = history.problems[0]
     until_ns = max([history.settle_end_ns, *(event.time_ns for event in history.events)])
-    plain = Focus(problem, problem, [*causes], until_ns)
-    return replace(plain, failed=True, fallback=_split(history, plain))
+    plain = TraceFocus(problem, problem, [*causes], until_ns)
+    return replace(plain, failed=True, fallback=_focus_on_split_vote(history, plain))
 
 
-def _split(history: History, plain: Focus) -> Focus:
-    """Return the focus on an election without a winner, preferring simultaneous candidates."""
-    candidacies = [event for event in history.events if _role(event) == "candidate"]
+def _focus_on_split_vote(history: History, base: TraceFocus) -> TraceFocus:
+    """Select an election without a winner for tracing, preferably one with rival candidates."""
+    candidacies = [event for event in history.events if _new_role(event) == "candidate"]
     for position, first in enumerate(candidacies):
         rivals = [
             event
             for event in candidacies[position:]
-            if event.time_ns < first.time_ns + SAME_TIME_NS
+            if event.time_ns < first.time_ns + SIMULTANEOUS_NS
         ]
         if len({event.node for event in rivals}) > 1:
             candidacies = rivals
             break
     role_changes = [(event.time_ns, event.node) for event in candidacies[:4]]
-    until_ns = role_changes[0][0] + SAME_TIME_NS if role_changes else plain.until_ns
-    return replace(plain, role_changes=role_changes, until_ns=until_ns, unserved=True)
+    until_ns = role_changes[0][0] + SIMULTANEOUS_NS if role_changes else base.until_ns
+    return replace(base, role_changes=role_changes, until_ns=until_ns, unserved=True)
 
 
-def ruled(history: History, breaks: Callable[[History], str], said: str) -> Focus:
-    """Return the focus on the first and last event of a minimal range that violates a rule."""
+def focus_on_rule_violation(
+    history: History, check_rule: Callable[[History], str], verdict_text: str
+) -> TraceFocus:
+    """Select what to trace for a violated rule about node events.
+
+    These are the first and the last event of a minimal range of events that still violates the
+    rule. ``check_rule`` returns a description of the violation, or "" if the rule holds.
+    """
     events = history.events
 
     def is_violated(start: int, end: int) -> bool:
         history.events = events[start:end]
         try:
-            return bool(breaks(history))
+            return bool(check_rule(history))
         finally:
             history.events = events
 
-    end = _least(len(events), lambda count: is_violated(0, count))
-    begin = end - _least(end, lambda count: is_violated(end - count, end))
+    end = _binary_search(len(events), lambda count: is_violated(0, count))
+    begin = end - _binary_search(end, lambda count: is_violated(end - count, end))
     proof = [events[begin], *events[max(begin + 1, end - 1) : end]] if events else []
-    return _led(history, proof, Focus(said, said, [], history.settle_end_ns), elected=True)
+    return _focus_on_elections(
+        history,
+        proof,
+        TraceFocus(verdict_text, verdict_text, [], history.settle_end_ns),
+        elected=True,
+    )
 
 
-def _least(most: int, holds: Callable[[int], bool]) -> int:
-    """Return the least number up to ``most`` that satisfies the monotonic predicate ``holds``."""
-    low, high = 0, most
+def _binary_search(upper_bound: int, predicate: Callable[[int], bool]) -> int:
+    """Return the least number up to ``upper_bound`` that satisfies a monotonic ``predicate``."""
+    low, high = 0, upper_bound
     while low < high:
         middle = (low + high) // 2
-        low, high = (low, middle) if holds(middle) else (middle + 1, high)
+        low, high = (low, middle) if predicate(middle) else (middle + 1, high)
     return low
 
 
-def _led(
-    history: History, leaders: Sequence[NodeEvent], plain: Focus, elected: bool = False
-) -> Focus:
-    """Return the focus on the election of the last of ``leaders``; with ``elected``, of all."""
+def _focus_on_elections(
+    history: History, leaders: Sequence[NodeEvent], base: TraceFocus, elected: bool = False
+) -> TraceFocus:
+    """Select for tracing the role changes in which the nodes in ``leaders`` became leader.
+
+    The preceding candidacy is included for the last leader, or for all of them if ``elected`` is
+    set.
+    """
     role_changes = []
     for leader in leaders:
         candidacies_ns = [
             event.time_ns
             for event in history.events
-            if (event.node, _role(event)) == (leader.node, "candidate")
+            if (event.node, _new_role(event)) == (leader.node, "candidate")
             and event.time_ns <= leader.time_ns
         ]
         if elected or leader is leaders[-1]:
             role_changes += [(at_ns, leader.node) for at_ns in candidacies_ns[-1:]]
         role_changes.append((leader.time_ns, leader.node))
     return replace(
-        plain,
+        base,
         role_changes=role_changes,
-        until_ns=role_changes[-1][0] if role_changes else plain.until_ns,
+        until_ns=role_changes[-1][0] if role_changes else base.until_ns,
     )
 
 
-def _role(event: NodeEvent) -> str:
+def _new_role(event: NodeEvent) -> str:
     return str(event.fields.get("role", "")) if event.name == "role_changed" else ""
 
 
-def _news(history: History, focus: Focus) -> Iterator[News]:
-    """Yield crashes, partitions and leader changes during the focus or in effect at its start."""
+def _context_events(history: History, focus: TraceFocus) -> Iterator[ContextEvent]:
+    """Yield the crashes, partitions and leader changes that give context to a trace.
+
+    They either happened during the traced operations or were still in effect when those began.
+    """
     start_ns = min((op.invoke_ns for op in focus.operations), default=0)
     items = []
     for fault in history.faults:
@@ -357,37 +423,37 @@ def _news(history: History, focus: Focus) -> Iterator[News]:
         down = fault.takes_down
         for node in fault.nodes:
             if down:
-                items.append(News(fault.injected_ns, node, "crashes", down))
+                items.append(ContextEvent(fault.injected_ns, node, "crashes", down))
             else:
-                items.append(News(fault.injected_ns, node, "is isolated", kind="isolated"))
+                items.append(ContextEvent(fault.injected_ns, node, "is isolated", kind="isolated"))
             if fault.healed_ns is not None and not down:  # a restart is a step of its own
-                items.append(News(fault.healed_ns, node, "is reconnected"))
+                items.append(ContextEvent(fault.healed_ns, node, "is reconnected"))
             if down and fault.injected_ns < start_ns < (fault.healed_ns or focus.until_ns):
-                yield News(0, node, "is down", down)
+                yield ContextEvent(0, node, "is down", down)
     for event in history.events:
-        if _role(event) == "leader":
+        if _new_role(event) == "leader":
             text = f"leads term {event.number('term')}"
-            items.append(News(event.time_ns, event.node, text, kind="elected"))
-    items.sort(key=_time)
+            items.append(ContextEvent(event.time_ns, event.node, text, kind="elected"))
+    items.sort(key=_event_time_ns)
     before = {item.node: item for item in items if item.at_ns < start_ns}  # latest per node
     yield from (before[node] for node in before if node in focus.nodes and before[node].kind)
     inside = [item for item in items if start_ns <= item.at_ns <= focus.until_ns]
     own = [item for item in inside if item.node in focus.nodes or item.kind == "elected"]
-    yield from own[-NEWS_MAX:]
+    yield from own[-CONTEXT_EVENTS_MAX:]
 
 
-def _time(news: News) -> int:
-    return news.at_ns
+def _event_time_ns(event: ContextEvent) -> int:
+    return event.at_ns
 
 
-def _marks(names: Iterable[str]) -> str:
+def _format_write_ids(names: Iterable[str]) -> str:
     return " and ".join(f"⟦{name}⟧" for name in names)
 
 
-def _end(operation: Operation) -> int:
+def _end_time_ns(operation: Operation) -> int:
     return operation.complete_ns or operation.invoke_ns
 
 
-def _was_done(operation: Operation, later: Operation) -> bool:
+def _was_acknowledged_before(operation: Operation, later: Operation) -> bool:
     """Return whether ``operation`` was acknowledged by the time ``later`` was invoked."""
-    return operation.outcome is Outcome.OK and _end(operation) <= later.invoke_ns
+    return operation.outcome is Outcome.OK and _end_time_ns(operation) <= later.invoke_ns

@@ -1,4 +1,4 @@
-"""Replays a simulated run, so that its report begins with the trace of a violated guarantee."""
+"""Replays a simulated run to add the trace of a violated guarantee to its HTML report."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -7,24 +7,26 @@ from replication.analysis.findings import RunFindings, SideFindings, Verdict, Wi
 from replication.engines.run_process import PLAN_FILE
 from replication.errors import ReplicationError
 from replication.history.files import read_history
-from replication.maelstrom.simulate import take_part
+from replication.maelstrom.simulate import uses_external_program
 from replication.plan.load import read_plan
 from replication.protocol import Family
 from replication.report import run_directory
 from replication.simulation.execute import simulate_both
 from replication.simulation.recording import Recorder
-from replication.trace.focus import focuses, witnessed
-from replication.trace.replay import retell
+from replication.trace.focus import candidate_focuses, focus_on_witness
+from replication.trace.replay import replay_and_trace
 
 NODES_MAX = 50  # larger clusters take minutes to replay
 
 
-def retrace(folder: Path, run: RunFindings, wanted: Witness | None = None) -> Path | None:
-    """Rewrite a run's report with the steps that led to a witness; return the report's path.
+def add_trace_to_report(
+    folder: Path, run: RunFindings, wanted: Witness | None = None
+) -> Path | None:
+    """Replay a run, add the steps that led to a violation to its report, and return its path.
 
-    The default is a witness of the first violated guarantee, or the steps before an exception.
-    Returns None if there is neither, or if the run is not reproducible because nodes ran in real
-    time or the software has changed.
+    ``wanted`` is the violation to trace. The default is a violation of the first violated
+    guarantee, or the steps before an exception. Return None if there is nothing to trace, or if the
+    run cannot be reproduced because its nodes ran in real time or the software has changed.
     """
     for name, side in run.sides.items():
         all_witnesses = [
@@ -32,25 +34,27 @@ def retrace(folder: Path, run: RunFindings, wanted: Witness | None = None) -> Pa
         ]
         # Ignore the text: that of ``wanted`` may have been reworded for display.
         matching = [
-            witness for witness in all_witnesses if wanted and _proof(witness) == _proof(wanted)
+            witness
+            for witness in all_witnesses
+            if wanted and _witness_identity(witness) == _witness_identity(wanted)
         ]
-        witnesses = _broken(side) if wanted is None else matching[:1]
+        witnesses = _violation_witnesses(side) if wanted is None else matching[:1]
         if side.simulated and (witnesses or (side.problems and wanted is None)):
-            return _retold(folder, run, Family(name), witnesses)
+            return _write_traced_report(folder, run, Family(name), witnesses)
     return None
 
 
-def _proof(witness: Witness) -> tuple[Sequence[int], int | None]:
+def _witness_identity(witness: Witness) -> tuple[Sequence[int], int | None]:
     return witness.operations, witness.at_ns
 
 
-def _broken(side: SideFindings) -> list[Witness]:
-    """Return the witnesses of the first violated guarantee."""
+def _violation_witnesses(side: SideFindings) -> list[Witness]:
+    """Return the evidence (witnesses) for the first guarantee that the system violated, or []."""
     violated = (e for e in side.findings.values() if e.promised and e.verdict is Verdict.VIOLATED)
     return next((finding.witnesses for finding in violated if finding.witnesses), [])
 
 
-def _retold(
+def _write_traced_report(
     folder: Path, run: RunFindings, family: Family, witnesses: Sequence[Witness]
 ) -> Path | None:
     try:
@@ -58,7 +62,7 @@ def _retold(
     except ReplicationError:
         return None
     families = [Family(name) for name in run.sides]
-    if take_part(plan, families) or len(plan.nodes) > NODES_MAX:
+    if uses_external_program(plan, families) or len(plan.nodes) > NODES_MAX:
         return None
     history = read_history(folder / family)
 
@@ -66,10 +70,10 @@ def _retold(
         sides = simulate_both(plan, families=families, recorders={family: recorder})
         return sides[family].history.operations == history.operations
 
-    focus_points = [witnessed(history, witness) for witness in witnesses]
+    focus_points = [focus_on_witness(history, witness) for witness in witnesses]
     if history.problems:
-        focus_points = focuses(run.sides[family], history, "", "", [])
-    replayed = retell(replay_run, focus_points, history.promises.w)
+        focus_points = candidate_focuses(run.sides[family], history, "", "", [])
+    replayed = replay_and_trace(replay_run, focus_points, history.promises.w)
     if replayed is None:
         return None
     _, trace = replayed

@@ -17,97 +17,102 @@ from typing import Literal
 from replication.history import Operation
 from replication.history.steps import Message, Step
 
-DEPTH = 4  # maximum length of a followed message chain
+CHAIN_LENGTH_MAX = 4  # maximum length of a followed message chain
 ROWS_MAX = 15
-LOOSE_MAX = 6
+UNDELIVERED_MAX = 6
 NODES_MAX = 7
 
 
 @dataclass(slots=True)
-class News:
+class ContextEvent:
     """An event on a node, such as a crash, a partition or its election as leader."""
 
     at_ns: int
     node: str
-    words: str
+    text: str
     down: bool | None = None  # whether the node is down from then on; None: unchanged
     kind: Literal["", "isolated", "elected"] = ""  # set if the effect outlasts the event
 
 
 @dataclass(slots=True)
-class Focus:
+class TraceFocus:
     """The violation or failure to explain, with the operations and nodes involved."""
 
     headline: str
-    words: str
+    description: str
     causes: list[str]
     until_ns: int  # time of the violation
     key: str | None = None
     operations: list[Operation] = field(default_factory=list)  # the last to end is the violation
     role_changes: list[tuple[int, str]] = field(default_factory=list)  # steps: (time, node)
-    news: list[News] = field(default_factory=list)
+    context_events: list[ContextEvent] = field(default_factory=list)
     nodes: list[str] = field(default_factory=list)  # replicas whose versions of the key matter
     versions: dict[str, str] = field(default_factory=dict)  # id -> "missed" | "found", oldest first
     version_dropped: bool = False  # if set, the operations are all writes of the key
     unserved: bool = False  # a request was not served, so steps without effect are shown too
     failed: bool = False  # the last recorded step raised an exception
     endless: bool = False  # one event caused an unbounded cascade of steps
-    fallback: "Focus | None" = None  # replaces this focus if no core fails in the replay
+    fallback: "TraceFocus | None" = None  # replaces this focus if no core fails in the replay
 
 
 @dataclass(slots=True)
-class Story:
-    """A trace: the steps to show, and the origin of each of their messages."""
+class StepSelection:
+    """The steps chosen for a trace, with the step that sent each message and the lost messages."""
 
     steps: list[Step]
     sources: dict[int, int]  # message -> the step to draw it from
-    loose: list[Message]  # messages that were lost or late
+    undelivered: list[Message]  # messages that were lost or late
     dropped: tuple[str, str] | None = None  # (dropped version, version that replaced it)
 
 
-def choose(steps: Sequence[Step], focus: Focus) -> Story:
-    """Return the steps that explain the focus, in the order in which they happened."""
-    return _Choice(steps, focus).story()
+def select_steps(steps: Sequence[Step], focus: TraceFocus) -> StepSelection:
+    """Choose the few recorded steps that explain the failure described by ``focus``.
+
+    The chosen steps are in the order in which they happened.
+    """
+    return _StepSelector(steps, focus).select()
 
 
-class _Choice:
-    def __init__(self, steps: Sequence[Step], focus: Focus) -> None:
+class _StepSelector:
+    def __init__(self, steps: Sequence[Step], focus: TraceFocus) -> None:
         self.steps = [step for step in steps if step.at_ns <= focus.until_ns]
         self.focus = focus
-        self.takers: dict[int, list[Step]] = defaultdict(list)
-        self.sender: dict[int, Step] = {}
+        self.receiving_steps: dict[int, list[Step]] = defaultdict(list)
+        self.sending_step: dict[int, Step] = {}
         for step in self.steps:
-            if step.took is not None:
-                self.takers[step.took.number].append(step)
+            if step.received is not None:
+                self.receiving_steps[step.received.number].append(step)
             for message in (*step.sent, *step.answers):
-                self.sender[message.number] = step
+                self.sending_step[message.number] = step
         self.start_ns = min([op.invoke_ns for op in focus.operations], default=0)
         self.ranks: dict[int, int] = {}  # step number -> relevance; 0 is the highest
         self.followed: set[int] = set()
-        self.homes: list[tuple[Step, Step | None]] = []  # (request step, response step)
+        self.request_spans: list[tuple[Step, Step | None]] = []  # (request step, response step)
 
-    def story(self) -> Story:
+    def select(self) -> StepSelection:
         by_number = {step.number: step for step in self.steps}
-        dropped = self._dropped() if self.focus.version_dropped else None
+        dropped = self._find_dropped_version() if self.focus.version_dropped else None
         for operation in self.focus.operations:
             if dropped is not None and operation.write_id not in dropped:
                 continue
-            self._operation(operation)
-        self._moments()
+            self._follow_operation(operation)
+        self._keep_role_changes()
         if self.focus.endless and self.steps:
-            self._follow([self._busiest()])
+            self._follow_messages([self._busiest_root_step()])
         if self.focus.failed and self.steps:
-            self._matters(self.steps[-1], 0)
-        self._changes()
-        self._parts(by_number)
+            self._keep_with_causes(self.steps[-1], 0)
+        self._keep_version_changes()
+        self._keep_contributing_steps(by_number)
         if not self.ranks:  # no step is relevant, so show the last ones
             self.ranks = {step.number: 0 for step in self.steps[-ROWS_MAX:]}
-        shown = [by_number[number] for number in self._few(by_number)]
-        sources = {m: self._first(step).number for m, step in self.sender.items()}
-        return Story(shown, sources, [*self._loose(shown)][:LOOSE_MAX], dropped)
+        shown = [by_number[number] for number in self._most_relevant_steps(by_number)]
+        sources = {m: self._first_delivery(step).number for m, step in self.sending_step.items()}
+        return StepSelection(
+            shown, sources, [*self._undelivered_messages(shown)][:UNDELIVERED_MAX], dropped
+        )
 
-    def _few(self, by_number: dict[int, Step]) -> list[int]:
-        """Return the most relevant steps within the row and node limits.
+    def _most_relevant_steps(self, by_number: dict[int, Step]) -> list[int]:
+        """Return the numbers of the most relevant steps that fit ``ROWS_MAX`` and ``NODES_MAX``.
 
         Ties go to the earliest steps if a request was not served, and otherwise to the latest.
         """
@@ -119,7 +124,9 @@ class _Choice:
         ):
             node = by_number[number].node
             source = (
-                self.sender.get(received.number) if (received := by_number[number].took) else None
+                self.sending_step.get(received.number)
+                if (received := by_number[number].received)
+                else None
             )
             with_step = nodes | {node} | ({source.node} if source else set())
             if len(chosen) < ROWS_MAX and len(with_step) <= NODES_MAX:
@@ -127,67 +134,74 @@ class _Choice:
                 chosen.append(number)
         return sorted(chosen)
 
-    def _moments(self) -> None:
-        """Keep the role changes in the focus, and the steps from a candidacy to the election."""
+    def _keep_role_changes(self) -> None:
+        """Add to the trace the relevant role changes and the steps from candidacy to election."""
         wanted = {*self.focus.role_changes}
         role_steps = [
             step for step in self.steps if step.role and (step.at_ns, step.node) in wanted
         ]
         for position, step in enumerate(role_steps):
-            self._matters(step, 0)
+            self._keep_with_causes(step, 0)
             next_role = next(
                 (later for later in role_steps[position + 1 :] if later.node == step.node), None
             )
             if next_role is not None or (self.focus.unserved and not position):
-                self.homes.append((step, next_role))
-                self._follow([step])
+                self.request_spans.append((step, next_role))
+                self._follow_messages([step])
         if role_steps and not self.focus.unserved:
             self.steps = [step for step in self.steps if step.number <= role_steps[-1].number]
 
-    def _busiest(self) -> Step:
-        """Return the request or timer that led to the most steps."""
+    def _busiest_root_step(self) -> Step:
+        """Return the client request or timer step that caused the largest number of later steps."""
         roots: dict[int, Step] = {}
         for step in self.steps:
-            source = self.sender.get(step.took.number) if step.took else None
+            source = self.sending_step.get(step.received.number) if step.received else None
             roots[step.number] = roots.get(source.number, step) if source else step
         counts = Counter(root.number for root in roots.values())
         return max(roots.values(), key=lambda root: (counts[root.number], -root.number))
 
-    def _dropped(self) -> tuple[str, str] | None:
-        """Return the dropped version and its replacement, and end the trace at that step.
+    def _find_dropped_version(self) -> tuple[str, str] | None:
+        """Find the step in which a node dropped the traced version, and end the trace at that step.
 
-        The dropped version is the one in the focus, or a descendant of it.
+        Return (id of the dropped write, id of the write that replaced it), or None if there is no
+        such step. The dropped write may also be one that was based on the traced version.
         """
         based = {op.write_id: {*op.based_on} for op in self.focus.operations}
         alive = {*self.focus.versions}
-        for step, before, now in self._holdings():
+        for step, before, now in self._version_changes():
             alive |= {version for version in now if alive & based.get(version, set())}
             lost = sorted(before & alive - now)
             if lost and now and not now & alive:
                 self.steps = [earlier for earlier in self.steps if earlier.number <= step.number]
-                self._matters(step, 0)
+                self._keep_with_causes(step, 0)
                 return lost[0], sorted(now)[0]
         return None
 
-    def _matters(self, step: Step, rank: int) -> None:
-        """Keep a step and the chain of steps that sent its message."""
+    def _keep_with_causes(self, step: Step, rank: int) -> None:
+        """Add ``step`` to the trace, along with the chain of steps whose messages led to it.
+
+        ``rank`` is the step's relevance, where 0 is the highest.
+        """
         self.ranks[step.number] = min(rank, self.ranks.get(step.number, rank))
-        for _ in range(DEPTH):
-            source = self.sender.get(step.took.number) if step.took else None
+        for _ in range(CHAIN_LENGTH_MAX):
+            source = self.sending_step.get(step.received.number) if step.received else None
             if source is None or source.at_ns < self.start_ns:
                 return
-            step = self._first(source)
+            step = self._first_delivery(source)
             if step.number in self.ranks:
                 return
             self.ranks[step.number] = rank + 1
 
-    def _first(self, step: Step) -> Step:
-        """Return the step that first received the same message: a duplicate adds nothing."""
-        copied = step.took is not None and step.number not in self.ranks
-        return self.takers[step.took.number][0] if copied and step.took else step
+    def _first_delivery(self, step: Step) -> Step:
+        """Return the step that first received the message of ``step``, so duplicates are skipped.
 
-    def _operation(self, operation: Operation) -> None:
-        """Follow the steps that a client's request caused, and find the response."""
+        Return ``step`` itself if it received no message or is already in the trace.
+        """
+        copied = step.received is not None and step.number not in self.ranks
+        return self.receiving_steps[step.received.number][0] if copied and step.received else step
+
+    def _follow_operation(self, operation: Operation) -> None:
+        """Add an operation's request and response steps to the trace, and follow its messages."""
         end_ns = operation.complete_ns or self.focus.until_ns
         answer = next(
             (
@@ -201,79 +215,81 @@ class _Choice:
         request_steps = [
             step
             for step in self.steps
-            if step.took is not None
-            and step.took.sender == operation.client
-            and operation.key in step.took.keys
-            and operation.invoke_ns <= step.took.left_ns <= end_ns
+            if step.received is not None
+            and step.received.sender == operation.client
+            and operation.key in step.received.keys
+            and operation.invoke_ns <= step.received.left_ns <= end_ns
         ]
         for step in request_steps if answer is None else request_steps[-1:]:
             self.ranks[step.number] = 0
-            self.homes.append((step, answer))
+            self.request_spans.append((step, answer))
         if answer is not None:
-            self._matters(answer, 0)
-        self._follow(request_steps)
+            self._keep_with_causes(answer, 0)
+        self._follow_messages(request_steps)
 
-    def _follow(self, steps: Sequence[Step]) -> None:
+    def _follow_messages(self, steps: Sequence[Step]) -> None:
         queue = [(step, 0) for step in steps]
         while queue:
             step, depth = queue.pop(0)
-            if step.number not in self.followed and depth <= DEPTH:
+            if step.number not in self.followed and depth <= CHAIN_LENGTH_MAX:
                 self.followed.add(step.number)
-                queue += [(to, depth + 1) for m in step.sent for to in self.takers[m.number]]
+                queue += [
+                    (to, depth + 1) for m in step.sent for to in self.receiving_steps[m.number]
+                ]
 
-    def _changes(self) -> None:
-        """Keep the steps that added or removed a relevant version, whatever caused them."""
+    def _keep_version_changes(self) -> None:
+        """Add to the trace each step in which a node stored or removed a traced version."""
         focus = self.focus
-        for step, before, now in self._holdings():
+        for step, before, now in self._version_changes():
             # Ignore a step that replaces a relevant version with an unrelated one.
             changed = {*focus.versions} & (now - before or before - now)
             inside = step.at_ns >= self.start_ns > 0 and step.node in focus.nodes
-            if inside and (changed or step.starts):
-                self._matters(step, 1)
+            if inside and (changed or step.is_startup):
+                self._keep_with_causes(step, 1)
 
-    def _holdings(self) -> Iterator[tuple[Step, set[str], set[str]]]:
+    def _version_changes(self) -> Iterator[tuple[Step, set[str], set[str]]]:
         """Yield (step, versions before, versions after) for each change of the key on a node."""
         stored: dict[str, set[str]] = {}
         for step in self.steps:
-            versions = step.holds.get((step.node, self.focus.key or ""))
+            versions = step.version_changes.get((step.node, self.focus.key or ""))
             if versions is not None:
                 yield step, stored.get(step.node, set()), {*versions}
                 stored[step.node] = {*versions}
 
-    def _parts(self, by_number: dict[int, Step]) -> None:
-        """Keep the followed steps that contributed to a response, working backwards."""
+    def _keep_contributing_steps(self, by_number: dict[int, Step]) -> None:
+        """Add to the trace the steps that a request caused and that contributed to its response."""
         delivered: set[tuple[str, str, bytes]] = set()
         counted = set()
         for number in sorted(self.followed):
             step = by_number[number]
-            if step.took is not None and self._counts(step):
-                delivery = (step.node, step.took.sender, step.took.content)
+            if step.received is not None and self._may_have_contributed(step):
+                delivery = (step.node, step.received.sender, step.received.content)
                 if delivery not in delivered:
                     counted.add(number)
                 delivered.add(delivery)
         for number in sorted(self.followed, reverse=True):
             step = by_number[number]
             contributed = any(
-                to.number in self.ranks for m in step.sent for to in self.takers[m.number]
+                to.number in self.ranks for m in step.sent for to in self.receiving_steps[m.number]
             )
             if number in self.ranks or not (
                 contributed or number in counted or self.focus.unserved
             ):
                 continue
-            self.ranks.setdefault(self._first(step).number, 2)
+            self.ranks.setdefault(self._first_delivery(step).number, 2)
 
-    def _counts(self, step: Step) -> bool:
-        """Return whether a step may have contributed to a response: its node was still waiting."""
+    def _may_have_contributed(self, step: Step) -> bool:
+        """Return whether ``step`` ran on a node that had a request still waiting for a reply."""
         return any(
             step.node == request.node
             and request.number < step.number
             and (answer is None or step.number < answer.number)
-            for request, answer in self.homes
+            for request, answer in self.request_spans
         )
 
-    def _loose(self, shown: Iterable[Step]) -> Iterator[Message]:
+    def _undelivered_messages(self, shown: Iterable[Step]) -> Iterator[Message]:
         """Yield the lost or late messages, one per sender and receiver."""
-        answered = {answer.node for _, answer in self.homes if answer is not None}
+        answered = {answer.node for _, answer in self.request_spans if answer is not None}
         reported: set[tuple[str, str]] = set()
         for step in [*shown][:-1]:  # the last step's messages arrive after the trace ends
             if step.number not in self.followed:
@@ -283,8 +299,8 @@ class _Choice:
                 late = not message.arrivals or min(message.arrivals) > self.focus.until_ns
                 # A node that is down receives nothing; show that only if the focus needs it.
                 wanted = self.focus.unserved or message.receiver in self.focus.nodes
-                unprocessed = not late and wanted and not self.takers[message.number]
+                unprocessed = not late and wanted and not self.receiving_steps[message.number]
                 unreported = link not in reported and message.receiver not in answered
-                if message.told and unreported and (late or unprocessed):
+                if message.has_left and unreported and (late or unprocessed):
                     reported.add(link)
                     yield message

@@ -23,7 +23,9 @@ Bounds = tuple[int, ...]
 
 
 class VersionVector:
-    """A set of dots. Treat it as immutable: vectors are shared between versions.
+    """A version vector: a set of dots, which are (actor, counter) pairs that identify writes.
+
+    Treat it as immutable, because vectors are shared between versions.
 
     {n1: 5} means "the dots 1 to 5 of n1". A client that wrote dot 5 without having read dot 4 must
     not claim dot 4, or its next put would erase that version. So a vector may have holes (Malkhi
@@ -56,24 +58,26 @@ class VersionVector:
         ]
         return "{" + ", ".join(parts) + "}"
 
-    def top(self, actor: str) -> int:
-        """Return the highest counter seen of ``actor``, 0 for none."""
+    def max_counter(self, actor: str) -> int:
+        """Return the highest counter of ``actor`` in this vector, or 0 if it has none."""
         return self.tops.get(actor, 0)
 
     def covers(self, actor: str, counter: int) -> bool:
-        """Return whether the dot was seen."""
+        """Return whether this vector contains the dot (``actor``, ``counter``)."""
         if counter > self.tops.get(actor, 0):
             return False
         return not self.holes or bisect_right(self.holes.get(actor, ()), counter) % 2 == 0
 
     def includes(self, other: "VersionVector") -> bool:
-        """Return whether every dot of ``other`` was seen."""
+        """Return whether this vector contains every dot of ``other``."""
         return self.join(other) is self
 
     def join(self, other: "VersionVector") -> "VersionVector":
-        """Return the union: ``self`` if it includes ``other``, or ``other`` in the reverse case.
+        """Return the union of this vector and ``other``.
 
-        Every merge of a write ends here, so vectors without holes are joined in one pass.
+        If this vector includes ``other``, the result is ``self``. Otherwise, if ``other`` includes
+        this vector, the result is ``other``. Every merge of a write calls this method, so vectors
+        without holes are joined in one pass.
         """
         if self.holes or other.holes:
             return self._join_with_holes(other)
@@ -103,12 +107,14 @@ class VersionVector:
             return VersionVector({**self.tops, actor: counter}, self.holes)
         if counter <= top:
             # It fills a hole, or a part of one.
-            return self.join(_single(actor, counter))
+            return self.join(_single_dot_vector(actor, counter))
         holes = {**self.holes, actor: (*self.holes.get(actor, ()), top + 1, counter)}
         return VersionVector({**self.tops, actor: counter}, holes)
 
-    def forgetting(self, holes_max: int) -> "VersionVector":
-        """Return a vector with at most ``holes_max`` holes per actor, by dropping old dots.
+    def limit_holes(self, holes_max: int) -> "VersionVector":
+        """Return this vector with at most ``holes_max`` gaps in each actor's counters.
+
+        Surplus gaps (holes) are merged into one by dropping the oldest dots between them.
 
         Dropping a dot is safe: a version that the client had seen may stay as a sibling. Filling a
         hole would not be: a version that it had not seen would be lost.
@@ -122,7 +128,7 @@ class VersionVector:
         }
         return VersionVector(self.tops, holes)
 
-    def _missing(self, actor: str) -> Bounds:
+    def _missing_bounds(self, actor: str) -> Bounds:
         return (*self.holes.get(actor, ()), self.tops.get(actor, 0) + 1)
 
     def _join_with_holes(self, other: "VersionVector") -> "VersionVector":
@@ -130,7 +136,9 @@ class VersionVector:
         holes = {}
         # A dictionary, not a set: the order of actors must not differ from process to process.
         for actor in self.tops | other.tops:
-            *inner, end = _missing_from_both(self._missing(actor), other._missing(actor))
+            *inner, end = _intersect_missing_counter_ranges(
+                self._missing_bounds(actor), other._missing_bounds(actor)
+            )
             tops[actor] = end - 1
             if inner:
                 holes[actor] = tuple(inner)
@@ -140,15 +148,19 @@ class VersionVector:
         return other if joined == other else joined
 
 
-NOTHING: Final = VersionVector({})
+EMPTY_VECTOR: Final = VersionVector({})
 
 
-def _single(actor: str, counter: int) -> VersionVector:
+def _single_dot_vector(actor: str, counter: int) -> VersionVector:
     return VersionVector({actor: counter}, {actor: (1, counter)} if counter > 1 else None)
 
 
-def _missing_from_both(one: Bounds, other: Bounds) -> list[int]:
-    """Return the bounds of the counters missing from both. Each list of bounds has odd length."""
+def _intersect_missing_counter_ranges(one: Bounds, other: Bounds) -> list[int]:
+    """Return the intersection of two sets of missing counters.
+
+    Each set is given as an odd number of ascending bounds: the counters from the first bound up to
+    but excluding the second are missing, and so on, as are all from the last bound on.
+    """
     if len(one) == len(other) == 1:
         return [max(one[0], other[0])]
     bounds: list[int] = []
@@ -161,15 +173,15 @@ def _missing_from_both(one: Bounds, other: Bounds) -> list[int]:
     return bounds
 
 
-def fill_vector(message: versions_pb2.VersionVector, vector: VersionVector) -> None:
-    """Write ``vector`` into an empty message, always in the same order."""
+def copy_vector_to_message(message: versions_pb2.VersionVector, vector: VersionVector) -> None:
+    """Copy ``vector`` into the empty protobuf ``message``, with the actors in sorted order."""
     for actor in sorted(vector.tops):
         entry = message.entries.add(actor=actor, top=vector.tops[actor])
         if actor in vector.holes:
             entry.holes.extend(vector.holes[actor])
 
 
-def vector_of(message: versions_pb2.VersionVector) -> VersionVector:
+def vector_from_message(message: versions_pb2.VersionVector) -> VersionVector:
     """Return the vector that ``message`` encodes.
 
     Raises ValueError when the bounds of a hole are not ascending or outside of 1 to top.
@@ -182,7 +194,10 @@ def vector_of(message: versions_pb2.VersionVector) -> VersionVector:
             bounds = tuple(entry.holes)
             ascending = all(low < high for low, high in zip((0, *bounds), bounds, strict=False))
             if len(bounds) % 2 or not ascending or bounds[-1] > entry.top:
-                raise ValueError(f"invalid holes {bounds} for {entry.actor} (top {entry.top})")
+                raise ValueError(
+                    f"the version vector has invalid holes {bounds} for {entry.actor}, "
+                    f"whose highest counter is {entry.top}"
+                )
             holes[entry.actor] = bounds
     return VersionVector(tops, holes)
 
@@ -225,8 +240,8 @@ class Siblings:
     vector: VersionVector
     seen: VersionVector
 
-    def same(self, other: "Siblings") -> bool:
-        """Return whether both states are equal. Versions are compared by their dots."""
+    def is_equivalent(self, other: "Siblings") -> bool:
+        """Return whether ``other`` has the same versions (by dot) and the same version vectors."""
         return (
             self.versions.keys() == other.versions.keys()
             and (self.vector is other.vector or self.vector == other.vector)
@@ -236,22 +251,22 @@ class Siblings:
             )
         )
 
-    def holding(self, write_id: storage_pb2.WriteId) -> Version | None:
-        """Return the live version that this write made, if it is here."""
+    def find_write(self, write_id: storage_pb2.WriteId) -> Version | None:
+        """Return the version created by the write ``write_id``, or None if it is not present."""
         for version in self.versions.values():
             if version.write_id == write_id:
                 return version
         return None
 
     def is_deleted(self) -> bool:
-        """Return whether there are tombstones and nothing else."""
+        """Return whether the key is deleted: it has versions, and all of them are tombstones."""
         return bool(self.versions) and all(version.tombstone for version in self.versions.values())
 
-    def newest_ns(self) -> int:
+    def newest_timestamp_ns(self) -> int:
         """Return the greatest timestamp of the live versions, 0 for none."""
         return max((version.timestamp_ns for version in self.versions.values()), default=0)
 
-    def distinct(self) -> list[Version]:
+    def distinct_versions(self) -> list[Version]:
         """Return the live versions, one per write.
 
         A write that was retried through two coordinators has two dots. It is reported once, with
@@ -266,10 +281,10 @@ class Siblings:
         return list(writes.values())
 
 
-EMPTY: Final = Siblings({}, NOTHING, NOTHING)
+EMPTY_SIBLINGS: Final = Siblings({}, EMPTY_VECTOR, EMPTY_VECTOR)
 
 
-def single_write(version: Version, context: VersionVector) -> Siblings:
+def siblings_from_single_write(version: Version, context: VersionVector) -> Siblings:
     """Return the state that holds only ``version``, written with the causal ``context``."""
     dot = (version.dot.actor, version.dot.counter)
     vector = context.with_dot(*dot)
@@ -280,67 +295,76 @@ class Versioning(ABC):
     """A conflict resolution strategy; the rest of the core is independent of the choice."""
 
     @abstractmethod
-    def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        """Merge two states: commutative, idempotent and, except for ServerVectors, associative.
+    def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
+        """Merge the ``incoming`` versions of a key with the ``stored`` ones.
 
-        Returns ``held`` itself if it equals the result, else ``incoming`` itself if that does.
+        The merge is commutative and idempotent. It is also associative, except with plain version
+        vectors. If the result equals ``stored`` or ``incoming``, that very object is returned, and
+        ``stored`` is preferred.
         """
 
-    def accept(
-        self, held: Siblings, version: Version, context: VersionVector
+    def accept_write(
+        self, stored: Siblings, version: Version, context: VersionVector
     ) -> tuple[Siblings, VersionVector]:
-        """Return the state to merge and replicate for a write, and its writer's new context.
+        """Turn a client's new ``version`` into a write that replicas can merge.
 
-        ``version`` is new, or was found in ``held``; the writer had read ``context``. Most
-        strategies replicate only the write and its context.
+        Returns that write and the client's new causal context. ``context`` is what the client had
+        read before. On a retry, ``version`` is the one found in ``stored``. Most strategies
+        replicate only the version and its context.
         """
-        write = single_write(version, context)
+        write = siblings_from_single_write(version, context)
         return write, write.vector
 
-    def staying(self, held: Siblings, context: VersionVector) -> int:
-        """Return how many versions remain as siblings of a write with this ``context``."""
-        return sum(not context.covers(*dot) for dot in held.versions)
+    def count_surviving_siblings(self, stored: Siblings, context: VersionVector) -> int:
+        """Return how many ``stored`` versions a write with ``context`` leaves as siblings."""
+        return sum(not context.covers(*dot) for dot in stored.versions)
 
     def timestamp_ns(self, wall_ns: int, read_ns: int) -> int:
-        """Return the timestamp of a version that this node accepts now, 0 if no clock decides.
+        """Return the timestamp for a new version, or 0 if this strategy uses no timestamps.
 
         ``read_ns`` is the greatest timestamp that is stored for the key or that the writer read.
         """
         return 0
 
 
-class DottedVersions(Versioning):
-    """Every concurrent write is kept; a write drops exactly what its writer had read.
+class DottedVersionVectors(Versioning):
+    """Conflict resolution by dotted version vectors: concurrent writes are kept as siblings.
+
+    A write replaces exactly the versions that its writer had read.
 
     This is the dotted version vector set of Almeida, Baquero, Goncalves, Preguica and Fonte
     ("Scalable and Accurate Causality Tracking for Eventually Consistent Stores", DAIS 2014), with a
     vector that may have holes, so that a write can be replicated without its siblings.
     """
 
-    def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        """Keep versions that both have or that the other has not seen (Almeida et al., sync)."""
-        ours, theirs = held.vector, incoming.vector
+    def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
+        """Merge two states of a key, dropping the versions that either side has superseded.
+
+        A version is kept if both sides have it, or if the other side has not seen it yet. This is
+        ``sync`` in Almeida et al.
+        """
+        ours, theirs = stored.vector, incoming.vector
         vector = ours.join(theirs)
         # Common case: the writer had read everything stored, so only its write remains.
         if vector is theirs and vector is not ours:
             for dot in incoming.versions:
-                if dot not in held.versions and ours.covers(*dot):
+                if dot not in stored.versions and ours.covers(*dot):
                     break
             else:
                 return incoming
         versions = {
             dot: version
-            for dot, version in held.versions.items()
+            for dot, version in stored.versions.items()
             if dot in incoming.versions or not theirs.covers(*dot)
         }
         for dot, version in incoming.versions.items():
             if dot not in versions and not ours.covers(*dot):
                 versions[dot] = version
-        return _one_of(held, incoming, Siblings(versions, vector, vector))
+        return _reuse_input_equal_to_merged(stored, incoming, Siblings(versions, vector, vector))
 
 
-class ServerVectors(DottedVersions):
-    """Plain version vectors with an entry per server, as Riak had them before its dots.
+class PlainVersionVectors(DottedVersionVectors):
+    """Conflict resolution by plain version vectors with one entry per server, as in old Riak.
 
     A key has one vector for all its siblings, without holes, so it cannot record which of them a
     writer had read: unless the context covers everything, all of them remain siblings of the write.
@@ -348,41 +372,47 @@ class ServerVectors(DottedVersions):
     returned to a writer omits its own write if including it would cover unread versions.
     """
 
-    def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        """Keep the state that descends from the other, or else the siblings of both.
+    def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
+        """Return the state whose vector is strictly newer, or else the versions of both states.
 
         Not associative: a sibling that is dropped in one merge order may survive in another. The
         replicas still converge, since states with equal vectors merge to the union of their
         versions.
         """
-        ours, theirs = held.vector, incoming.vector
+        ours, theirs = stored.vector, incoming.vector
         vector = ours.join(theirs)
         if vector is ours and ours != theirs:
-            return held
+            return stored
         if vector is theirs and ours != theirs:
             return incoming
-        versions = {**held.versions, **incoming.versions}
-        return _one_of(held, incoming, Siblings(versions, vector, vector))
+        versions = {**stored.versions, **incoming.versions}
+        return _reuse_input_equal_to_merged(stored, incoming, Siblings(versions, vector, vector))
 
-    def accept(
-        self, held: Siblings, version: Version, context: VersionVector
+    def accept_write(
+        self, stored: Siblings, version: Version, context: VersionVector
     ) -> tuple[Siblings, VersionVector]:
-        """Return the key's whole state with the write: one version alone cannot be merged."""
-        dot = (version.dot.actor, version.dot.counter)
-        if dot not in held.versions:
-            vector = held.vector.join(context)
-            siblings = {} if vector is context else dict(held.versions)
-            vector = VersionVector({**vector.tops, dot[0]: dot[1]})
-            held = Siblings({**siblings, dot: version}, vector, vector)
-        return held, held.vector if len(held.versions) == 1 else context
+        """Add ``version`` to the key's state; return that state and the writer's new context.
 
-    def staying(self, held: Siblings, context: VersionVector) -> int:
-        """Return how many versions remain as siblings: all or none."""
-        return 0 if context.includes(held.vector) else len(held.versions)
+        The whole state is replicated, because a plain version vector cannot describe one version.
+        """
+        dot = (version.dot.actor, version.dot.counter)
+        if dot not in stored.versions:
+            vector = stored.vector.join(context)
+            siblings = {} if vector is context else dict(stored.versions)
+            vector = VersionVector({**vector.tops, dot[0]: dot[1]})
+            stored = Siblings({**siblings, dot: version}, vector, vector)
+        return stored, stored.vector if len(stored.versions) == 1 else context
+
+    def count_surviving_siblings(self, stored: Siblings, context: VersionVector) -> int:
+        """Return how many ``stored`` versions a write with ``context`` leaves as siblings.
+
+        That is none if the context covers the key's whole vector, and otherwise all of them.
+        """
+        return 0 if context.includes(stored.vector) else len(stored.versions)
 
 
 class LastWriteWins(Versioning):
-    """The version with the greatest timestamp is kept, whatever its writer had read.
+    """Last-write-wins conflict resolution: only the version with the latest timestamp stays.
 
     Equal timestamps are decided by the greater dot, so all replicas agree. The vector still grows
     with every dot: a node never reuses a dot.
@@ -391,23 +421,25 @@ class LastWriteWins(Versioning):
     def __init__(self) -> None:
         self._last_ns = 0
 
-    def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
+    def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
         """Keep the version with the greater timestamp."""
-        vector = held.vector.join(incoming.vector)
-        winner = max(held, incoming, key=_rank)
-        return _one_of(held, incoming, Siblings(winner.versions, vector, winner.seen))
+        vector = stored.vector.join(incoming.vector)
+        winner = max(stored, incoming, key=_lww_rank)
+        return _reuse_input_equal_to_merged(
+            stored, incoming, Siblings(winner.versions, vector, winner.seen)
+        )
 
     def timestamp_ns(self, wall_ns: int, read_ns: int) -> int:
-        """Return the wall clock, or one more than the last timestamp if that is greater.
+        """Return a timestamp for a new write: the wall clock, but above this node's last one.
 
         So writes through one coordinator keep their order when its clock steps back, as with
-        Cassandra. Not after a restart, and not between coordinators.
+        Cassandra. This does not hold across a restart or between coordinators.
         """
         self._last_ns = max(wall_ns, self._last_ns + 1)
         return self._last_ns
 
 
-class HybridClock(LastWriteWins):
+class HybridClockLastWriteWins(LastWriteWins):
     """Last-write-wins by a hybrid logical clock (Kulkarni et al., OPODIS 2014, §3 and §6.2).
 
     A node's clock is its wall clock, but never behind a timestamp that it has seen. So a write wins
@@ -415,71 +447,76 @@ class HybridClock(LastWriteWins):
     One of two concurrent writes is still discarded.
     """
 
-    def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        """Keep the greater version, and advance the clock to the incoming timestamps."""
+    def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
+        """Keep the version with the later timestamp, and advance the hybrid clock to it."""
         for version in incoming.versions.values():
             if version.timestamp_ns > self._last_ns:
                 self._last_ns = version.timestamp_ns
-        return super().merge(held, incoming)
+        return super().merge(stored, incoming)
 
     def timestamp_ns(self, wall_ns: int, read_ns: int) -> int:
-        """Return the wall clock, or one more than the greatest timestamp seen so far."""
+        """Return a timestamp for a new write: the wall clock, but above all timestamps seen."""
         self._last_ns = max(self._last_ns, read_ns)
         return super().timestamp_ns(wall_ns, read_ns)
 
 
-_RULES: Final[Mapping[Versions, Callable[[], Versioning]]] = {
-    Versions.DVV: DottedVersions,
-    Versions.VERSION_VECTOR: ServerVectors,
+_VERSIONING_BY_KIND: Final[Mapping[Versions, Callable[[], Versioning]]] = {
+    Versions.DVV: DottedVersionVectors,
+    Versions.VERSION_VECTOR: PlainVersionVectors,
     Versions.LWW: LastWriteWins,
-    Versions.HLC: HybridClock,
+    Versions.HLC: HybridClockLastWriteWins,
 }
 
 
-def versioning(kind: Versions) -> Versioning:
+def make_versioning(kind: Versions) -> Versioning:
     """Return a new conflict resolution strategy of this ``kind``."""
-    return _RULES[kind]()
+    return _VERSIONING_BY_KIND[kind]()
 
 
-def _rank(siblings: Siblings) -> tuple[int, Dot]:
+def _lww_rank(siblings: Siblings) -> tuple[int, Dot]:
     """Return the sort key for last-write-wins; a key without a version is older than any."""
     for dot, version in siblings.versions.items():
         return version.timestamp_ns, dot
     return -(2**63), ("", 0)
 
 
-def _one_of(held: Siblings, incoming: Siblings, merged: Siblings) -> Siblings:
-    if merged.same(held):
-        return held
-    return incoming if merged.same(incoming) else merged
+def _reuse_input_equal_to_merged(
+    stored: Siblings, incoming: Siblings, merged: Siblings
+) -> Siblings:
+    if merged.is_equivalent(stored):
+        return stored
+    return incoming if merged.is_equivalent(incoming) else merged
 
 
 def encode(siblings: Siblings) -> bytes:
-    """Return the bytes that are stored and sent: equal for equal siblings, empty for none."""
+    """Serialize a key's versions and version vectors for storage and for messages.
+
+    Equal states give equal bytes, and the empty state gives empty bytes.
+    """
     message = versions_pb2.Siblings()
     for dot in sorted(siblings.versions):
         message.versions.append(siblings.versions[dot])
-    fill_vector(message.vector, siblings.vector)
+    copy_vector_to_message(message.vector, siblings.vector)
     if siblings.seen is not siblings.vector and siblings.seen != siblings.vector:
         # An empty submessage would look unset, so mark it as present.
         message.seen.SetInParent()
-        fill_vector(message.seen, siblings.seen)
+        copy_vector_to_message(message.seen, siblings.seen)
     return message.SerializeToString()
 
 
 def decode(data: bytes) -> Siblings:
-    """Invert ``encode``. Raises DecodeError or ValueError on malformed bytes."""
+    """Parse a key's serialized versions. Raises DecodeError or ValueError if malformed."""
     if not data:
-        return EMPTY
+        return EMPTY_SIBLINGS
     message = versions_pb2.Siblings.FromString(data)
     versions = {(version.dot.actor, version.dot.counter): version for version in message.versions}
-    vector = vector_of(message.vector)
-    seen = vector_of(message.seen) if message.HasField("seen") else vector
+    vector = vector_from_message(message.vector)
+    seen = vector_from_message(message.seen) if message.HasField("seen") else vector
     return Siblings(versions, vector, seen)
 
 
 def without_value(version: Version) -> Version:
-    """Return a copy for events and listings, which never carry values."""
+    """Return a copy of ``version`` without its value, for use in events and key listings."""
     return Version(
         tombstone=version.tombstone,
         write_id=version.write_id,
@@ -501,7 +538,9 @@ TIMESTAMP_NS_MAX: Final = 2**62
 
 
 def encode_context(key: str, vector: VersionVector, timestamp_ns: int = 0) -> bytes:
-    """Return the causal context of a client that has seen ``vector``; empty if that is empty.
+    """Encode ``vector`` as the opaque causal context that is returned to a client.
+
+    An empty vector gives empty bytes.
 
     A read's context covers the versions it returned and those they superseded. A write's context
     covers the request's context and the new dot, never a version that the writer has not read.
@@ -509,7 +548,7 @@ def encode_context(key: str, vector: VersionVector, timestamp_ns: int = 0) -> by
     if not vector.tops:
         return b""
     message = versions_pb2.Context(key_check=crc32(key.encode()), timestamp_ns=timestamp_ns)
-    fill_vector(message.vector, vector.forgetting(CONTEXT_HOLES_MAX))
+    copy_vector_to_message(message.vector, vector.limit_holes(CONTEXT_HOLES_MAX))
     return message.SerializeToString()
 
 
@@ -519,10 +558,10 @@ def decode_context(key: str, context: bytes) -> VersionVector:
     Raises InvalidRequest for a malformed context, or the context of another key.
     """
     if not context:
-        return NOTHING
+        return EMPTY_VECTOR
     try:
         message = versions_pb2.Context.FromString(context)
-        vector = vector_of(message.vector)
+        vector = vector_from_message(message.vector)
     except (DecodeError, ValueError):
         raise InvalidRequest("the context is not one that a read or write returned") from None
     if message.key_check != crc32(key.encode()):
@@ -533,12 +572,17 @@ def decode_context(key: str, context: bytes) -> VersionVector:
 
 
 def context_timestamp_ns(context: bytes) -> int:
-    """Return the greatest timestamp that the owner of a valid context has read, 0 for none."""
+    """Return the latest timestamp that a client has read, as recorded in its causal context.
+
+    The result is 0 if the context has no timestamp. The context must already be validated.
+    """
     return min(versions_pb2.Context.FromString(context).timestamp_ns, TIMESTAMP_NS_MAX)
 
 
-def change_events(key: str, before: Siblings, after: Siblings) -> Iterator[event_pb2.Event]:
-    """Yield the events for a replica's transition from ``before`` to ``after``.
+def sibling_change_events(key: str, before: Siblings, after: Siblings) -> Iterator[event_pb2.Event]:
+    """Yield events for the siblings created, resolved or discarded by a change of a key.
+
+    ``before`` and ``after`` are one replica's versions of the key.
 
     Each transition is reported once: a message that changes nothing yields no event.
     """
@@ -546,7 +590,7 @@ def change_events(key: str, before: Siblings, after: Siblings) -> Iterator[event
     dropped = [dot for dot in before.versions if dot not in after.versions]
     if added and len(after.versions) > 1:
         # Counters and sets merge on read, so their versions do not count as siblings.
-        siblings = [version for version in after.distinct() if not version.update]
+        siblings = [version for version in after.distinct_versions() if not version.update]
         if len(siblings) > 1:
             created = event_pb2.SiblingsCreated(
                 key=key, versions=[without_value(version) for version in siblings]
@@ -554,14 +598,14 @@ def change_events(key: str, before: Siblings, after: Siblings) -> Iterator[event
             yield event_pb2.Event(siblings_created=created)
     # If a repair added several versions, it is unknown which of them superseded which.
     if len(dropped) > 1 and len(added) == 1 and not after.versions[added[0]].update:
-        yield from _resolved(key, before, after.versions[added[0]], dropped)
+        yield from _siblings_resolved_events(key, before, after.versions[added[0]], dropped)
     # Last-write-wins only: with siblings, a dropped version was always read by a later writer.
     for dot in dropped:
         if not after.seen.covers(*dot):
-            yield version_dropped(key, before.versions[dot], after)
+            yield version_dropped_event(key, before.versions[dot], after)
 
 
-def version_dropped(key: str, dropped: Version, after: Siblings) -> event_pb2.Event:
+def version_dropped_event(key: str, dropped: Version, after: Siblings) -> event_pb2.Event:
     """Return the event for a version that last-write-wins discarded, unseen by the winner."""
     (winner,) = after.versions.values()
     return event_pb2.Event(
@@ -571,8 +615,8 @@ def version_dropped(key: str, dropped: Version, after: Siblings) -> event_pb2.Ev
     )
 
 
-def _resolved(
-    key: str, before: Siblings, by: Version, dropped: list[Dot]
+def _siblings_resolved_events(
+    key: str, before: Siblings, winner: Version, dropped: list[Dot]
 ) -> Iterator[event_pb2.Event]:
     versions = {
         (version.write_id.client_id, version.write_id.sequence): without_value(version)
@@ -581,6 +625,6 @@ def _resolved(
     if len(versions) > 1:
         yield event_pb2.Event(
             siblings_resolved=event_pb2.SiblingsResolved(
-                key=key, resolved_by=by.write_id, dropped=list(versions.values())
+                key=key, resolved_by=winner.write_id, dropped=list(versions.values())
             )
         )

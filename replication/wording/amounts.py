@@ -13,8 +13,11 @@ SECOND_NS: Final = 1_000_000_000
 DASH = "\N{EN DASH}"
 
 
-def significant(value: float) -> str:
-    """Return ``value`` with three significant digits (more before the point), no exponent."""
+def format_significant(value: float) -> str:
+    """Format ``value`` with three significant digits and without an exponent.
+
+    Digits before the decimal point are never dropped, so 12345 becomes "12,345".
+    """
     rounded = float(f"{value:.3g}")
     if rounded == 0:
         return "0"
@@ -22,23 +25,23 @@ def significant(value: float) -> str:
     return f"{value:,.{max(decimals, 0)}f}"
 
 
-def duration_ns(nanoseconds: float | None) -> str:
+def format_duration_ns(nanoseconds: float | None) -> str:
     """Return a duration with the unit that suits its size."""
     if nanoseconds is None:
         return DASH
     if nanoseconds < 0:
-        return "-" + duration_ns(-nanoseconds)
+        return "-" + format_duration_ns(-nanoseconds)
     if nanoseconds >= 119.5 * SECOND_NS:
         minutes, seconds = divmod(round(nanoseconds / SECOND_NS), 60)
         return f"{minutes:,} min {seconds:02} s"
     if nanoseconds >= 0.9995 * SECOND_NS:
-        return f"{significant(nanoseconds / SECOND_NS)} s"
+        return f"{format_significant(nanoseconds / SECOND_NS)} s"
     if nanoseconds >= 999_500 or nanoseconds == 0:
-        return f"{significant(nanoseconds / 1_000_000)} ms"
-    return f"{significant(nanoseconds / 1_000)} µs"
+        return f"{format_significant(nanoseconds / 1_000_000)} ms"
+    return f"{format_significant(nanoseconds / 1_000)} µs"
 
 
-def setting_duration(nanoseconds: int | float) -> str:
+def format_exact_duration(nanoseconds: int | float) -> str:
     """Format a configured duration exactly, without rounding or trailing zeros."""
     for unit, factor in (("s", SECOND_NS), ("ms", 1_000_000), ("µs", 1_000)):
         if nanoseconds >= factor:
@@ -46,33 +49,33 @@ def setting_duration(nanoseconds: int | float) -> str:
     return f"{nanoseconds:g} ns"
 
 
-def setting_ms(milliseconds: float) -> str:
+def format_exact_ms(milliseconds: float) -> str:
     """Format a configured duration given in milliseconds, such as an axis tick."""
-    return setting_duration(milliseconds * 1_000_000)
+    return format_exact_duration(milliseconds * 1_000_000)
 
 
-def count(number: int | None) -> str:
+def format_count(number: int | None) -> str:
     """Format an integer with thousands separators."""
     return DASH if number is None else f"{number:,}"
 
 
-def number(value: float | None) -> str:
+def format_number(value: float | None) -> str:
     """Format a measurement that has no unit."""
-    return DASH if value is None else significant(value)
+    return DASH if value is None else format_significant(value)
 
 
-def rate(per_second: float | None) -> str:
+def format_rate(per_second: float | None) -> str:
     if per_second is None:
         return DASH
-    text = count(round(per_second)) if per_second >= 100 else significant(per_second)
+    text = format_count(round(per_second)) if per_second >= 100 else format_significant(per_second)
     return f"{text}/s"
 
 
-def share(part: float | None) -> str:
+def format_percentage(fraction: float | None) -> str:
     """Format a fraction as a percentage; never rounds to exactly 0 % or 100 %."""
-    if part is None:
+    if fraction is None:
         return DASH
-    percent = part * 100
+    percent = fraction * 100
     if 0 < percent < 0.01:
         return "<0.01 %"
     if 99.99 < percent < 100:
@@ -81,11 +84,11 @@ def share(part: float | None) -> str:
     return f"{percent:.{decimals}f} %"
 
 
-def byte_count(size: float | None) -> str:
+def format_bytes(size: float | None) -> str:
     """Return a number of bytes, in binary units."""
     if size is None:
         return DASH
     for unit, factor in (("MiB", 1024**2), ("KiB", 1024)):
         if size >= factor:
-            return f"{significant(size / factor)} {unit}"
-    return f"{significant(size)} B" if size % 1 else f"{int(size)} B"
+            return f"{format_significant(size / factor)} {unit}"
+    return f"{format_significant(size)} B" if size % 1 else f"{int(size)} B"

@@ -8,11 +8,11 @@ from traceback import extract_tb
 _LIBRARIES = (str(PurePath(__file__).parents[1]), *map(get_path, ("stdlib", "purelib", "platlib")))
 
 
-def line_of(error: BaseException) -> str:
-    """Return the line that raised, as " (typo.py, line 6: self.valuez = {})".
+def format_error_location(error: BaseException) -> str:
+    """Return the source line that raised ``error``, as " (typo.py, line 6: self.valuez = {})".
 
-    Returns "" for an assertion that has a message. If a core misused a library, the line is the
-    core's call into it.
+    Return "" for an assertion that has a message. If the error was raised inside a library, the
+    line is the call from the user's code into that library.
     """
     if isinstance(error, AssertionError) and str(error):
         return ""

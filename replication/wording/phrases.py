@@ -1,30 +1,30 @@
-"""Describes node events, identically in reports, shrunk failures and live pages."""
+"""Formats node events as text, in the same way for reports, fuzzer output and live pages."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any
 
 from replication.history import NodeEvent
-from replication.wording.amounts import duration_ns
+from replication.wording.amounts import format_duration_ns
 
 _NAMES_MAX = 6
 
 
-def listed(names: Sequence[str], most: int = _NAMES_MAX) -> str:
-    """Return "n1, n2 and n3", shortened when there are many."""
-    shown = list(names[:most])
-    if len(names) > most:
-        shown.append(f"{len(names) - most} more")
+def join_names(names: Sequence[str], limit: int = _NAMES_MAX) -> str:
+    """Join names as "n1, n2 and n3"; names beyond ``limit`` are summarised as "4 more"."""
+    shown = list(names[:limit])
+    if len(names) > limit:
+        shown.append(f"{len(names) - limit} more")
     return shown[0] if len(shown) == 1 else f"{', '.join(shown[:-1])} and {shown[-1]}"
 
 
-def plural(amount: int, singular: str, many: str | None = None) -> str:
-    """Return "1 key", "1,204 keys"."""
+def pluralize(amount: int, singular: str, many: str | None = None) -> str:
+    """Return a count with its noun in singular or plural, such as "1 key" or "1,204 keys"."""
     return f"{amount:,} {singular if amount == 1 else many or singular + 's'}"
 
 
 # Templates for events whose description varies only in its field values.
-_SENTENCES = {
+_EVENT_TEMPLATES = {
     "snapshot_taken": "takes a snapshot at index {index} ({bytes} bytes)",
     "snapshot_installed": "installs a snapshot from {sender} at index {index} ({bytes} bytes)",
     "hint_expired": "discards an expired hint for {target}",
@@ -39,24 +39,24 @@ _SENTENCES = {
 }
 
 
-def event(told: NodeEvent) -> str:
-    """Describe a node event, without the node's name.
+def describe_event(node_event: NodeEvent) -> str:
+    """Describe a node event as a phrase without a subject, such as "becomes leader in term 3".
 
-    Every renderer truncates, so the important part comes first.
+    The important part comes first, because reports may truncate the text.
     """
-    fields = defaultdict[str, Any](lambda: None, told.fields)
-    if told.name in _SENTENCES:
-        return _SENTENCES[told.name].format_map(fields)
+    fields = defaultdict[str, Any](lambda: None, node_event.fields)
+    if node_event.name in _EVENT_TEMPLATES:
+        return _EVENT_TEMPLATES[node_event.name].format_map(fields)
     term, key = f"in term {fields['term']}", f"of {fields['key']}"
-    match told.name:
+    match node_event.name:
         case "role_changed" if fields["role"]:
             role, leader = fields["role"].replace("_", "-"), fields["leader"]
             if role == "leader":
                 return f"becomes leader {term}"
-            follows = f", following {leader}" if leader not in (None, "", told.node) else ""
+            follows = f", following {leader}" if leader not in (None, "", node_event.node) else ""
             return f"{role} {term}{follows}" if fields["term"] else role
         case "election_started":
-            silence = duration_ns(told.number("silence_ns"))
+            silence = format_duration_ns(node_event.number("silence_ns"))
             campaign = "starts a pre-vote" if fields["pre_vote"] else "starts an election"
             return f"{campaign} {term}, after {silence} without a leader"
         case "vote_cast":
@@ -66,19 +66,20 @@ def event(told: NodeEvent) -> str:
                 return f"{voter} for {fields['candidate']} {term}"
             return f"{refuses} {fields['candidate']} its vote {term}"
         case "log_truncated":
-            dropped = plural(told.number("entries"), "log entry", "log entries")
+            dropped = pluralize(node_event.number("entries"), "log entry", "log entries")
             write_ids = [str(write.get("write_id")) for write in fields["acknowledged"] or ()]
-            lost = f", including acknowledged writes: {listed(write_ids)}" if write_ids else ""
+            lost = f", including acknowledged writes: {join_names(write_ids)}" if write_ids else ""
             return f"truncates {dropped} from index {fields['from_index']} on{lost}"
         case "replication_changed":
-            records = plural(told.number("lag_entries"), "record")
+            records = pluralize(node_event.number("lag_entries"), "record")
             standby_state = f"{fields['standby']} {fields['state']}"
             return (
-                f"finds {standby_state}, {records} and {duration_ns(told.number('lag_ns'))} behind"
+                f"finds {standby_state}, {records} and "
+                f"{format_duration_ns(node_event.number('lag_ns'))} behind"
             )
         case "acknowledgement_changed":
-            count = told.number("standbys")
-            waits = f"waits for {plural(count, 'standby')}" if count else "waits for no standby"
+            count = node_event.number("standbys")
+            waits = f"waits for {pluralize(count, 'standby')}" if count else "waits for no standby"
             return f"{waits} from now on: {fields['reason']}"
         case "lease_changed":
             reason = f" ({fields['reason']})" if fields["reason"] else ""
@@ -90,9 +91,11 @@ def event(told: NodeEvent) -> str:
             first = fields["first_key"] or "the first key"
             return f"splits the range starting at {first} at {fields['at']}"
         case "siblings_created":
-            return f"stores concurrent siblings {key}: {_named(fields['versions'])}"
+            return f"stores concurrent siblings {key}: {_format_versions(fields['versions'])}"
         case "siblings_resolved":
-            return f"replaces {_named(fields['dropped'])} {key} with {fields['resolved_by']}"
+            return (
+                f"replaces {_format_versions(fields['dropped'])} {key} with {fields['resolved_by']}"
+            )
         case "version_dropped":
             loser, winner = fields["dropped"] or {}, fields["winner"] or {}
             return f"discards {loser.get('write_id')} {key} in favour of {winner.get('write_id')}"
@@ -100,48 +103,54 @@ def event(told: NodeEvent) -> str:
             action = "refuses a write" if fields["refused"] else "warns of many siblings"
             return f"{action} {key}: there are {fields['siblings']}"
         case "read_repaired":
-            lacked = listed(fields["write_ids"] or ["?"])
+            lacked = join_names(fields["write_ids"] or ["?"])
             return f"repairs {fields['replica']}, which lacked {lacked}"
         case "replica_synced":
-            lacked = listed(fields["write_ids"] or ["nothing"])
+            lacked = join_names(fields["write_ids"] or ["nothing"])
             return f"gets {lacked} from {fields['peer']} by anti-entropy"
         case "hint_stored":
             hint_role = "is the fallback node for" if fields["stand_in"] else "stores a hint for"
             return f"{hint_role} {fields['target']}: {fields['key']}"
         case "hints_delivered":
-            return f"delivers {plural(told.number('hints'), 'hint')} to {fields['target']}"
+            return f"delivers {pluralize(node_event.number('hints'), 'hint')} to {fields['target']}"
         case "delete_undone":
-            return f"resurrects a deleted value {key}: {_named([fields['version'] or {}])}"
+            return (
+                f"resurrects a deleted value {key}: {_format_versions([fields['version'] or {}])}"
+            )
         case "suspicion_refuted":
             dead = "declared dead" if fields["was_dead"] else "suspected"
             return f"hears from {fields['peer']}, {'falsely ' if fields['same_life'] else ''}{dead}"
-        case "incarnation_learned" if told.node == fields["peer"]:
+        case "incarnation_learned" if node_event.node == fields["peer"]:
             return f"refutes a suspicion of itself with incarnation {fields['incarnation']}"
         case "configuration_changed" if fields["voters"] or fields["learners"]:
             members = [*(fields["voters"] or ()), *(fields["learners"] or ())]
-            return f"adopts the membership {listed(members)}"
+            return f"adopts the membership {join_names(members)}"
         case "ring_changed":
-            coming = listed(fields["next_members"]) if fields["next_members"] else ""
+            coming = join_names(fields["next_members"]) if fields["next_members"] else ""
             moving = f", handing over to {coming}" if coming else ""
-            return f"adopts ring {fields['epoch']} of {listed(fields['members'])}{moving}"
+            return f"adopts ring {fields['epoch']} of {join_names(fields['members'])}{moving}"
         case "partitions_moved":
-            keys = plural(told.number("keys"), "key")
+            keys = pluralize(node_event.number("keys"), "key")
             return f"has received {fields['partitions']} partitions with {keys}"
         case "node_started":
-            count = told.number("recovered_records")
-            return f"starts with {plural(count, 'record')} on its disk" if count else "starts"
-    plain = [f"{name} {value}" for name, value in told.fields.items() if _is_plain(value)]
-    return told.name.replace("_", " ") + (f": {', '.join(plain)}" if plain else "")
+            count = node_event.number("recovered_records")
+            return f"starts with {pluralize(count, 'record')} on its disk" if count else "starts"
+    plain = [
+        f"{name} {value}"
+        for name, value in node_event.fields.items()
+        if _is_printable_scalar(value)
+    ]
+    return node_event.name.replace("_", " ") + (f": {', '.join(plain)}" if plain else "")
 
 
-def _is_plain(value: Any) -> bool:
+def _is_printable_scalar(value: Any) -> bool:
     return isinstance(value, str | int | float) and value != "" and value is not False
 
 
-def _named(tellings: Iterable[dict[str, Any]] | None) -> str:
+def _format_versions(versions: Iterable[dict[str, Any]] | None) -> str:
     """Format the versions in an event as write ids with their dots."""
     names = [
         f"{version.get('write_id')}" + (f" ({version['dot']})" if version.get("dot") else "")
-        for version in tellings or ()
+        for version in versions or ()
     ]
-    return listed(names) if names else "nothing"
+    return join_names(names) if names else "nothing"

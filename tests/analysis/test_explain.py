@@ -11,7 +11,7 @@ from replication.analysis.findings import RunFindings, Witness, findings_from_js
 from replication.cli import main
 from replication.history import History
 from replication.report import run_directory
-from replication.report.witness_chart import text_lines
+from replication.report.witness_chart import draw_witness_as_text
 from tests.support.faulty.planted_histories import stale_read
 from tests.support.histories import SIBLINGS, UNKNOWN, Script, valid_register
 
@@ -58,7 +58,7 @@ def test_the_diagram_shows_operations_faults_and_linearization_points() -> None:
         assert bar.point_ns is not None
         assert bar.start_ns <= bar.point_ns <= bar.end_ns
     assert picture.bars[-1].point_ns is None, "the stale read has no linearization point"
-    lines = text_lines(analyse(history), picture)
+    lines = draw_witness_as_text(analyse(history), picture)
     assert any(line.startswith("* c3 read c1:1") and line.endswith("n4") for line in lines)
     assert any("fault 1" in line and "░" in line for line in lines)
     assert any("→" in line for line in lines)

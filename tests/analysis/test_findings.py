@@ -13,7 +13,7 @@ import pytest
 from replication.analysis.analyse import RunHeader, analyse, analyse_run, known_checks
 from replication.analysis.checks import CHECKS
 from replication.analysis.findings import RunFindings, Verdict, findings_from_json, findings_to_json
-from replication.analysis.metrics.lookup import measure, measure_problem
+from replication.analysis.metrics.lookup import measure_problem, metric_value
 from replication.analysis.view import View
 from replication.api import check_run
 from replication.errors import ConfigError
@@ -23,7 +23,7 @@ from replication.plan.model import Expectation
 from replication.promises import Promises
 from replication.protocol import Family
 from replication.report.junit import junit_xml
-from replication.report.page import markdown
+from replication.report.page import render_markdown
 from replication.report.summary import summarize
 from tests.support.faulty.planted_histories import backward_read, lost_write, vanished_write
 from tests.support.histories import (
@@ -94,7 +94,7 @@ def test_a_latency_bound_does_not_pass_a_side_without_guarantees() -> None:
     assert result.verdict is Verdict.UNKNOWN
     result.answer = "Something was measured."
     summary = summarize(result)
-    assert "Dynamo makes no guarantees that can be checked; 1 of 1 exp" in summary.as_expected
+    assert "Dynamo makes no guarantees that can be checked; 1 of 1 exp" in summary.conclusion
     cases = ElementTree.fromstring(junit_xml(summary)).findall("*[2]/testcase/error")
     assert [element.get("message") for element in cases] == [
         "it makes no guarantees that can be checked"
@@ -107,9 +107,9 @@ def test_an_inconclusive_check_is_shown_with_its_reason() -> None:
     result = run(sides)
     reason = "could not be checked: fault 1 (kill n2) left no evidence that it took effect"
     summary = summarize(result)
-    assert f"Raft {reason}; Dynamo met its guarantees." in summary.verdict_words
+    assert f"Raft {reason}; Dynamo met its guarantees." in summary.verdict_sentence
     assert reason in junit_xml(summary)
-    assert reason in markdown(summary)
+    assert reason in render_markdown(summary)
 
 
 def test_a_violated_guarantee_fails_a_run_unless_it_was_expected() -> None:
@@ -218,7 +218,7 @@ def test_metrics_are_found_by_their_path() -> None:
         "throughput_per_s": 1,
     }.items():
         assert measure_problem(path) is None, path
-        assert measure(side, path) == value, path
+        assert metric_value(side, path) == value, path
 
 
 @pytest.mark.parametrize(
@@ -238,7 +238,7 @@ def test_an_invalid_metric_path_is_rejected_before_the_run(path: str, problem: s
     message = measure_problem(path)
     assert message is not None
     assert problem in message
-    assert measure(analyse(valid_register(Random(1))), path) is None
+    assert metric_value(analyse(valid_register(Random(1))), path) is None
 
 
 def test_bounds_are_open_and_equality_is_exact() -> None:
@@ -376,4 +376,4 @@ def test_an_empty_history_can_be_analysed() -> None:
         result = analyse(history)
         assert result.verdict is Verdict.UNKNOWN
         assert result.throughput_per_s == 0
-        assert measure(result, "write-outage") is None
+        assert metric_value(result, "write-outage") is None

@@ -1,6 +1,6 @@
 """A third-party replication protocol in a single file works with the simulator and checkers."""
 
-from replication.analysis.analyse import verdicts
+from replication.analysis.analyse import run_checks
 from replication.analysis.findings import Verdict
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
@@ -13,7 +13,7 @@ def test_leaderless_atomic_register_meets_its_guarantees() -> None:
     plan = make_plan(load_scenario("leader-crash", [*abd, "fault[1].for=1s"]), 3)
     side = simulate(plan, Family.LEADERLESS)
     assert side.broken is None
-    findings = verdicts(side.history)
+    findings = run_checks(side.history)
     for check in ("linearizability", "durability", "freshness"):
         assert findings[check].promised, check
         assert findings[check].verdict is Verdict.VALID, findings[check].summary

@@ -5,11 +5,11 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from replication.analysis.analyse import verdicts
+from replication.analysis.analyse import run_checks
 from replication.analysis.findings import Verdict
 from replication.analysis.metrics.failover import failovers
 from replication.analysis.view import View
-from replication.backends.models import models
+from replication.backends.models import load_models
 from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.errors import ConfigError
@@ -23,8 +23,8 @@ from replication.simulation.execute import simulate
 
 pytestmark = pytest.mark.long  # it simulates many clusters
 
-FAMILIES = {name: load_backend(f"like:{name}").family for name in models()}
-AUTOMATIC_FAILOVER = [name for name, model in models().items() if model.outage]
+FAMILIES = {name: load_backend(f"like:{name}").family for name in load_models()}
+AUTOMATIC_FAILOVER = [name for name, model in load_models().items() if model.outage]
 LEADERLESS = [name for name, family in FAMILIES.items() if family is Family.LEADERLESS]
 MANUAL_FAILOVER = ["mysql", "mysql-semi-sync"]
 
@@ -48,7 +48,7 @@ def test_write_outage_is_within_the_range_of_the_model(name: str) -> None:
     history = simulate(plan, Family.LEADER, load_only=True).history
     assert history.problems == []
     election = history.promises.election
-    outage = models()[name].outage
+    outage = load_models()[name].outage
     assert election is not None
     assert outage is not None
     # The leader's last heartbeat may be one interval old when it crashes.
@@ -78,7 +78,7 @@ def test_operator_can_promote_a_mysql_replica() -> None:
 
 @pytest.mark.parametrize("name", LEADERLESS)
 def test_leaderless_models_meet_their_guarantees(name: str) -> None:
-    findings = verdicts(simulate(plan_with_model(name), Family.LEADERLESS).history)
+    findings = run_checks(simulate(plan_with_model(name), Family.LEADERLESS).history)
     violated = [finding for finding in findings.values() if finding.verdict is Verdict.VIOLATED]
     assert not [finding.title for finding in violated if finding.promised]
 
@@ -120,12 +120,12 @@ def test_variant_names_mark_models_with_fitted_timeouts() -> None:
     for variant in load_scenario("failover-as-shipped").variants:
         name = variant.removeprefix("like-").removesuffix("-fitted")
         deciding = {"detection_timeout", "election_timeout_min"}
-        fitted = bool(deciding & models()[name].fitted.keys())
+        fitted = bool(deciding & load_models()[name].fitted.keys())
         assert variant.endswith("-fitted") == fitted, variant
 
 
 def test_every_setting_is_documented_or_fitted_and_has_a_source() -> None:
-    for name, model in models().items():
+    for name, model in load_models().items():
         assert not model.documented.keys() & model.fitted.keys(), name
         assert model.source, name
         assert model.lacks, name
@@ -138,7 +138,7 @@ def test_settings_command_shows_the_sources_of_a_model() -> None:
     assert "Amazon RDS User Guide" in output
     assert "(fitted)" in output
     listed = CliRunner().invoke(main, ["systems"]).output
-    assert all(f"like:{name}" in listed for name in models())
+    assert all(f"like:{name}" in listed for name in load_models())
 
 
 def test_unknown_model_error_lists_the_available_models() -> None:

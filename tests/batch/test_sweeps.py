@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from replication import ConfigError, ReplicationError, api, load_scenario, simulate, sweep
-from replication.analysis.metrics.lookup import measure
-from replication.plan.metrics import MEASURES
+from replication.analysis.metrics.lookup import metric_value
+from replication.plan.metrics import METRICS
 
 SHORT = ("run.duration=1s", "run.warmup=0s", "expect=[]")
 CRASH = (*SHORT, "fault[1].at=300ms", "fault[1].for=300ms")
@@ -24,13 +24,13 @@ def test_each_value_and_seed_has_a_row_for_each_side_and_nothing_is_written(fold
     places = [(row["w"], row["seed"], row["side"]) for row in rows]
     sides = ("leader", "leaderless")
     assert places == [(w, seed, side) for w in (1, 3) for seed in range(2) for side in sides]
-    assert {*rows[0]} == {"w", "seed", "side", "system", "verdict"} | {m.name for m in MEASURES}
+    assert {*rows[0]} == {"w", "seed", "side", "system", "verdict"} | {m.name for m in METRICS}
     assert [*folder.iterdir()] == []
 
     alone = simulate(load_scenario("leader-crash", [*CRASH, "w=1"]), seed=1).sides["leaderless"]
     assert rows[3]["write-p50"] == alone.writes.p50_ms
     resolution = "write-outage-resolution"
-    assert rows[3][resolution] == (measure(alone, resolution) or 0) / 1e6 > 0
+    assert rows[3][resolution] == (metric_value(alone, resolution) or 0) / 1e6 > 0
     # W does not affect the leader side, so its row is the same for each value.
     assert {**rows[0], "w": 3} == rows[4]
 
@@ -39,7 +39,7 @@ def test_sides_with_equal_plans_run_once(monkeypatch: pytest.MonkeyPatch) -> Non
     requested: list[tuple[str, ...]] = []
     simulate_each = api.simulate_each
 
-    def counted(wanted: Sequence[api.Virtual], *rest: object) -> object:
+    def counted(wanted: Sequence[api.SimulationRequest], *rest: object) -> object:
         requested.extend(tuple(virtual.families) for virtual in wanted)
         return simulate_each(wanted, *rest)  # type: ignore[arg-type]
 
@@ -80,7 +80,11 @@ def test_a_failed_run_ends_the_sweep_and_shows_how_to_reproduce_it(folder: Path)
 
 def test_sides_can_be_given_as_strings() -> None:
     scenario = load_scenario("steady", SHORT)
-    [found] = api.simulate_each([api.Virtual(scenario, families=("leaderless",))], None, 1)
+    [found] = api.simulate_each(
+        [api.SimulationRequest(scenario, families=("leaderless",))], None, 1
+    )
     assert [*found.sides] == ["leaderless"]
-    with pytest.raises(ConfigError, match='"follower" is no side, expected leader or leaderless'):
+    with pytest.raises(
+        ConfigError, match='"follower" is not a side, expected leader or leaderless'
+    ):
         simulate(scenario, families=["follower"])

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from replication.batch import workers
-from replication.batch.workers import in_order, open_workers
+from replication.batch.workers import open_workers, submit_in_order
 from replication.errors import ConfigError
-from replication.fuzz.seeds import SeedResult, swarm
+from replication.fuzz.seeds import SeedResult, run_seeds
 from replication.protocol import Family
 
 RAW = {
@@ -30,7 +30,7 @@ BACKENDS = [RAW["cluster"]["leaderless"]]  # type: ignore[index]
 @pytest.fixture(scope="module")
 def single_process() -> list[SeedResult]:
     """Return the results of running all tasks in this process."""
-    found = list(swarm(RAW, "workers", TASKS))
+    found = list(run_seeds(RAW, "workers", TASKS))
     assert any(result.failure for result in found)
     assert not all(result.failure for result in found)
     return found
@@ -89,8 +89,8 @@ def test_a_dask_cluster_gives_the_same_results_although_it_loses_a_worker(
 ) -> None:
     address = cluster.address()
     with open_workers(address, len(TASKS), BACKENDS) as pool:
-        assert list(swarm(RAW, "workers", TASKS, pool)) == single_process
-        results = swarm(RAW, "workers", TASKS, pool)
+        assert list(run_seeds(RAW, "workers", TASKS, pool)) == single_process
+        results = run_seeds(RAW, "workers", TASKS, pool)
         first = next(results)
         cluster.workers[0].send_signal(signal.SIGKILL)  # both workers have queued jobs
         assert [first, *results] == single_process
@@ -106,7 +106,7 @@ def test_a_dask_cluster_gives_the_same_results_although_it_loses_a_worker(
 @pytest.mark.processes
 def test_several_processes_give_the_same_results_as_one(single_process: list[SeedResult]) -> None:
     with open_workers(2, len(TASKS)) as pool:
-        assert list(swarm(RAW, "workers", TASKS, pool)) == single_process
+        assert list(run_seeds(RAW, "workers", TASKS, pool)) == single_process
 
 
 def test_jobs_are_submitted_a_few_ahead_and_results_come_in_order() -> None:
@@ -118,9 +118,9 @@ def test_jobs_are_submitted_a_few_ahead_and_results_come_in_order() -> None:
             yield number
 
     with open_workers(1, 100) as pool:
-        for job, result in in_order(pool, str, jobs()):
+        for job, result in submit_in_order(pool, str, jobs()):
             assert result.result() == str(job)
-            assert len(taken) == job + workers.AHEAD_MIN
+            assert len(taken) == job + workers.JOBS_AHEAD_MIN
             if job == 20:
                 break
 

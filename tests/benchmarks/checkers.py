@@ -23,12 +23,12 @@ from replication.analysis.linearizability.search import Budget
 from replication.analysis.linearizability.zones import (
     INITIAL_VALUE,
     RegisterColumns,
-    contradictions,
+    find_zone_violations,
 )
-from replication.analysis.objects.calls import Calls
-from replication.analysis.objects.checker import judge_calls
+from replication.analysis.objects.calls import CallHistory
+from replication.analysis.objects.checker import check_calls
 from replication.analysis.view import NEVER
-from replication.formats.json_lines import Loaded
+from replication.formats.json_lines import ColumnarHistory
 from replication.formats.loader import parse_history
 from tests.support.oracles import zones as plain_zones
 from tests.support.random_calls import cas_history
@@ -100,11 +100,13 @@ def zones(rounds: int) -> None:
     print("zones: numpy against plain Python (ms of CPU)")
     for operations, keys in ((10_000, 1), (10_000, 64), (100_000, 64), (1_000_000, 1024)):
         columns = history(operations, keys, 16, 0.05, 7)
-        assert not contradictions(columns).rows, "the history is valid"
+        assert not find_zone_violations(columns).rows, "the history is valid"
         numpy_s, plain_s = [], []
         for _ in range(rounds if operations < 1_000_000 else max(rounds // 2, 1)):
-            numpy_s.append(cpu_seconds(lambda columns=columns: contradictions(columns)))
-            plain_s.append(cpu_seconds(lambda columns=columns: plain_zones.holds(columns)))
+            numpy_s.append(cpu_seconds(lambda columns=columns: find_zone_violations(columns)))
+            plain_s.append(
+                cpu_seconds(lambda columns=columns: plain_zones.is_linearizable(columns))
+            )
         fast, slow = statistics.median(numpy_s), statistics.median(plain_s)
         print(
             f"  {operations:>9,} operations {keys:>5,} keys  numpy {fast * 1e3:8.1f}  plain "
@@ -123,7 +125,7 @@ def loading(operations: int) -> None:
 
         def read() -> None:
             with path.open("rb") as stream:
-                results.append(Loaded(stream, str(path)).columns)
+                results.append(ColumnarHistory(stream, str(path)).columns)
 
         def plain() -> None:
             with path.open("rb") as stream:
@@ -132,7 +134,7 @@ def loading(operations: int) -> None:
 
         print(f"a file of {operations:,} operations on 1,024 keys (s of CPU)")
         loaded = cpu_seconds(read)
-        checked = cpu_seconds(lambda: contradictions(results[0]))
+        checked = cpu_seconds(lambda: find_zone_violations(results[0]))
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
         parsed = cpu_seconds(plain)
         print(f"  loaded {loaded:.2f}, checked {checked:.2f}")
@@ -166,7 +168,7 @@ def searching() -> None:
 
     def check_all() -> None:
         for calls in histories:
-            finding = judge_calls(Calls(calls), "cas-register", None, Budget())
+            finding = check_calls(CallHistory(calls), "cas-register", None, Budget())
             assert finding.verdict is Verdict.VALID
 
     seconds = cpu_seconds(check_all)

@@ -16,14 +16,14 @@ from typing import Any
 
 from replication.backends.registry import load_backend
 from replication.batch.workers import Workers, open_workers
-from replication.fuzz.campaign import Campaign, most_first
-from replication.fuzz.seeds import Seed, Task, swarm
+from replication.fuzz.campaign import Campaign, order_by_coverage
+from replication.fuzz.seeds import Seed, Task, run_seeds
 from replication.plan.load import load_scenario
 from replication.protocol import Family
 
 BUGS = {
     "votes twice in a term": ("raft", "planted_raft:votes_twice"),
-    "accepts late responses from before its restart": ("raft", "planted_raft:counts_reads_anew"),
+    "accepts late responses from before its restart": ("raft", "planted_raft:reuses_read_numbers"),
     "does not confirm that it leads before it reads": ("raft", "planted_raft:reads_unconfirmed"),
     "commits entries of older terms by counting (figure 8)": (
         *("raft", "planted_raft:commits_older_terms"),
@@ -48,7 +48,7 @@ def family_of(protocol: str) -> Family:
     return Family.LEADERLESS if protocol == "dynamo" else Family.LEADER
 
 
-def swarm_of(scenario: str, protocol: str, bug: str) -> Mapping[str, Any]:
+def scenario_with_bug(scenario: str, protocol: str, bug: str) -> Mapping[str, Any]:
     """Return the scenario with the buggy backend in place of the protocol, with its settings."""
     side, path = family_of(protocol).value, f"tests.support.faulty.{bug}"
     raw = load_scenario(scenario, [f"cluster.{side}={path}"]).plan.scenario
@@ -61,7 +61,7 @@ def search_lengths(
 ) -> Iterator[int]:
     """Yield how many seeds each search took."""
     tried = 0
-    for result in swarm(raw, "planted", tasks, workers):
+    for result in run_seeds(raw, "planted", tasks, workers):
         tried += 1
         if result.failure is not None:
             yield tried
@@ -72,7 +72,7 @@ def campaign_search_length(
     campaign: Campaign, raw: Mapping[str, Any], workers: Workers
 ) -> int | None:
     """Return how many seeds and variations a campaign tries until one fails."""
-    for result in swarm(raw, campaign.name, campaign.tasks(), workers):
+    for result in run_seeds(raw, campaign.name, campaign.remaining_tasks(), workers):
         campaign.add(result)
         if result.failure is not None:
             return campaign.done
@@ -86,10 +86,10 @@ def priority_seeds(
     family = family_of(protocol)
     raw = load_scenario(scenario, [f"cluster.{family.value}={protocol}"]).plan.scenario
     campaign = Campaign(scenario, seeds, (family,), variations=vary)
-    for result in swarm(raw, scenario, campaign.tasks(), workers):
+    for result in run_seeds(raw, scenario, campaign.remaining_tasks(), workers):
         assert result.failure is None, f"seed {result.seed} fails without a bug"
         campaign.add(result)
-    return [*most_first(campaign.kept)]
+    return [*order_by_coverage(campaign.corpus)]
 
 
 def format_median(found: Sequence[int], none: str) -> str:
@@ -118,13 +118,15 @@ def main() -> None:
                 for protocol in dict.fromkeys(protocol for protocol, _ in BUGS.values())
             }
             for description, (protocol, bug) in BUGS.items():
-                raw = swarm_of(scenario, protocol, bug)
+                raw = scenario_with_bug(scenario, protocol, bug)
                 family = family_of(protocol)
                 new = product(range(1, options.new + 1), [family])
                 fresh = [*islice(search_lengths(raw, new, workers), FINDS_MAX)]
                 guided: list[int] = []
                 for seeds, first in zip(parts, firsts[protocol], strict=True):
-                    campaign = Campaign(scenario, seeds, (family,), variations=vary, first=first)
+                    campaign = Campaign(
+                        scenario, seeds, (family,), variations=vary, priority_seeds=first
+                    )
                     found = campaign_search_length(campaign, raw, workers)
                     guided += [] if found is None else [found]
                 print(

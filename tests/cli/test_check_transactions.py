@@ -79,7 +79,7 @@ def test_check_and_explain_describe_write_skew(tmp_path: Path) -> None:
     assert result.output == (
         "✘ FAIL  Transactions: snapshot isolation, not serializable: "
         "T1 and T2 each missed what the other wrote (write skew)\n"
-        "   judged: 2 transactions, 2 ok\n"
+        "   checked: 2 transactions, 2 ok\n"
         "   ✔ read uncommitted ✔ read committed ✔ read atomic ✔ snapshot isolation "
         "✘ serializable ✘ strict serializable\n"
         "   1. Write skew: neither saw what the other wrote. "

@@ -7,15 +7,17 @@ import pytest
 from click.testing import CliRunner
 
 from replication.cli import main
-from replication.cli.compare import Choice, choices
+from replication.cli.compare import PlannedRun, plan_requested_runs
 from replication.errors import ConfigError
 from replication.protocol import Family
-from replication.report.run_directory import find_one, find_run, read_all
+from replication.report.run_directory import find_run, find_single_run, read_all_findings
 
 
-def planned_runs(scenario: str, *overrides: str, **options: Any) -> list[Choice]:
+def planned_runs(scenario: str, *overrides: str, **options: Any) -> list[PlannedRun]:
     defaults = {"leader": None, "leaderless": None, "seed": None, "overrides": overrides}
-    return choices("compare", tuple(Family), {**defaults, "scenario": scenario, **options})
+    return plan_requested_runs(
+        "compare", tuple(Family), {**defaults, "scenario": scenario, **options}
+    )
 
 
 def test_lists_of_values_give_all_combinations() -> None:
@@ -23,7 +25,7 @@ def test_lists_of_values_give_all_combinations() -> None:
     names = [choice.scenario.name for choice in found]
     assert len(names) == 6
     assert names[0] == "steady:w=1 r=1"
-    assert "--set leaderless.dynamo.w=1 --set leaderless.dynamo.r=1" in found[0].again
+    assert "--set leaderless.dynamo.w=1 --set leaderless.dynamo.r=1" in found[0].reproduce_command
     # The leader side has the same plan each time, so it runs once.
     assert [len(choice.families) for choice in found] == [2, 1, 1, 1, 1, 1]
 
@@ -34,7 +36,7 @@ def test_a_sweep_takes_short_names() -> None:
     tables = found[0].scenario.plan.scenario
     assert tables["leaderless"]["dynamo"]["w"] == 1
     assert tables["workload"]["arrival"]["rate"] == "50/s"
-    assert "--set w=1 --set rate=50/s" in found[0].again
+    assert "--set w=1 --set rate=50/s" in found[0].reproduce_command
 
 
 def test_a_comma_in_brackets_belongs_to_the_value() -> None:
@@ -55,7 +57,7 @@ def test_the_same_node_is_killed_for_each_value(tmp_path: Path) -> None:
     swept += ["--out", str(tmp_path)]
     result = CliRunner().invoke(main, ["simulate", "leader-crash", *settings, *swept])
     assert result.exit_code == 0, result.output
-    first, second = read_all(find_run(tmp_path, "latest"))
+    first, second = read_all_findings(find_run(tmp_path, "latest"))
     assert [*second.sides] == ["leaderless"]  # its leader's side would be the same
     affected = [run.sides["leaderless"].faults[0].nodes for run in (first, second)]
     assert affected[0] == affected[1]
@@ -76,8 +78,8 @@ def test_a_sweep_writes_a_comparison_page_as_the_latest_run(tmp_path: Path) -> N
     assert "w=1" in result.output
     folder = find_run(tmp_path, "latest")
     page = (folder / "report.html").read_text()
-    runs = read_all(folder)
+    runs = read_all_findings(folder)
     assert [run.name for run in runs] == ["steady:w=1", "steady:w=2"]
     assert all(f'href="../{Path(run.folder or "").name}/report.html"' in page for run in runs)
     with pytest.raises(ConfigError, match="is a comparison of several runs; choose one of"):
-        find_one(tmp_path, "latest")
+        find_single_run(tmp_path, "latest")

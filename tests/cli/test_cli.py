@@ -290,7 +290,7 @@ def test_too_many_real_nodes_are_rejected_before_anything_starts(
         code, out, err = invoke(*argv, "gossip-rounds", "--out", str(tmp_path / "runs"))
         assert (code, out) == (ExitCode.USAGE, "")
         assert err.splitlines() == [
-            "gossip-rounds:n100: 100 nodes are too many processes, expected at most 51; "
+            "gossip-rounds:n100: 100 nodes need one process each, but the limit is 51; "
             "replication simulate supports up to 1,000"
         ]
     assert not (tmp_path / "runs").exists()
@@ -395,7 +395,10 @@ def test_invalid_commands_are_rejected_before_anything_starts(tmp_path: Path) ->
             ["simulate", "raftos-specimen", *out],
             "raftos-specimen:raftos: raftos cannot be simulated: it runs its own event loop",
         ),
-        (["up", "raft", "--name", "../x", *out], '--name: "../x" is not a valid name, expected letters'),
+        (
+            ["up", "raft", "--name", "../x", *out],
+            '--name: "../x" is not a valid name, expected letters',
+        ),
         (["validate", str(tmp_path / "folder.toml")], "is a folder, expected a scenario file"),
         (["simulate", "split-brain:nope", *out], 'there is no variant "nope"; available: raft'),
         (["cmpare", "steady"], "No such command 'cmpare'. Did you mean 'compare'?"),

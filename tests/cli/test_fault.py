@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from replication.cli.clusters import watch
+from replication.cli.clusters import poll_statuses
 from replication.cli.exit_codes import ExitCode
 from replication.cluster.process import process_state
 from replication.service.state import list_states
@@ -155,7 +155,7 @@ def test_faults_target_leaderless_nodes_by_name(tmp_path: Path) -> None:
 
 def test_several_clusters_are_shown_together_and_selected_by_name(tmp_path: Path) -> None:
     with cluster(tmp_path, "raft") as shell, asyncio.Runner() as runner:
-        updates = watch(shell.folder, None)
+        updates = poll_statuses(shell.folder, None)
 
         async def poll() -> list[str]:
             return [state.name for state, _ in await anext(updates)]

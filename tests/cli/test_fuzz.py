@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from replication.cli import ExitCode, main
 from replication.fuzz import seeds
-from replication.fuzz.seeds import SeedResult, judge, run_seed
+from replication.fuzz.seeds import SeedResult, find_failure, run_seed
 from replication.plan.load import load_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
@@ -133,7 +133,7 @@ def test_a_shrunk_scenario_fails_the_same_check(scenario: str, tmp_path: Path) -
     assert "Contexts only grow" in failed["story"][-1]
     # The same scenario is what real runs are planned from.
     plan = load_scenario(path).plan
-    failure = judge(simulate(plan, Family.LEADERLESS))
+    failure = find_failure(simulate(plan, Family.LEADERLESS))
     assert failure is not None
     assert failure.check == "Contexts only grow"
     code, _, err = invoke("simulate", str(path), "--side", "leaderless", "--out", runs)
@@ -168,7 +168,10 @@ def test_ctrl_c_prints_the_results_so_far(scenario: str, monkeypatch: pytest.Mon
             "'0' is not a number of processes, expected for example 4 or tcp://host:8786",
         ),
         (("--seeds", "1-9", "--set", "swarm.nodes=[]"), "swarm.nodes"),
-        (("--seeds", "1-9", "--set", 'swarm.rate=["9/s","1/s"]'), "from a larger to a smaller"),
+        (
+            ("--seeds", "1-9", "--set", 'swarm.rate=["9/s","1/s"]'),
+            "the lower bound is greater than the upper bound",
+        ),
     ],
 )
 def test_bad_input_is_reported_and_nothing_runs(

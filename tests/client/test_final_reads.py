@@ -28,7 +28,9 @@ def read(key: str, outcome: Outcome, phase: Phase = Phase.FINAL) -> Operation:
 
 def test_readers_share_all_keys_and_begin_at_different_nodes() -> None:
     plan = make_plan(keys=20)
-    work = final_reads.readers(plan, Family.LEADERLESS, NODES, OFFERED, plan.keys(), 0)
+    work = final_reads.assign_final_reads_to_clients(
+        plan, Family.LEADERLESS, NODES, OFFERED, plan.keys(), 0
+    )
     assert [session.client.home for session, _ in work[:4]] == ["n1", "n2", "n3", "n1"]
     asked = [planned.key for _, reads in work for planned in reads]
     assert sorted(asked) == sorted(plan.keys())
@@ -40,13 +42,17 @@ def test_failed_read_is_retried_with_a_new_sequence_number() -> None:
     keys = plan.keys()
     answered = [read(key, Outcome.OK) for key in keys[2:]]
     others = [read(keys[0], Outcome.FAIL), read(keys[1], Outcome.OK, Phase.LOAD)]
-    left = final_reads.unanswered(keys, answered + others)
+    left = final_reads.unread_keys(keys, answered + others)
     assert left == list(keys[:2]), "a read of the load says nothing of the end"
-    first = final_reads.readers(plan, Family.LEADERLESS, NODES, OFFERED, keys, 0)
-    again = final_reads.readers(plan, Family.LEADERLESS, NODES, OFFERED, left, 1)
+    first = final_reads.assign_final_reads_to_clients(
+        plan, Family.LEADERLESS, NODES, OFFERED, keys, 0
+    )
+    again = final_reads.assign_final_reads_to_clients(
+        plan, Family.LEADERLESS, NODES, OFFERED, left, 1
+    )
     assert [planned.key for _, reads in again for planned in reads] == left
 
-    def ids(work: final_reads.Work) -> set[tuple[str, int]]:
+    def ids(work: final_reads.ReadAssignments) -> set[tuple[str, int]]:
         return {(planned.client, planned.sequence) for _, reads in work for planned in reads}
 
     assert not ids(first) & ids(again)
@@ -65,6 +71,6 @@ def test_every_key_is_read_at_the_strictest_level(
     offered: tuple[str, ...], strictest: str | None
 ) -> None:
     levels = {storage_pb2.Consistency.Value(f"CONSISTENCY_{name}") for name in offered}
-    reads = final_reads.reads("final", ["a", "b"], levels)
+    reads = final_reads.plan_reads("final", ["a", "b"], levels)
     assert [planned.key for planned in reads] == ["a", "b"]
     assert {planned.consistency for planned in reads} == {strictest}

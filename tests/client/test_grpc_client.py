@@ -12,7 +12,7 @@ import pytest
 
 from replication.client.grpc_client import BATCH_BYTES_MAX, Pipeline, Pipelines, UnaryClient
 from replication.client.session import Attempt, Session
-from replication.cluster.launcher import LOOPBACK, Ports
+from replication.cluster.launcher import LOOPBACK, ReservedPorts
 from replication.errors import (
     Conflict,
     Indefinite,
@@ -26,8 +26,8 @@ from replication.errors import (
     Unreachable,
 )
 from replication.history import OperationKind, Outcome
-from replication.host.services import Edge
-from replication.node.messages import fill
+from replication.host.services import AuthAndErrorInterceptor
+from replication.node.messages import pack_result
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.protocol import Family, StorageRequest, StorageResponse
 from replication.v1 import storage_pb2, storage_pb2_grpc
@@ -68,7 +68,7 @@ class FakeStorageService(storage_pb2_grpc.StorageServiceServicer):
             for operation in message.operations:
                 answer = self.answer(operation.put)
                 if isinstance(answer, OperationError):
-                    fill(response.results.add(number=operation.number), answer)
+                    pack_result(response.results.add(number=operation.number), answer)
                 elif answer is not None:
                     response.results.add(number=operation.number, put=answer)
             await context.write(response)
@@ -82,7 +82,7 @@ class CollectingSink:
         self._expected = expected
         self._done = asyncio.get_running_loop().create_future()
 
-    def answered(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
+    def on_result(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
         self.results.append((attempt, result))
         if len(self.results) == self._expected:
             self._done.set_result(None)
@@ -104,7 +104,7 @@ async def serving(
     answer: Callable[[StorageRequest], Answer], port: int
 ) -> AsyncIterator[FakeStorageService]:
     servicer = FakeStorageService(answer)
-    server = grpc.aio.server(interceptors=[Edge("secret")])
+    server = grpc.aio.server(interceptors=[AuthAndErrorInterceptor("secret")])
     storage_pb2_grpc.add_StorageServiceServicer_to_server(servicer, server)
     server.add_insecure_port(f"{LOOPBACK}:{port}")
     await server.start()
@@ -122,14 +122,14 @@ def put_response(_: StorageRequest) -> Answer:
 async def pipelines(port: int) -> AsyncIterator[Pipelines]:
     client = Pipelines({"n1": f"{LOOPBACK}:{port}"})
     try:
-        await client.opened(10)
+        await client.wait_until_open(10)
         yield client
     finally:
         await client.close()
 
 
 def with_port(scenario: Callable[[int], Any]) -> Any:
-    ports = Ports(1)
+    ports = ReservedPorts(1)
     try:
         return asyncio.run(scenario(ports.numbers[0]))
     finally:
@@ -224,8 +224,8 @@ def test_operation_still_queued_when_the_stream_breaks_fails_definitely() -> Non
     async def scenario(port: int) -> list[Any]:
         link = Pipeline("n1", f"{LOOPBACK}:{port}")
         call = StuckCall()
-        stream_task = asyncio.create_task(link._serve(call))  # type: ignore[arg-type]
-        await link.opened()
+        stream_task = asyncio.create_task(link._run_stream(call))  # type: ignore[arg-type]
+        await link.wait_until_open()
         sink = CollectingSink(2)
         assert link.submit(attempt(1), sink)
         await call.taken.wait()
@@ -284,7 +284,7 @@ def test_restarted_node_is_reconnected_quickly() -> None:
                 await asyncio.sleep(0.3 + attempts / 100)  # long enough for several refusals
                 async with serving(put_response, port):
                     start = time.monotonic()
-                    await client.opened(10)
+                    await client.wait_until_open(10)
                     taken.append(time.monotonic() - start)
                     sink = CollectingSink(1)
                     assert client.submit(attempt(), sink)

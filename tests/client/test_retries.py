@@ -1,6 +1,6 @@
 """Retries of writes with an unknown outcome: same write id, bounded, never a false failure."""
 
-from replication.client.session import Attempt, Finished, Session, Wait
+from replication.client.session import Attempt, FinishedOperation, Session, Wait
 from replication.errors import Conflict, Indefinite, LeadershipLost, NotLeader, Overloaded
 from replication.history import OperationKind, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
@@ -29,15 +29,15 @@ def test_a_client_with_retries_sends_a_write_again_with_the_same_write_id() -> N
     session = retrying_session()
     first = session.begin(0, put(), index=0, phase=Phase.LOAD)
     assert isinstance(first, Attempt)
-    second = session.answered(10, LeadershipLost(3))
+    second = session.on_result(10, LeadershipLost(3))
     assert isinstance(second, Attempt)
     assert second.node != first.node
     assert second.request == first.request
-    third = session.answered(20, NotLeader("n3", 4))
+    third = session.on_result(20, NotLeader("n3", 4))
     assert isinstance(third, Attempt)
     assert third.node == "n3"
-    done = session.answered(30, put_response("n3", 4))
-    assert isinstance(done, Finished)
+    done = session.on_result(30, put_response("n3", 4))
+    assert isinstance(done, FinishedOperation)
     assert (done.operation.outcome, done.operation.attempts) == (Outcome.OK, 3)
     assert done.operation.repeats == 1  # a redirect is definite, so it is not a repeat
 
@@ -45,22 +45,22 @@ def test_a_client_with_retries_sends_a_write_again_with_the_same_write_id() -> N
 def test_retries_are_bounded_and_the_outcome_stays_unknown() -> None:
     session = retrying_session(1)
     session.begin(0, put(), index=0, phase=Phase.LOAD)
-    assert isinstance(session.answered(10, LeadershipLost(3)), Attempt)
-    done = session.answered(20, LeadershipLost(4))
-    assert isinstance(done, Finished)
+    assert isinstance(session.on_result(10, LeadershipLost(3)), Attempt)
+    done = session.on_result(20, LeadershipLost(4))
+    assert isinstance(done, FinishedOperation)
     assert done.operation.outcome is Outcome.UNKNOWN
 
 
 def test_rejected_retry_leaves_the_outcome_unknown() -> None:
     session = retrying_session()
     session.begin(0, put(), index=0, phase=Phase.LOAD)
-    session.answered(10, LeadershipLost(3))
-    done = session.answered(20, Conflict("it holds something else"))
-    assert isinstance(done, Finished)
+    session.on_result(10, LeadershipLost(3))
+    done = session.on_result(20, Conflict("it holds something else"))
+    assert isinstance(done, FinishedOperation)
     assert done.operation.outcome is Outcome.UNKNOWN
     session.begin(30, put(2), index=1, phase=Phase.LOAD)
-    session.answered(40, LeadershipLost(3))
-    waiting = session.answered(50, Overloaded())
+    session.on_result(40, LeadershipLost(3))
+    waiting = session.on_result(50, Overloaded())
     assert isinstance(waiting, Wait)
     abandoned = session.abandon()
     assert abandoned is not None
@@ -72,13 +72,13 @@ def test_retryable_attempt_leaves_time_for_a_retry() -> None:
     first = session.begin(0, put(), index=0, phase=Phase.LOAD)
     assert isinstance(first, Attempt)
     assert first.deadline_ns < TIMEOUT_NS
-    second = session.timed_out(first.deadline_ns)
+    second = session.on_timeout(first.deadline_ns)
     assert isinstance(second, Attempt)
 
 
 def test_write_to_a_leaderless_cluster_is_never_resent() -> None:
     session = retrying_session(family=Family.LEADERLESS)
     session.begin(0, put(), index=0, phase=Phase.LOAD)
-    done = session.answered(10, Indefinite("CODE"))
-    assert isinstance(done, Finished)
+    done = session.on_result(10, Indefinite("CODE"))
+    assert isinstance(done, FinishedOperation)
     assert done.operation.outcome is Outcome.UNKNOWN

@@ -8,7 +8,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from replication.client.requests import COVERED_IDS_MAX
-from replication.client.session import PAUSES_NS, Attempt, Finished, Session, Step, Wait
+from replication.client.session import (
+    RETRY_PAUSES_NS,
+    Attempt,
+    FinishedOperation,
+    Session,
+    Step,
+    Wait,
+)
 from replication.errors import (
     Conflict,
     Indefinite,
@@ -77,14 +84,14 @@ def run_operation(
         contacted.append(step.node)
         if answer is None:
             now_ns = step.deadline_ns
-            step = session.timed_out(now_ns)
+            step = session.on_timeout(now_ns)
         else:
-            step = session.answered(now_ns, answer)
+            step = session.on_result(now_ns, answer)
     return contacted, step
 
 
 def finished_operation(step: Step) -> Operation:
-    assert isinstance(step, Finished)
+    assert isinstance(step, FinishedOperation)
     return step.operation
 
 
@@ -160,7 +167,7 @@ def test_an_update_builds_on_the_read_before_it_and_is_not_sent_without_one() ->
     assert isinstance(step, Attempt)
     assert isinstance(step.request, storage_pb2.PutRequest)
     assert (step.request.value, step.request.context) == (b"c1-2,v", b"seen")
-    assert finished_operation(session.answered(1, put_response("n1"))).value == "c1-2,v"
+    assert finished_operation(session.on_result(1, put_response("n1"))).value == "c1-2,v"
 
 
 def test_compare_and_set_expects_the_last_value_its_client_saw() -> None:
@@ -177,7 +184,7 @@ def test_compare_and_set_expects_the_last_value_its_client_saw() -> None:
         assert isinstance(step.request, storage_pb2.CompareAndSetRequest)
         has_expected = step.request.HasField("expected")
         expected.append(step.request.expected if has_expected else None)
-        session.answered(1, Conflict("another value"))
+        session.on_result(1, Conflict("another value"))
     assert expected == [None, b"v", None]
 
 
@@ -193,7 +200,7 @@ def test_a_compare_and_set_replaces_the_write_whose_value_it_expects() -> None:
         planned = replace(planned, expected=expected)
         step = session.begin(0, planned, index=sequence, phase=Phase.LOAD)
         assert isinstance(step, Attempt)
-        found.append(finished_operation(session.answered(1, swapped)).based_on)
+        found.append(finished_operation(session.on_result(1, swapped)).based_on)
     assert found == [[], ["c1:1"], []]
 
 
@@ -203,18 +210,18 @@ def test_redirect_loop_tries_each_node_once_per_round() -> None:
     step: Step = session.begin(0, put(), index=1, phase=Phase.LOAD)
     now_ns = 0
     in_round: list[str] = []
-    while not isinstance(step, Finished):
+    while not isinstance(step, FinishedOperation):
         if isinstance(step, Wait):
             now_ns, in_round = step.until_ns, []
             step = session.resume(now_ns)
             continue
         assert step.node not in in_round
         in_round.append(step.node)
-        step = session.answered(now_ns, NotLeader(hints[step.node], 1))
+        step = session.on_result(now_ns, NotLeader(hints[step.node], 1))
     operation = step.operation
     assert (operation.outcome, operation.error) == (Outcome.FAIL, "NotLeader")
     assert now_ns <= TIMEOUT_NS
-    rounds = TIMEOUT_NS // PAUSES_NS[-1] + len(PAUSES_NS)
+    rounds = TIMEOUT_NS // RETRY_PAUSES_NS[-1] + len(RETRY_PAUSES_NS)
     assert operation.attempts <= rounds * len(NODES)
 
 
@@ -225,7 +232,7 @@ def test_pauses_grow_while_no_leader_is_known() -> None:
     while len(pauses) < 6:
         assert isinstance(step, Attempt)
         contacted.append(step.node)
-        step = session.answered(now_ns, NotLeader("", 2))
+        step = session.on_result(now_ns, NotLeader("", 2))
         assert isinstance(step, Wait)
         pauses.append((step.until_ns - now_ns) // MILLISECOND_NS)
         now_ns = step.until_ns
@@ -273,7 +280,7 @@ def test_rejected_write_is_resent_unchanged() -> None:
     for answer in (Unreachable("n1"), Overloaded(), put_response("n3", context=b"new")):
         assert isinstance(step, Attempt)
         requests.append(step.request)
-        step = session.answered(0, answer)
+        step = session.on_result(0, answer)
     assert finished_operation(step).outcome is Outcome.OK
     first = requests[0]
     assert isinstance(first, storage_pb2.PutRequest)
@@ -314,8 +321,8 @@ def test_unreachable_quorum_is_not_retried() -> None:
     contacted, step = run_operation(session, put(), [QuorumUnreachable(2, 1)])
     assert contacted == ["n5"]
     assert finished_operation(step).outcome is Outcome.FAIL
-    assert isinstance(step, Finished)
-    assert step.rest_ns > 0, "a closed loop that is refused at once must not spin"
+    assert isinstance(step, FinishedOperation)
+    assert step.backoff_ns > 0, "a closed loop that is refused at once must not spin"
 
 
 def test_an_overloaded_leader_is_asked_again_after_a_pause() -> None:
@@ -451,10 +458,10 @@ def test_an_operation_that_cannot_finish_is_not_begun(took_ms: int, needed_ms: i
     for left_ms in (needed_ms - 1, needed_ms):
         session = make_session()
         session.begin(0, put(), index=1, phase=Phase.LOAD)
-        session.answered(took_ms * MILLISECOND_NS, put_response())
+        session.on_result(took_ms * MILLISECOND_NS, put_response())
         step = begin_late(session, left_ms)
-        assert isinstance(step, Attempt if left_ms == needed_ms else Finished)
-        if isinstance(step, Finished):
+        assert isinstance(step, Attempt if left_ms == needed_ms else FinishedOperation)
+        if isinstance(step, FinishedOperation):
             assert (step.operation.error, step.operation.attempts) == ("Expired", 0)
 
 
@@ -469,7 +476,7 @@ def test_read_attempt_timeout_allows_for_the_round_trip_time() -> None:
     step = far.begin(0, get(), index=1, phase=Phase.LOAD)
     assert isinstance(step, Attempt)
     assert step.deadline_ns == 850 * MILLISECOND_NS
-    near.answered(240 * MILLISECOND_NS, read())
+    near.on_result(240 * MILLISECOND_NS, read())
     step = near.begin(0, get(2), index=2, phase=Phase.LOAD)
     assert isinstance(step, Attempt)
     assert step.deadline_ns == 480 * MILLISECOND_NS
@@ -490,7 +497,7 @@ def test_an_operation_in_progress_can_be_abandoned() -> None:
     contacted = session.abandon()
     assert contacted is not None
     assert contacted.outcome is Outcome.FAIL
-    assert not session.busy
+    assert not session.is_busy
 
 
 ANSWERS: st.SearchStrategy[Answer | None] = st.one_of(
@@ -531,7 +538,7 @@ def test_every_operation_ends_in_time_for_any_responses(
         planned = put(sequence) if kind.is_write else get(sequence)
         step: Step = session.begin(now_ns, planned, index=sequence, phase=Phase.LOAD)
         unsure = False
-        while not isinstance(step, Finished):
+        while not isinstance(step, FinishedOperation):
             if isinstance(step, Wait):
                 assert now_ns < step.until_ns <= start_ns + TIMEOUT_NS
                 now_ns = step.until_ns
@@ -545,15 +552,15 @@ def test_every_operation_ends_in_time_for_any_responses(
             arrival_ns = now_ns + taken_ms * MILLISECOND_NS
             if answer is None or arrival_ns >= step.deadline_ns:
                 now_ns, unsure = step.deadline_ns, True
-                step = session.timed_out(now_ns)
+                step = session.on_timeout(now_ns)
                 continue
             now_ns = arrival_ns
             if not isinstance(answer, OperationError) and not kind.is_write:
                 answer = storage_pb2.GetResponse()
             unsure = isinstance(answer, OperationError) and not answer.definite
-            step = session.answered(now_ns, answer)
+            step = session.on_result(now_ns, answer)
         operation = step.operation
-        assert not session.busy
+        assert not session.is_busy
         assert operation.complete_ns == now_ns <= start_ns + TIMEOUT_NS
         assert operation.outcome is not Outcome.UNKNOWN or (kind.is_write and unsure)
         assert (operation.error is None) is (operation.outcome is Outcome.OK)

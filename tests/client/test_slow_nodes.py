@@ -29,7 +29,9 @@ def nodes_asked(
         attempt = session.begin(index * SECOND_NS, write, index=index, phase=Phase.LOAD)
         assert isinstance(attempt, Attempt)
         nodes.append(attempt.node)
-        session.answered(index * SECOND_NS + latency_ms * MILLISECOND_NS, storage_pb2.PutResponse())
+        session.on_result(
+            index * SECOND_NS + latency_ms * MILLISECOND_NS, storage_pb2.PutResponse()
+        )
     return nodes
 
 

@@ -13,14 +13,14 @@ from leader.raft.state_machine import Outcome, StateMachine
 from leader.v1 import raft_pb2
 from leaderless.dynamo import backend as dynamo
 from replication import history
-from replication.analysis.analyse import verdicts
+from replication.analysis.analyse import run_checks
 from replication.analysis.findings import Finding
 from replication.errors import Conflict
 from replication.history import History
 from replication.history.files import read_history
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan, read_scenario
-from replication.protocol import Backend, Family, Membership, check
+from replication.protocol import Backend, Family, Membership, validate_request
 from replication.simulation.execute import simulate
 from replication.v1 import storage_pb2
 from tests.support.harness.raft_cluster import Cluster, get, put
@@ -107,13 +107,13 @@ TOO_MANY = {f"k{number}": b"" for number in range(129)}
 def test_a_malformed_transaction_is_refused(
     body: storage_pb2.TransactRequest, expected_text: str
 ) -> None:
-    problem = check(raft, raft.promises(RaftSettings(), 3), body)
+    problem = validate_request(raft, raft.promises(RaftSettings(), 3), body)
     assert problem is not None
     assert expected_text in problem
 
 
 def test_backend_without_transactions_rejects_them() -> None:
-    problem = check(dynamo, dynamo.promises(dynamo.settings_type(), 3), read("a"))
+    problem = validate_request(dynamo, dynamo.promises(dynamo.settings_type(), 3), read("a"))
     assert problem == "dynamo with these settings has no transactions"
 
 
@@ -135,7 +135,7 @@ def run_transfers(family: Family, *changes: str) -> History:
 
 @pytest.mark.parametrize("backend", [raft, primary_backup], ids=lambda backend: backend.name)
 def test_transactions_preserve_the_total_balance(backend: Backend) -> None:
-    found = verdicts(run_transfers(Family.LEADER, f"cluster.leader={backend.name}"))
+    found = run_checks(run_transfers(Family.LEADER, f"cluster.leader={backend.name}"))
     assert {name: finding.verdict for name, finding in found.items() if finding.promised} == {
         entry: "valid" for entry in found if found[entry].promised
     }
@@ -145,7 +145,7 @@ def test_transactions_preserve_the_total_balance(backend: Backend) -> None:
 
 
 def test_transfers_without_transactions_expose_wrong_totals() -> None:
-    found = verdicts(run_transfers(Family.LEADERLESS))
+    found = run_checks(run_transfers(Family.LEADERLESS))
     assert not found["money"].promised
     assert found["money"].verdict == found["isolation"].verdict == "violated"
     assert found["money"].counts["wrong_sums"] > 10
@@ -153,7 +153,7 @@ def test_transfers_without_transactions_expose_wrong_totals() -> None:
 
 def test_total_balance_is_unknown_without_final_reads() -> None:
     plan = load_scenario("transfers", ["run.duration=1s", "run.warmup=0s", "fault=[]", "moment=[]"])
-    money = verdicts(simulate(plan.plan, Family.LEADER, load_only=True).history)["money"]
+    money = run_checks(simulate(plan.plan, Family.LEADER, load_only=True).history)["money"]
     assert (money.verdict, money.violations) == ("unknown", 0)
     assert money.reason == "some accounts could not be read at the end"
 
@@ -175,7 +175,7 @@ half_raft = replace(raft, name="half-raft", create=create_half_raft)
 
 
 def test_partially_applied_transaction_is_detected() -> None:
-    found = verdicts(run_transfers(Family.LEADER, f"cluster.leader={__name__}:half_raft"))
+    found = run_checks(run_transfers(Family.LEADER, f"cluster.leader={__name__}:half_raft"))
     assert found["money"].verdict == found["isolation"].verdict == "violated"
     assert found["money"].promised
     assert found["isolation"].promised
@@ -184,7 +184,7 @@ def test_partially_applied_transaction_is_detected() -> None:
 
 def test_stored_history_of_transactions_is_checked() -> None:
     """Format 3 is the first with transactions."""
-    found = verdicts(read_history(TESTS / "support" / "history_of_format_3"))
+    found = run_checks(read_history(TESTS / "support" / "history_of_format_3"))
     assert found["money"].counts == {"wrong_sums": 0, "left": 300}
     assert "fit one order" in found["isolation"].summary
 
@@ -195,7 +195,7 @@ def test_stored_history_of_transactions_is_checked() -> None:
 def run_key_pairs(name: str, family: Family, *changes: str) -> dict[str, Finding]:
     """Return the findings of a one-second run with two key pairs and no fault."""
     shorter = ("run.duration=1s", "run.warmup=0s", "workload.keys.count=4", *changes)
-    return verdicts(simulate(make_plan(load_scenario(name, shorter), 1), family).history)
+    return run_checks(simulate(make_plan(load_scenario(name, shorter), 1), family).history)
 
 
 def test_transactions_make_an_order_and_its_items_visible_atomically() -> None:
@@ -277,5 +277,5 @@ def test_listed_operations_of_a_transaction_share_one_request() -> None:
     together = [len(operation.also) for operation in plan.operations("c1", Family.LEADER)]
     assert together == [1, 1]
     assert len([*plan.operations("c1", Family.LEADERLESS)]) == 4
-    found = verdicts(simulate(plan, Family.LEADER).history)
+    found = run_checks(simulate(plan, Family.LEADER).history)
     assert found["isolation"].summary == "1 transaction fits one order"

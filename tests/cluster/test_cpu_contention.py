@@ -5,7 +5,12 @@ import os
 import subprocess
 import sys
 
-from replication.cluster.cpu_contention import Waiting, Waits, cpu_s, descendants
+from replication.cluster.cpu_contention import (
+    CpuContentionMonitor,
+    CpuWaitTracker,
+    process_cpu_s,
+    process_tree,
+)
 
 BURN = "import time\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\ninput()"
 
@@ -13,8 +18,8 @@ BURN = "import time\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\ni
 def test_wait_time_counts_only_while_a_node_is_running() -> None:
     """n1 waits for a fifth of 300 ms, n2 is paused after 100 ms, n3 is killed and restarted."""
     seen: dict[int, int | None] = {}
-    waits = Waits(seen.get)
-    assert waits.share is None
+    waits = CpuWaitTracker(seen.get)
+    assert waits.wait_fraction is None
     for now_ms, waited in (
         (0, {1: 1_000, 2: 50, 3: 700}),
         (100, {1: 1_020, 2: 70, 3: 720}),
@@ -24,13 +29,13 @@ def test_wait_time_counts_only_while_a_node_is_running() -> None:
     ):
         seen.clear()
         seen.update(waited)
-        waits.look(now_ms, waited)
-    assert waits.share == (60 + 20 + 20 + 20) / (300 + 100 + 100 + 100)
+        waits.add_sample(now_ms, waited)
+    assert waits.wait_fraction == (60 + 20 + 20 + 20) / (300 + 100 + 100 + 100)
 
 
 def test_the_cpu_time_of_a_run_includes_its_exited_processes() -> None:
     def own_cpu_s() -> float:
-        return sum(map(cpu_s, descendants(os.getpid())))
+        return sum(map(process_cpu_s, process_tree(os.getpid())))
 
     before_s = own_cpu_s()
     with subprocess.Popen(
@@ -43,9 +48,9 @@ def test_the_cpu_time_of_a_run_includes_its_exited_processes() -> None:
 
 
 def test_a_cancelled_measurement_is_still_reported() -> None:
-    async def watch() -> Waiting:
-        waiting = Waiting(tuple)
-        task = asyncio.create_task(waiting.watch_load(2**63))
+    async def watch() -> CpuContentionMonitor:
+        waiting = CpuContentionMonitor(tuple)
+        task = asyncio.create_task(waiting.measure_until(2**63))
         await asyncio.sleep(0.05)
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)

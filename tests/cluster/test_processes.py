@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from replication.backends.registry import load_backend
-from replication.cluster.launcher import LOOPBACK, Cluster, ClusterSpec, Ports
-from replication.cluster.process import ForkRefused, NodeProcess, Zygote, process_state
+from replication.cluster.launcher import LOOPBACK, Cluster, ClusterSpec, ReservedPorts
+from replication.cluster.process import ForkFailed, ForkServerProcess, NodeProcess, process_state
 from replication.cluster.processes import read_events
 from replication.history import NodeEvent
 from replication.host.config import CONFIG_FILE, EXIT_DATA_LOSS, STORE_FILE
@@ -62,7 +62,7 @@ async def wait_until(condition: Callable[[], bool]) -> None:
 
 
 def test_ports_stay_reserved_without_a_listener() -> None:
-    ports = Ports(3)
+    ports = ReservedPorts(3)
     try:
         assert len(set(ports.numbers)) == 3
         with socket.socket() as client, pytest.raises(ConnectionRefusedError):
@@ -99,30 +99,30 @@ def test_nodes_are_killed_paused_and_restarted_with_evidence(tmp_path: Path) -> 
             ]
 
             paused = await cluster.pause("n1")
-            assert paused.shown
+            assert paused.confirmed
             assert process_state(first["n1"]) == "T"
             assert not cluster.is_up("n1")
             resumed = await cluster.resume("n1")
-            assert resumed.shown
+            assert resumed.confirmed
             assert process_state(first["n1"]) != "T"
 
             killed = await cluster.kill("n2")
-            assert killed.shown
-            assert "signal 9" in killed.words
+            assert killed.confirmed
+            assert "signal 9" in killed.description
             assert process_state(first["n2"]) == "X"
             starting = asyncio.create_task(cluster.start_node("n2"))
             await wait_until(lambda: cluster.is_running("n2"))
             assert not cluster.is_up("n2"), "it is not up before it serves"
             again = await starting
-            assert again.shown
+            assert again.confirmed
             assert cluster.is_up("n2")
             assert cluster.pids()["n2"] not in first.values()
 
             ended = await cluster.terminate("n3")
-            assert ended.shown, ended.words
+            assert ended.confirmed, ended.description
             await cluster.start_node("n3")
             await cluster.wait_until_serving()
-            assert not cluster.surprises, "every exit was requested"
+            assert not cluster.failures, "every exit was requested"
             await cluster.pause("n3")  # shutdown must stop it anyway
             return [*first.values(), *cluster.pids().values()]
 
@@ -152,7 +152,7 @@ def test_a_killed_cluster_keeps_its_ports_and_link_faults_reach_it(tmp_path: Pat
             await cluster.wait_until_serving()
             fault = event_pb2.LinkFault(peer="n2", loss=1)
             request = control_pb2.SetLinkFaultsRequest(faults=[fault])
-            await cluster.control.ask("n1", request)
+            await cluster.control.call("n1", request)
             events: list[NodeEvent] = []
 
             def is_logged() -> bool:  # the event is queued behind the core's writes to disk
@@ -202,7 +202,7 @@ def test_a_cancelled_start_leaves_no_process(tmp_path: Path) -> None:
     pids: list[int] = []
     cluster = asyncio.run(scenario())
     assert all_exit(pids, 0)
-    assert not cluster.surprises
+    assert not cluster.failures
 
 
 def test_an_unexpected_exit_is_recorded_as_a_failure(tmp_path: Path) -> None:
@@ -210,8 +210,8 @@ def test_an_unexpected_exit_is_recorded_as_a_failure(tmp_path: Path) -> None:
         async with Cluster(spec(tmp_path)) as cluster:
             os.kill(cluster.pids()["n2"], signal.SIGKILL)
             async with asyncio.timeout(60):
-                await cluster.surprised.wait()
-            return cluster.surprises[0]
+                await cluster.failed.wait()
+            return cluster.failures[0]
 
     surprise = asyncio.run(scenario())
     assert surprise.node == "n2"
@@ -238,9 +238,9 @@ def test_a_node_with_an_invalid_configuration_reports_it(tmp_path: Path) -> None
         folder.mkdir()
         (folder / CONFIG_FILE).write_text("{}")
         process = NodeProcess("n1", folder, lambda *_: None)
-        with contextlib.closing(Zygote(RAFT, tmp_path)) as zygote:
+        with contextlib.closing(ForkServerProcess(RAFT, tmp_path)) as zygote:
             await process.spawn(zygote)
-            await process.ready(10)
+            await process.wait_until_ready(10)
 
     with pytest.raises(NodeFailed, match="invalid configuration"):
         asyncio.run(scenario())
@@ -258,7 +258,7 @@ def test_a_start_that_was_cancelled_before_there_was_a_process_leaves_none(tmp_p
             with pytest.raises(asyncio.CancelledError):
                 await starting
             again = await cluster.start_node("n1")
-            assert again.shown, "its address is not taken"
+            assert again.confirmed, "its address is not taken"
 
     asyncio.run(scenario())
 
@@ -272,9 +272,9 @@ def test_without_a_zygote_no_node_is_left_and_none_is_started(tmp_path: Path) ->
             await cluster.pause("n1")
             os.kill(zygote.pid, signal.SIGKILL)
             async with asyncio.timeout(60):
-                while len(cluster.surprises) < 3:
-                    await cluster.surprised.wait()
-                    cluster.surprised.clear()
+                while len(cluster.failures) < 3:
+                    await cluster.failed.wait()
+                    cluster.failed.clear()
             assert all_exit(pids, 60)
             with pytest.raises(NodeFailed, match="could not be started"):
                 await cluster.start_node("n2")
@@ -287,10 +287,10 @@ def test_forking_fails_if_the_zygote_cannot_start(
 ) -> None:
     async def scenario() -> None:
         monkeypatch.setattr(sys, "executable", "/bin/false")
-        with contextlib.closing(Zygote(RAFT, tmp_path)) as zygote:
+        with contextlib.closing(ForkServerProcess(RAFT, tmp_path)) as zygote:
             await zygote.fork("n1", tmp_path / "log")
 
-    with pytest.raises(ForkRefused, match="fork server has exited"):
+    with pytest.raises(ForkFailed, match="fork server has exited"):
         asyncio.run(scenario())
 
 

@@ -11,28 +11,33 @@ from click.testing import CliRunner
 
 from replication import api
 from replication.analysis.analyse import analyse
-from replication.analysis.metrics.lookup import measure, written
+from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.cli import decide
-from replication.decide.candidates import Candidate, candidates, leaders, region_of
+from replication.decide.candidates import Candidate, candidates, rank_leaders, region_of
 from replication.decide.measure import decide as run_trials
 from replication.decide.needs import (
     QUESTIONS,
     Needs,
     make_needs,
     needs_toml,
+    parse_typed_answer,
     read_needs,
-    understood,
 )
-from replication.decide.page import page, sentences
-from replication.decide.products import _all, command, settings, systems
+from replication.decide.page import render_page, terminal_lines
+from replication.decide.products import (
+    _load_products,
+    matching_products,
+    product_test_command,
+    recommended_settings,
+)
 from replication.decide.recommend import Advice, advise
 from replication.decide.trials import (
     CRASH,
+    FAULT_FREE,
     RATE_MAX,
-    WELL,
     Trial,
-    figure,
-    tables,
+    scenario_tables,
+    summarize_metric,
 )
 from replication.errors import ConfigError
 from replication.plan.scenario import read_scenario
@@ -68,7 +73,7 @@ def fake_trials(candidate: Candidate) -> list[Trial]:
         availability={**side.availability, "writes": writes},
         driver=replace(side.driver, planned=100, sent=100, clients=1_000),
     )
-    return [Trial(WELL, run, side), Trial(CRASH, run, side)]
+    return [Trial(FAULT_FREE, run, side), Trial(CRASH, run, side)]
 
 
 def advice_for(needs: Needs) -> Advice:
@@ -92,16 +97,16 @@ def test_different_requirements_get_different_recommendations(needs: Needs, expe
     advice = advice_for(needs)
     assert advice.advised.key == expected
     assert not advice.missed
-    assert sentences(advice)[0] in page(advice)
+    assert terminal_lines(advice)[0] in render_page(advice)
 
 
 def test_advice_lists_alternatives_for_other_requirements() -> None:
-    output = "\n".join(sentences(advice_for(Needs())))
+    output = "\n".join(terminal_lines(advice_for(Needs())))
     assert (
         "If writes may be unavailable for 33 s: PostgreSQL with Patroni (" in output
     )  # RDS takes longer
     assert "A write takes 1.50 ms, a read 400 µs" in output
-    cart = "\n".join(sentences(advice_for(Needs(can_merge=True))))
+    cart = "\n".join(terminal_lines(advice_for(Needs(can_merge=True))))
     assert "writes must be totally ordered or you need multi-key transactions: etcd" in cart
 
 
@@ -111,30 +116,32 @@ def test_advice_states_the_data_loss_on_power_loss() -> None:
         "with Cassandra: A write is synced up to 10 s after it is acknowledged, so up to 10 s of "
         "writes are lost on power loss"
     )
-    assert expected in "\n".join(sentences(advice))
-    assert expected in page(advice)
+    assert expected in "\n".join(terminal_lines(advice))
+    assert expected in render_page(advice)
 
 
 def test_advice_names_the_leader_location() -> None:
     output = "\n".join(
-        sentences(advice_for(Needs(regions=THREE_CONTINENTS, longest_outage_ns=60 * 10**9)))
+        terminal_lines(advice_for(Needs(regions=THREE_CONTINENTS, longest_outage_ns=60 * 10**9)))
     )
     assert "Place the leader in Frankfurt" in output
     cart = Needs(regions=THREE_CONTINENTS, can_merge=True, may_read_stale=True)
-    assert "with the leader in Frankfurt." in "\n".join(sentences(advice_for(cart)))
+    assert "with the leader in Frankfurt." in "\n".join(terminal_lines(advice_for(cart)))
 
 
 def test_unmet_requirements_are_reported() -> None:
     advice = advice_for(Needs(longest_outage_ns=10_000_000))
-    assert "No design meets all your requirements" in "\n".join(sentences(advice))
-    assert [need.words for need in advice.missed] == ["writes resume within 0.01 s after a crash"]
+    assert "No design meets all your requirements" in "\n".join(terminal_lines(advice))
+    assert [need.description for need in advice.missed] == [
+        "writes resume within 0.01 s after a crash"
+    ]
 
 
 def test_lossless_designs_survive_the_loss_of_a_machine() -> None:
     """Multi-leader acknowledges a write before any other node has it."""
     needs = Needs(can_merge=True, may_read_stale=True)
     lossless = next(
-        entry for entry in advice_for(needs).needs if entry.words.startswith("no acknowl")
+        entry for entry in advice_for(needs).needs if entry.description.startswith("no acknowl")
     )
     safe = {entry.key for entry, met in lossless.met_by.items() if met}
     assert safe == {"consensus", "synchronous", "quorum-merged"}
@@ -164,10 +171,10 @@ def test_leader_is_placed_where_round_trips_are_shortest() -> None:
         ("ap-southeast", "eu-central", "us-east"),
     ):
         needs = Needs(regions=regions)
-        first = leaders(needs)[0]
+        first = rank_leaders(needs)[0]
         assert region_of(needs, first) == ("eu-west" if len(regions) == 2 else "eu-central")
         assert [candidate.settings["priority"] for candidate in candidates(needs)[:3]] == (
-            [", ".join(leaders(needs))] * 3
+            [", ".join(rank_leaders(needs))] * 3
         )
 
 
@@ -176,7 +183,7 @@ def test_leader_is_placed_where_round_trips_are_shortest() -> None:
 def test_no_operation_waits_for_its_client(rate: int, regions: tuple[str, ...]) -> None:
     """There are more clients than concurrent operations (Little's law)."""
     needs = Needs(regions=regions, reads_per_s=rate // 2, writes_per_s=rate // 2, keys=10_000)
-    plan = read_scenario(tables(needs, candidates(needs)[0], WELL), "x", "x").plan
+    plan = read_scenario(scenario_tables(needs, candidates(needs)[0], FAULT_FREE), "x", "x").plan
     assert plan.cautions == ()
     assert len(plan.workload.key_names()) == 10_000
     assert plan.scenario["workload"]["arrival"]["rate"] == f"{min(rate, RATE_MAX)}/s"
@@ -195,8 +202,8 @@ def test_no_operation_waits_for_its_client(rate: int, regions: tuple[str, ...]) 
 def test_trial_latencies_match_an_ordinary_simulation(needs: Needs, number: int) -> None:
     """The ordinary simulation has different arrivals, more clients and another seed."""
     candidate = candidates(needs)[number]
-    measured = tables(needs, candidate, WELL)
-    ordinary = tables(needs, candidate, WELL)
+    measured = scenario_tables(needs, candidate, FAULT_FREE)
+    ordinary = scenario_tables(needs, candidate, FAULT_FREE)
     ordinary["run"] |= {"duration": "4s", "warmup": "2s", "operation_timeout": "4s"}
     ordinary["workload"]["arrival"] = {"kind": "open", "rate": "600/s"}
     results = []
@@ -215,9 +222,11 @@ def test_trial_latencies_match_an_ordinary_simulation(needs: Needs, number: int)
 def test_crash_trial_measures_an_outage_only_if_there_is_a_failover(key: str) -> None:
     needs = Needs()
     [candidate] = [entry for entry in candidates(needs) if entry.key == key]
-    plan = read_scenario(tables(needs, candidate, CRASH), key, "the needs").plan
+    plan = read_scenario(scenario_tables(needs, candidate, CRASH), key, "the needs").plan
     side = analyse(simulate(plan, Family(candidate.side)).history)
-    outage_ns, resolution_ns = (measure(side, f"write-outage{end}") for end in ("", "-resolution"))
+    outage_ns, resolution_ns = (
+        metric_value(side, f"write-outage{end}") for end in ("", "-resolution")
+    )
     assert outage_ns is not None
     assert resolution_ns is not None
     assert outage_ns > 4 * resolution_ns if candidate.has_leader else outage_ns == 0
@@ -225,35 +234,35 @@ def test_crash_trial_measures_an_outage_only_if_there_is_a_failover(key: str) ->
 
 def test_run_with_queued_operations_gives_no_latency() -> None:
     trial = fake_trials(candidates(Needs())[0])[0]
-    assert figure([trial], WELL, "write-p50").value == 1.5
+    assert summarize_metric([trial], FAULT_FREE, "write-p50").value == 1.5
     on_time = trial.side.driver
     for driver in (replace(on_time, planned=10**7, sent=10**7), replace(on_time, sent=99)):
         late = replace(trial, side=replace(trial.side, driver=driver))
-        assert figure([late], WELL, "write-p50").value is None
+        assert summarize_metric([late], FAULT_FREE, "write-p50").value is None
 
 
 def test_metric_is_the_median_over_seeds_and_links_to_its_run() -> None:
     trials = [fake_trials(candidates(Needs())[0])[0] for _ in range(5)]
     for trial, took_ms in zip(trials, (5, 1, 4, 2, 3), strict=True):
         trial.side.writes.p50_ms = took_ms
-    summary = figure(trials, WELL, "write-p50")
+    summary = summarize_metric(trials, FAULT_FREE, "write-p50")
     assert (summary.value, summary.worst, summary.trial) == (3, 5, trials[4])
 
 
 def test_every_product_has_settings_and_a_valid_test_command() -> None:
     keys = {candidate.key for candidate in candidates(Needs())}
-    assert {key for system in _all() for key in system.like} == keys
+    assert {key for system in _load_products() for key in system.like} == keys
     for needs in (
         Needs(longest_outage_ns=10**12),
         Needs(regions=THREE_CONTINENTS, may_read_stale=True),
     ):
         for candidate in candidates(needs):
-            products = systems(needs, candidate)
+            products = matching_products(needs, candidate)
             assert 1 <= len(products) <= 3
             for system in products:
                 assert system.source
-                assert "{" not in settings(needs, system).replace("{ w:", "")
-                arguments = command(needs, candidate, system).split()
+                assert "{" not in recommended_settings(needs, system).replace("{ w:", "")
+                arguments = product_test_command(needs, candidate, system).split()
                 if arguments:
                     assert arguments[:5:2] == ["replication", "real-crash", "leader"] or (
                         arguments[4] == "leaderless"
@@ -267,7 +276,7 @@ def test_every_product_has_settings_and_a_valid_test_command() -> None:
 def test_product_with_too_slow_a_failover_is_not_recommended() -> None:
     consensus = candidates(Needs())[0]
     for limit_s, names in ((3, ["etcd"]), (10, ["etcd", "CockroachDB"])):
-        products = systems(Needs(longest_outage_ns=limit_s * 10**9), consensus)
+        products = matching_products(Needs(longest_outage_ns=limit_s * 10**9), consensus)
         assert [product.name for product in products] == names
 
 
@@ -293,7 +302,7 @@ def test_every_number_on_the_page_matches_the_run_it_links_to(
     for folder, name, with_range, median in figures:
         findings = run_directory.read_findings(path.parent / folder)
         [side] = findings.sides.values()
-        assert written(name, measure(side, name)) == median
+        assert format_metric(name, metric_value(side, name)) == median
         assert with_range.startswith(median)
     assert {entry.run.seed for entry in advice.trials[advice.advised]} == {3, 4, 5}
     assert advice.traffic is not None
@@ -319,7 +328,7 @@ def test_typed_answers_are_parsed_leniently() -> None:
         ("may_read_stale", "Yes", True),
         ("may_read_stale", "n", False),
     ):
-        assert understood(keys[name], text) == expected, text
+        assert parse_typed_answer(keys[name], text) == expected, text
     for name, text, message in (
         ("regions", "Atlantis", "unknown region Atlantis. Built-in regions:"),
         ("reads_per_s", "2.000", "omit the dot, which is ambiguous"),
@@ -328,7 +337,7 @@ def test_typed_answers_are_parsed_leniently() -> None:
         ("may_read_stale", "maybe", "neither yes nor no"),
     ):
         with pytest.raises(ValueError, match=re.escape(message)):
-            understood(keys[name], text)
+            parse_typed_answer(keys[name], text)
 
 
 def test_all_errors_in_a_file_are_reported_at_once() -> None:
@@ -355,7 +364,7 @@ def test_invalid_answer_is_asked_again_and_valid_ones_are_saved(tmp_path: Path) 
 
     @click.command()
     def ask() -> None:
-        decide._ask(saved)
+        decide._prompt_for_requirements(saved)
 
     typed = ["Atlantis", "Frankfurt, Virginia", "2,000", "400", "", "", "1", "1 minute"]
     answer = CliRunner().invoke(ask, input="\n".join([*typed, "no", "yes", "y", "n", ""]))

@@ -10,7 +10,7 @@ from replication.engines.engine import Engine, Host
 from replication.errors import InvalidRequest
 from replication.protocol import VALUE_BYTES_MAX
 from replication.v1 import storage_pb2
-from tests.support.harness.databases import served
+from tests.support.harness.databases import running_database
 
 pytestmark = [pytest.mark.engines, pytest.mark.processes, pytest.mark.long]
 
@@ -21,7 +21,7 @@ LARGEST_VALUE = "x" * VALUE_BYTES_MAX
 @pytest.mark.parametrize("name", ["etcd", "galera", "redis"])
 def test_largest_and_unicode_values_are_stored_and_compared(name: str, tmp_path: Path) -> None:
     async def run() -> None:
-        async with served(name, tmp_path) as engine:
+        async with running_database(name, tmp_path) as engine:
             host = engine.hosts["n1"]
             for text in (LARGEST_VALUE, "grün, 漢字 and 🙂", ""):
                 await engine.write(host, "k", text, ANY)
@@ -42,7 +42,7 @@ def test_contents_returns_all_keys_with_a_prefix(name: str, tmp_path: Path) -> N
     """Even if the values are large and the prefix has glob characters."""
 
     async def run() -> None:
-        async with served(name, tmp_path) as engine:
+        async with running_database(name, tmp_path) as engine:
             host = engine.hosts["n1"]
             for prefix in ("shop[eu]*?\\/", "shope/"):
                 for key in range(6):
@@ -68,11 +68,11 @@ def test_deleting_a_prefix_leaves_other_keys(
     name: str, settings: dict[str, int], tmp_path: Path
 ) -> None:
     async def run() -> None:
-        async with served(name, tmp_path, **settings) as engine:
+        async with running_database(name, tmp_path, **settings) as engine:
             for key in ("it's[eu]/1", "it's[eu]/2", "it'se/1"):
                 await engine.write(engine.hosts["n1"], key, "text", ANY)
             for host in engine.hosts.values():
-                await engine.forget(host, "it's[eu]/")
+                await engine.delete_prefix(host, "it's[eu]/")
             for host in engine.hosts.values():
                 assert set(await engine.contents(host, "it's")) == {"it'se/1"}
 
@@ -90,7 +90,7 @@ def test_deleting_a_prefix_leaves_other_keys(
 )
 def test_oversized_write_fails_definitely(name: str, nodes: int, size: int, tmp_path: Path) -> None:
     async def run() -> None:
-        async with served(name, tmp_path, nodes) as engine:
+        async with running_database(name, tmp_path, nodes) as engine:
             await assert_oversized_write_rejected(engine, size)
 
     asyncio.run(run())
@@ -108,7 +108,7 @@ async def assert_oversized_write_rejected(engine: Engine, size: int) -> None:
 
 def test_zookeeper_rejects_exactly_the_requests_above_its_size_limit(tmp_path: Path) -> None:
     async def run() -> None:
-        async with served("zookeeper", tmp_path, 2) as engine:
+        async with running_database("zookeeper", tmp_path, 2) as engine:
             host = engine.hosts["n1"]
             size = 0xFFFFF - 47 - len("/k")  # of the largest value
             with pytest.raises(InvalidRequest):
@@ -126,14 +126,14 @@ def test_cassandra_reads_locally_at_level_one_and_rejects_oversized_writes(
     """The coordinator reads its own replica, even if the other one has been faster."""
 
     async def run() -> None:
-        async with served("cassandra", tmp_path, 2, n=2, r=1, w=1) as engine:
+        async with running_database("cassandra", tmp_path, 2, n=2, r=1, w=1) as engine:
             assert isinstance(engine, Cassandra)
             for host in engine.hosts.values():
                 set_to = "SELECT value FROM system_views.settings WHERE name = 'dynamic_snitch'"
-                assert await engine._ask(host, set_to, (), "ONE") == [("false",)]
+                assert await engine._query(host, set_to, (), "ONE") == [("false",)]
                 retries = "SELECT speculative_retry FROM system_schema.tables"
                 retries += " WHERE keyspace_name = 'lab' AND table_name = 'store'"
-                assert await engine._ask(host, retries, (), "ONE") == [("NEVER",)]
+                assert await engine._query(host, retries, (), "ONE") == [("NEVER",)]
                 await engine.write(host, "k", "v", storage_pb2.CONSISTENCY_ALL)
                 assert await asyncio.to_thread(traced_replicas, engine, host) == {host.address}
             await assert_oversized_write_rejected(engine, 17_000_000)

@@ -8,7 +8,7 @@ import pytest
 from replication.backends.registry import load_backend
 from replication.engines import template
 from replication.engines.engine import (
-    Connections,
+    ConnectionPool,
     Engine,
     Host,
     NodeExited,
@@ -107,8 +107,8 @@ def test_connection_stays_reserved_until_abandoned_work_finishes() -> None:
         return opened[-1]
 
     async def use() -> None:
-        connections = Connections(
-            connect, lambda pooled: pooled.closed, FakeConnection.close, most=2
+        connections = ConnectionPool(
+            connect, lambda pooled: pooled.closed, FakeConnection.close, max_per_node=2
         )
         host, answer = Host("n1", "", "", Path()), asyncio.Event()
         served: list[FakeConnection] = []
@@ -148,8 +148,8 @@ def test_connection_that_opens_too_late_is_reused() -> None:
         async def work(connection: FakeConnection) -> FakeConnection:
             return connection
 
-        connections = Connections(
-            connect, lambda pooled: pooled.closed, FakeConnection.close, most=2
+        connections = ConnectionPool(
+            connect, lambda pooled: pooled.closed, FakeConnection.close, max_per_node=2
         )
         host = Host("n1", "", "", Path())
         with pytest.raises(TimeoutError):

@@ -9,11 +9,11 @@ import pytest
 from replication.client.session import Attempt
 from replication.engines.engine import (
     Engine,
-    Held,
     Host,
     Package,
+    StoredValue,
 )
-from replication.engines.kv_adapter import Work, text_of, version_of
+from replication.engines.kv_adapter import KvAdapter, decode_version, encode_with_write_id
 from replication.errors import Conflict, Indefinite, NotLeader, OperationError, Unreachable
 from replication.protocol import StorageRequest, StorageResponse
 from replication.v1 import control_pb2, storage_pb2
@@ -38,11 +38,11 @@ class MemoryEngine(Engine):
     async def status(self, host: Host) -> control_pb2.NodeStatus:
         return control_pb2.NodeStatus()
 
-    async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
+    async def contents(self, host: Host, prefix: str) -> Mapping[str, StoredValue]:
         return {}
 
-    async def read(self, host: Host, key: str, level: int) -> Held | None:
-        return Held(self.values[key]) if key in self.values else None
+    async def read(self, host: Host, key: str, level: int) -> StoredValue | None:
+        return StoredValue(self.values[key]) if key in self.values else None
 
     async def write(self, host: Host, key: str, text: str, level: int) -> None:
         if self.error is not None:
@@ -62,7 +62,7 @@ class ResultSink:
     def __init__(self) -> None:
         self.result: asyncio.Future[StorageResponse | OperationError] = asyncio.Future()
 
-    def answered(self, attempt: Attempt, outcome: StorageResponse | OperationError) -> None:
+    def on_result(self, attempt: Attempt, outcome: StorageResponse | OperationError) -> None:
         self.result.set_result(outcome)
 
 
@@ -72,7 +72,7 @@ def last_result(
     """Return the answer to the last of ``requests``."""
 
     async def ask() -> StorageResponse | OperationError:
-        work = Work(engine, "mine/", lambda node: True, contexts=False)
+        work = KvAdapter(engine, "mine/", lambda node: True, contexts=False)
         for request in requests:
             sink = ResultSink()
             assert work.submit(Attempt("n1", request, 50_000_000, 0), sink)
@@ -98,10 +98,12 @@ def swap(expected: bytes | None, value: bytes) -> storage_pb2.CompareAndSetReque
 
 def test_stored_string_names_its_writer_for_any_value() -> None:
     for value in (b"", b"a|b:c", "ü".encode()):
-        version = version_of(Held(text_of(put(value, 7))))
+        version = decode_version(StoredValue(encode_with_write_id(put(value, 7))))
         assert (version.value, version.write_id) == (value, writer(7))
         assert not version.tombstone
-    deleted = version_of(Held(text_of(storage_pb2.DeleteRequest(key="k", write_id=writer(8)))))
+    deleted = decode_version(
+        StoredValue(encode_with_write_id(storage_pb2.DeleteRequest(key="k", write_id=writer(8))))
+    )
     assert deleted.tombstone
     assert deleted.write_id == writer(8)
 

@@ -4,13 +4,13 @@ from pathlib import Path
 
 import pytest
 
-from leader.redis import in_order
+from leader.redis import cluster_creation_order
 from leaderless.cassandra import Cassandra, CassandraSettings
 from replication.api import load_scenario
 from replication.backends.registry import load_backend
 from replication.engines.attach.system import attached
 from replication.engines.engine import Host
-from replication.plan.faults import minority_with
+from replication.plan.faults import minority_containing
 from replication.plan.plan import Plan
 from replication.protocol import Family
 
@@ -62,10 +62,10 @@ def test_patroni_crash_lasts_long_enough_for_a_failover() -> None:
 def test_redis_cluster_minority_has_one_master_and_no_replica_of_its_keys(count: int) -> None:
     """A failover needs a majority of the masters, not of all nodes."""
     hosts = [Host(f"n{number}", "", "", Path()) for number in range(1, count + 1)]
-    order = [host.node for host in in_order(hosts)]
+    order = [host.node for host in cluster_creation_order(hosts)]
     assert sorted(order) == sorted(host.node for host in hosts)
     voters, copies = order[: count // 2], order[count // 2 :]
-    minority = minority_with("n1", [host.node for host in hosts])
+    minority = minority_containing("n1", [host.node for host in hosts])
     assert {*voters} & {*minority} == {"n1"}
     assert copies[1] not in minority
 

@@ -27,7 +27,7 @@ def test_remaining_processes_of_a_node_are_killed_after_one_exits(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Redis may exit on a full disk, while its Sentinel keeps the port that the next one needs."""
-    monkeypatch.setattr(processes, "namespaces", lambda: False)
+    monkeypatch.setattr(processes, "supports_namespaces", lambda: False)
 
     async def run() -> None:
         failed = asyncio.Event()
@@ -49,10 +49,10 @@ def skip_reason(name: str) -> str:
     """Return why the database ``name`` can't run here; "" when it can."""
     engine = load_backend(name).engine
     assert engine is not None
-    missing = packages.find(name, engine.package).missing
+    missing = packages.find_installation(name, engine.package).missing
     if missing:
         return f"{name} is not installed: {', '.join(missing)}"
-    return "" if namespaces.namespaces() else f"{name}: no user namespaces here"
+    return "" if namespaces.supports_namespaces() else f"{name}: no user namespaces here"
 
 
 SHORT = (
@@ -85,7 +85,7 @@ def test_leader_is_isolated_without_namespaces(tmp_path: Path) -> None:
     subprocess.run(
         [
             *(
-                *namespaces.APART,
+                *namespaces.UNSHARE_PREFIX,
                 "sh",
                 "-c",
                 f'{disable_namespaces}; exec "$0" "$@"',

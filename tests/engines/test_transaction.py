@@ -8,9 +8,9 @@ import pytest
 
 from leader.zookeeper import Zookeeper
 from replication import api
-from replication.client.session import Attempt, Finished, Session, Step
-from replication.engines.engine import Engine, Held, Host
-from replication.engines.open_transactions import Decide, Found, OpenTransactions
+from replication.client.session import Attempt, FinishedOperation, Session, Step
+from replication.engines.engine import Engine, Host, StoredValue
+from replication.engines.open_transactions import ComputeWrites, OpenTransactions, ReadResults
 from replication.engines.transaction import Isolation, Transaction
 from replication.errors import Conflict, Unreachable
 from replication.history import OperationKind, Outcome, Phase
@@ -18,7 +18,7 @@ from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.v1 import storage_pb2
-from tests.support.harness.databases import served
+from tests.support.harness.databases import running_database
 
 HOST = Host("n1", "", "", Path())
 
@@ -90,16 +90,16 @@ def test_open_transaction_writes_on_the_node_it_read_from_or_fails() -> None:
     session = Session(client, Family.LEADER, ("n1", "n2", "n3"), 10**9, has_leader=False)
     step = begin_step(session, OperationKind.GET, 1)
     assert isinstance(step, Attempt)
-    step = session.answered(1, Unreachable(step.node))
+    step = session.on_result(1, Unreachable(step.node))
     assert isinstance(step, Attempt)
     assert (step.node, step.stays_open) == ("n2", "c1")
     reads = [storage_pb2.GetResponse()] * 2
-    session.answered(2, storage_pb2.TransactResponse(reads=reads))
+    session.on_result(2, storage_pb2.TransactResponse(reads=reads))
     step = begin_step(session, OperationKind.PUT, 3)
     assert isinstance(step, Attempt)
     assert step.node == "n2", "not the client's home node"
-    step = session.answered(3, Unreachable("n2"))
-    assert isinstance(step, Finished)
+    step = session.on_result(3, Unreachable("n2"))
+    assert isinstance(step, FinishedOperation)
     assert step.operation.outcome is Outcome.FAIL
 
 
@@ -119,8 +119,10 @@ class FakeAccount:
         self.balance = "100"
         self.ended: list[str] = []
 
-    async def perform(self, host: Host, transaction: Transaction, decide: Decide) -> Found:
-        results = [Held(self.balance) for _ in transaction.reads]
+    async def perform(
+        self, host: Host, transaction: Transaction, decide: ComputeWrites
+    ) -> ReadResults:
+        results = [StoredValue(self.balance) for _ in transaction.reads]
         try:
             writes = await decide(results)
         except BaseException:
@@ -140,10 +142,10 @@ def test_client_has_one_open_transaction_and_may_abandon_it() -> None:
             Transaction(["a"], client="c1"),
             Transaction(writes={"a": "90"}, client="c1"),
         )
-        assert await transactions.transact(HOST, Transaction(["a"])) == [Held("100")]
+        assert await transactions.transact(HOST, Transaction(["a"])) == [StoredValue("100")]
         assert account.ended == ["committed"], "a read-only transaction does not stay open"
         await transactions.transact(HOST, reads)
-        assert await transactions.transact(HOST, reads) == [Held("100")]
+        assert await transactions.transact(HOST, reads) == [StoredValue("100")]
         await transactions.transact(HOST, writes)
         assert account.ended == ["committed", "rolled back", "committed"]
         with pytest.raises(Conflict):
@@ -188,7 +190,7 @@ def test_isolation_level_allows_the_documented_anomalies(
     alone = {"copies": 0} if name == "postgresql" else {}
 
     async def run() -> None:
-        async with served(name, tmp_path, isolation=level, **alone) as engine:
+        async with running_database(name, tmp_path, isolation=level, **alone) as engine:
             first = Transaction(writes={"a": "100", "b": "100"})
             await engine.transact(engine.hosts["n1"], first)
             assert bool(await aborted_clients(engine, "a", "a")) is not lost_update
@@ -203,7 +205,7 @@ def test_isolation_level_allows_the_documented_anomalies(
 @pytest.mark.parametrize(("name", "nodes"), [("etcd", 1), ("redis", 1), ("zookeeper", 2)])
 def test_transaction_writes_only_if_all_checks_pass(name: str, nodes: int, tmp_path: Path) -> None:
     async def run() -> None:
-        async with served(name, tmp_path, nodes) as engine:
+        async with running_database(name, tmp_path, nodes) as engine:
             host = engine.hosts["n1"]
 
             async def texts(*keys: str) -> Sequence[str | None]:
@@ -231,7 +233,7 @@ def test_zookeeper_aborts_if_a_key_checked_as_absent_was_created(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def run() -> None:
-        async with served("zookeeper", tmp_path, 2) as engine:
+        async with running_database("zookeeper", tmp_path, 2) as engine:
             assert isinstance(engine, Zookeeper)
             host, get = engine.hosts["n1"], engine._get
 

@@ -15,13 +15,13 @@ from replication import api
 from replication.analysis.checks import linearizability
 from replication.analysis.findings import Verdict
 from replication.analysis.linearizability.search import Budget
-from replication.analysis.objects.checker import judge_calls
+from replication.analysis.objects.checker import check_calls
 from replication.analysis.view import View
 from replication.cli import main
 from replication.errors import ConfigError
 from replication.formats.export import FORMATS, export
-from replication.formats.json_lines import judge_lines
-from replication.formats.loader import judge_file, parse_history
+from replication.formats.json_lines import check_json_lines
+from replication.formats.loader import check_file, parse_history
 from replication.history import History
 from replication.history.files import write_history
 from tests.support.histories import (
@@ -76,7 +76,7 @@ PORCUPINE_KV = """\
 
 
 def verdict(text: str, model: str, initial: object = None) -> Verdict:
-    return judge_calls(parse_history(text, "h"), model, initial, Budget()).verdict
+    return check_calls(parse_history(text, "h"), model, initial, Budget()).verdict
 
 
 @pytest.mark.parametrize(("value", "expected"), [(2, "valid"), (9, "valid"), (1, "violated")])
@@ -161,14 +161,14 @@ def test_ambiguous_input_follows_the_conventions_of_its_tool(
     text: str, initial: object, expected: str, note: str
 ) -> None:
     history = parse_history(text, "h")
-    finding = judge_calls(history, None, initial)
+    finding = check_calls(history, None, initial)
     assert finding.verdict == expected, finding.summary
     assert note in "".join(finding.coverage.notes)
 
 
 def test_line_numbers_refer_to_the_file_inside_a_top_level_vector() -> None:
     text = f"[{pairs(':f :write :value 1', ':f :read :value nil => 2')}]"
-    (witness,) = judge_calls(parse_history(text, "h"), "register", None, Budget()).witnesses
+    (witness,) = check_calls(parse_history(text, "h"), "register", None, Budget()).witnesses
     assert witness.words == "process 0 read 2 (lines 3, 4), which was never written."
 
 
@@ -225,7 +225,7 @@ def test_an_exported_history_gets_the_same_verdict(form: str, tmp_path: Path) ->
         if any(op.kind is DELETE for op in history.operations) and wrong:
             continue  # a deleted key reads like one that was never written: elsewhere it may fit
         path.write_text(export(history, form))
-        assert (judge_file(path).verdict is Verdict.VIOLATED) is wrong, seed
+        assert (check_file(path).verdict is Verdict.VIOLATED) is wrong, seed
         verdicts[wrong] += 1
     assert min(verdicts.values()) > 9, verdicts
 
@@ -237,10 +237,10 @@ def test_an_unwritten_key_reads_as_empty_in_every_format(form: str, tmp_path: Pa
     script.write("c1", "k", 2, 3)
     path = tmp_path / "history"
     path.write_text(export(script.history, form))
-    assert judge_file(path).verdict is Verdict.VALID
+    assert check_file(path).verdict is Verdict.VALID
     script.read("c1", "k", 4, 5)
     path.write_text(export(script.history, form))
-    assert judge_file(path).verdict is Verdict.VIOLATED
+    assert check_file(path).verdict is Verdict.VIOLATED
 
 
 @pytest.mark.parametrize(
@@ -260,16 +260,16 @@ def test_merged_updates_are_exported_as_additions(
         read.seen[0].value = shown[number + 1]
     path = tmp_path / "history.edn"
     path.write_text(export(script.history, "edn"))
-    finding = judge_file(path)
+    finding = check_file(path)
     assert (finding.title, finding.verdict) == (f"Linearizable as {model}", Verdict.VALID)
     script.read("c2", "k", 50, 51)
     path.write_text(export(script.history, "json"))
-    assert judge_file(path).verdict is Verdict.VIOLATED
+    assert check_file(path).verdict is Verdict.VIOLATED
     with pytest.raises(ConfigError, match="not support counters and sets"):
         export(script.history, "porcupine")
     write_history(script.history, tmp_path)
     with pytest.raises(ConfigError, match=r"jsonl:2: a merged update cannot be checked as a"):
-        judge_file(tmp_path / "history.jsonl")
+        check_file(tmp_path / "history.jsonl")
 
 
 def test_export_rejects_siblings_and_unsupported_compare_and_set() -> None:
@@ -303,7 +303,7 @@ def test_the_columnar_loader_agrees_with_the_linearizability_check(tmp_path: Pat
         history.faults = []
         lines = lines_of(history, tmp_path)
         expected = linearizability.CHECK.judge(View(history))
-        finding = judge_lines(lambda lines=lines: iter(lines), "h", Budget())
+        finding = check_json_lines(lambda lines=lines: iter(lines), "h", Budget())
         assert (finding.violations == 0) is (expected.violations == 0), seed
         assert finding.coverage.judged == expected.coverage.judged
         verdicts[expected.violations == 0] += 1
@@ -319,14 +319,14 @@ def test_coverage_includes_all_keys_when_some_are_checked_separately(tmp_path: P
     script.write("c1", "k0", 0, 1, SWAP, expected="a", outcome=FAIL, error="Conflict")
     script.write("c1", "k1", 2, 3)
     lines = lines_of(script.history, tmp_path)
-    assert judge_lines(lambda: iter(lines), "h", Budget()).verdict is Verdict.VALID
-    finding = judge_lines(lambda: iter(lines[:2]), "h", Budget())
+    assert check_json_lines(lambda: iter(lines), "h", Budget()).verdict is Verdict.VALID
+    finding = check_json_lines(lambda: iter(lines[:2]), "h", Budget())
     assert finding.verdict is Verdict.UNKNOWN, "nothing was acknowledged"
 
 
 def test_siblings_in_a_native_history_violate_the_register_model(tmp_path: Path) -> None:
     lines = lines_of(valid_leaderless(Random(4)), tmp_path)
-    finding = judge_lines(lambda: iter(lines), "h", Budget())
+    finding = check_json_lines(lambda: iter(lines), "h", Budget())
     assert finding.verdict is Verdict.VIOLATED
     assert "values of" in finding.witnesses[0].words
 
@@ -349,7 +349,7 @@ def test_invalid_lines_of_a_native_history_are_reported_with_their_location(
     assert callable(change)
     lines[1] = change(lines[1])
     with pytest.raises(ConfigError) as raised:
-        judge_lines(lambda: iter(lines), "h", Budget())
+        check_json_lines(lambda: iter(lines), "h", Budget())
     assert raised.value.problems[0].startswith(problem), raised.value.problems
 
 

@@ -7,7 +7,7 @@ from click.testing import CliRunner
 
 from replication.cli import main
 from replication.formats.loader import parse_history
-from replication.formats.transactions import quick_transactions, transactions_of
+from replication.formats.transactions import calls_to_transactions, parse_simple_transactions
 
 ONE_LINE_PER_TRANSACTION = """\
 {"op": "txn", "client": 1, "start": 0.5, "end": 1.25, "value": [["append", 7, 1]]}
@@ -37,15 +37,15 @@ def test_history_with_one_line_per_transaction_is_checked(tmp_path: Path) -> Non
     path = tmp_path / "history.jsonl"
     path.write_text(ONE_LINE_PER_TRANSACTION)
     output = CliRunner().invoke(main, ["check", str(path)]).output
-    assert "T2 missed what T1 had written to list 7 before\n   judged: 3 trans" in output
+    assert "T2 missed what T1 had written to list 7 before\n   checked: 3 trans" in output
     assert "T2 (process 2, line 2) read list 7 before T1 appended 1 to it." in output
 
 
 @pytest.mark.parametrize("text", [PLAIN_EDN, JSON_LINES], ids=["EDN", "JSON"])
 def test_fast_parser_matches_the_general_parser(text: str) -> None:
-    quick = quick_transactions(text, "history")
+    quick = parse_simple_transactions(text, "history")
     assert quick is not None
-    assert quick == transactions_of(parse_history(text, "history"))
+    assert quick == calls_to_transactions(parse_history(text, "history"))
 
 
 @pytest.mark.parametrize(
@@ -59,4 +59,4 @@ def test_fast_parser_matches_the_general_parser(text: str) -> None:
     ],
 )
 def test_fast_parser_leaves_unusual_files_to_the_general_parser(before: str, after: str) -> None:
-    assert quick_transactions(PLAIN_EDN.replace(before, after), "history") is None
+    assert parse_simple_transactions(PLAIN_EDN.replace(before, after), "history") is None

@@ -15,7 +15,7 @@ from replication.analysis.findings import Finding, Verdict
 from replication.analysis.linearizability.models import MODELS
 from replication.cli import main
 from replication.errors import ConfigError
-from replication.formats.loader import judge_file
+from replication.formats.loader import check_file
 from tests.support.paths import ROOT
 
 VALID, VIOLATED, UNKNOWN = Verdict.VALID, Verdict.VIOLATED, Verdict.UNKNOWN
@@ -40,7 +40,7 @@ def check_text(
 ) -> Finding:
     path = folder / name
     path.write_text(text, encoding="utf-8")
-    return judge_file(path, **options)  # type: ignore[arg-type]
+    return check_file(path, **options)  # type: ignore[arg-type]
 
 
 def error_message(folder: Path, text: str, name: str = "history.edn", **options: str | None) -> str:
@@ -268,7 +268,7 @@ def test_every_format_is_read(name: str, tmp_path: Path) -> None:
     assert "although process 3 had written 2 to 7 (line" in finding.summary
     packed = tmp_path / f"{name}.gz"
     packed.write_bytes(gzip.compress(STALE[name].encode()))
-    assert judge_file(packed).summary == finding.summary
+    assert check_file(packed).summary == finding.summary
 
 
 def test_a_jepsen_directory_and_standard_input_are_read(tmp_path: Path) -> None:
@@ -276,7 +276,7 @@ def test_a_jepsen_directory_and_standard_input_are_read(tmp_path: Path) -> None:
     folder.mkdir()
     (folder / "history.txt").write_text(STALE["history.txt"])
     (folder / "jepsen.log").write_text("not this one")
-    assert judge_file(folder).verdict is VIOLATED
+    assert check_file(folder).verdict is VIOLATED
     command = [sys.executable, "-m", "replication", "check"]
     result = subprocess.run(
         [*command, "-"], input=STALE["operations.csv"].encode("utf-16"), capture_output=True
@@ -393,10 +393,10 @@ def test_the_loggers_in_the_manual_write_valid_histories(tmp_path: Path) -> None
         names["logged"](log, 2, "read", "x", None, lambda: stored["x"])
         with pytest.raises(KeyError):
             names["logged"](log, 2, "write", "x", 6, lambda: stored["y"])
-    assert judge_file(path).verdict is VALID
+    assert check_file(path).verdict is VALID
     used = 'logged 3 write x 7 true; logged 3 read x "" echo 8; logged 3 write x 9 false'
     subprocess.run(["bash", "-c", f"{shell}\n{used}"], cwd=tmp_path, check=True)
-    finding = judge_file(path)
+    finding = check_file(path)
     assert finding.summary.startswith('process 3 read 8 from "x" (line 6), which was never written')
     assert finding.coverage.by_outcome == {"ok": 4, "unknown": 2}
 

@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from replication.errors import ConfigError
-from replication.fuzz.campaign import FAILED_MAX, Campaign, journal, most_first
-from replication.fuzz.seeds import swarm
+from replication.fuzz.campaign import FAILED_MAX, Campaign, open_journal, order_by_coverage
+from replication.fuzz.seeds import run_seeds
 from replication.protocol import Family
 
 RAW: dict[str, Any] = {
@@ -29,25 +29,25 @@ def make_campaign(last: int = 12) -> Campaign:
 
 def run(campaign: Campaign, path: Path, most: int = 1000, code: dict[str, str] = CODE) -> str:
     """Run the rest of a campaign, interrupting it after ``most`` results; return its note."""
-    with journal(path, campaign, code) as written:
-        for number, result in enumerate(swarm(RAW, "test", campaign.tasks()), 1):
+    with open_journal(path, campaign, code) as written:
+        for number, result in enumerate(run_seeds(RAW, "test", campaign.remaining_tasks()), 1):
             written.add(campaign.add(result))
             if number == most:
                 raise KeyboardInterrupt
-        return written.before
+        return written.resume_note
 
 
 def order(campaign: Campaign) -> list[int]:
     """Return the seeds in the order in which a new campaign tries them."""
     fresh = replace(campaign, done=0)
-    return [*dict.fromkeys(seed for seed, _ in fresh.tasks())]
+    return [*dict.fromkeys(seed for seed, _ in fresh.remaining_tasks())]
 
 
 @pytest.fixture(scope="module")
 def finished(tmp_path_factory: pytest.TempPathFactory) -> Campaign:
     campaign = make_campaign()
     assert run(campaign, tmp_path_factory.mktemp("finished") / "file") == ""
-    assert campaign.over
+    assert campaign.is_finished
     assert campaign.failed
     return campaign
 
@@ -94,7 +94,7 @@ def test_failed_and_high_coverage_seeds_come_first_next_time(tmp_path: Path) -> 
     # An interrupted campaign resumes in the same order, with the same result.
     last = make_campaign()
     assert run(last, path) == "resuming: 1 of 24 simulations are already done"
-    assert last.first == again.first
+    assert last.priority_seeds == again.priority_seeds
     assert last.totals == before.totals
 
 
@@ -103,7 +103,7 @@ def test_seeds_are_ordered_greedily_by_added_coverage(finished: Campaign) -> Non
         msgspec.structs.replace(finished.failed[0], seed=seed, exchanges=frozenset(exchanges))
         for seed, exchanges in enumerate(({1, 2}, {2, 3, 4, 5}, {3, 4, 5}, {1, 6, 7}), 1)
     )
-    assert [*most_first([a, b, c, d])] == [b.seed, d.seed]
+    assert [*order_by_coverage([a, b, c, d])] == [b.seed, d.seed]
 
 
 @pytest.mark.long
@@ -117,17 +117,17 @@ def test_high_coverage_seeds_are_varied_and_so_are_their_variations(
     last = replace(make_campaign(3), variations=16)
     assert run(last, tmp_path / "file").startswith("resuming: 25 of 38")
     assert (last.done, last.totals[Family.LEADER].seeds) == (38, 19)
-    names = [str(result.seed) for result in last.kept]
+    names = [str(result.seed) for result in last.corpus]
     assert any(name.count("+") > 1 for name in names), "a variation of a variation"
     assert len({*names}) > 1, "variations have distinct names"
     # A variation can be reproduced from its name.
-    family, seed = last.kept[-1].family, last.kept[-1].seed
-    assert next(swarm(RAW, "test", [(seed, family)])).exchanges == last.kept[-1].exchanges
+    family, seed = last.corpus[-1].family, last.corpus[-1].seed
+    assert next(run_seeds(RAW, "test", [(seed, family)])).exchanges == last.corpus[-1].exchanges
 
 
 def test_only_one_process_runs_a_campaign(tmp_path: Path) -> None:
     with (
-        journal(tmp_path / "file", make_campaign(), CODE),
+        open_journal(tmp_path / "file", make_campaign(), CODE),
         pytest.raises(ConfigError, match="another"),
     ):
         run(make_campaign(), tmp_path / "file")
@@ -135,7 +135,7 @@ def test_only_one_process_runs_a_campaign(tmp_path: Path) -> None:
 
 def test_memory_does_not_grow_with_the_number_of_seeds() -> None:
     failed = next(
-        result for result in swarm(RAW, "t", product(range(1, 50), Family)) if result.failure
+        result for result in run_seeds(RAW, "t", product(range(1, 50), Family)) if result.failure
     )
     campaign = Campaign("test", range(1000), (failed.family,), keep_going=True)
     for seed in campaign.seeds:

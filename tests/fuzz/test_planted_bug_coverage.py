@@ -4,10 +4,10 @@ from itertools import product
 
 import pytest
 
-from replication.fuzz.seeds import judge, run_seed, simulate_seed, swarm
+from replication.fuzz.seeds import find_failure, run_seed, run_seeds, simulate_seed
 from replication.plan.load import load_scenario
 from replication.protocol import Family
-from tests.benchmarks.planted_bugs import family_of, swarm_of
+from tests.benchmarks.planted_bugs import family_of, scenario_with_bug
 
 pytestmark = pytest.mark.long  # it simulates many clusters
 
@@ -20,13 +20,13 @@ DYNAMO = "cluster.leaderless=tests.support.faulty.planted_dynamo"
     [
         (
             "late-answers",
-            [f"{RAFT}:counts_reads_anew", "leader.raft-counts-reads-anew.follower_reads=true"],
+            [f"{RAFT}:reuses_read_numbers", "leader.raft-reuses-read-numbers.follower_reads=true"],
             1,
             "Linearizable reads see acknowledged writes",
         ),
         (
             "late-answers",
-            [f"{DYNAMO}:counts_anew"],
+            [f"{DYNAMO}:reuses_request_numbers"],
             6,
             "An acknowledged write is durable",
         ),
@@ -38,7 +38,7 @@ DYNAMO = "cluster.leaderless=tests.support.faulty.planted_dynamo"
         ),
         (
             "crash-loop",
-            [f"{RAFT}:counts_reads_anew", "leader.raft-counts-reads-anew.follower_reads=true"],
+            [f"{RAFT}:reuses_read_numbers", "leader.raft-reuses-read-numbers.follower_reads=true"],
             1,
             "Linearizable reads see acknowledged writes",
         ),
@@ -57,7 +57,7 @@ def test_a_planted_bug_is_found(
     raw = load_scenario(schedule, settings).plan.scenario
     family = Family.LEADER if RAFT in settings[0] else Family.LEADERLESS
     seeds = range(first_seed, first_seed + 20)
-    results = swarm(raw, schedule, product(seeds, [family]))
+    results = run_seeds(raw, schedule, product(seeds, [family]))
     failed = next(result for result in results if result.failure)
     assert failed.failure is not None
     assert failed.failure.check == check
@@ -72,7 +72,7 @@ def test_a_planted_bug_is_found(
             "multi_leader",
             "planted_multi_leader:shows_half_copies",
             73000001,
-            "Equal writes make equal replicas",
+            "Strong convergence",
         ),
         ("dynamo", "planted_dynamo:answers_once_it_is_chosen", 73000036, "freshness"),
     ],
@@ -81,7 +81,7 @@ def test_storm_finds_bugs_in_state_transfer_and_compare_and_set(
     protocol: str, bug: str, seed: int, check: str
 ) -> None:
     """``benchmarks/planted_bugs.py`` counts how many seeds it takes to find these."""
-    planted = swarm_of("storm", protocol, bug)
+    planted = scenario_with_bug("storm", protocol, bug)
     original = load_scenario("storm", [f"cluster.{family_of(protocol)}={protocol}"]).plan.scenario
     buggy, correct = (
         run_seed(raw, "storm", seed, family_of(protocol)) for raw in (planted, original)
@@ -102,4 +102,4 @@ def test_storm_finds_bugs_in_state_transfer_and_compare_and_set(
 def test_regression_seeds_of_leave_with_hints_pass(seed: int, settings: dict[str, str]) -> None:
     drawn = [f"swarm.leaderless.dynamo.{name}=['{value}']" for name, value in settings.items()]
     raw = load_scenario("leave-with-hints", drawn).plan.scenario
-    assert judge(simulate_seed(raw, "leave-with-hints", seed, Family.LEADERLESS)) is None
+    assert find_failure(simulate_seed(raw, "leave-with-hints", seed, Family.LEADERLESS)) is None

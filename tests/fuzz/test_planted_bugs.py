@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from replication.fuzz.seeds import judge, swarm
+from replication.fuzz.seeds import find_failure, run_seeds
 from replication.fuzz.shrinking import shrink_seed
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
@@ -124,7 +124,7 @@ PLANTED = [
         limits=SMALL,
     ),
     PlantedBug(
-        "tests.support.faulty.planted_raft:cuts_what_matches", ("Only a conflict cuts a log",), 1
+        "tests.support.faulty.planted_raft:cuts_what_matches", ("Truncate only on conflict",), 1
     ),
     PlantedBug(
         "tests.support.faulty.planted_raft:reads_unconfirmed",
@@ -169,7 +169,7 @@ PLANTED = [
 def test_a_planted_bug_is_found_and_shrunk(planted: PlantedBug) -> None:
     raw, family = planted.scenario(), planted.family
     seeds = range(planted.first_seed, SEEDS_MAX + 1)
-    results = swarm(raw, "planted", product(seeds, [family]))
+    results = run_seeds(raw, "planted", product(seeds, [family]))
     failed = next(result for result in results if result.failure)
     assert failed.failure is not None
     assert failed.failure.check in planted.checks
@@ -180,9 +180,9 @@ def test_a_planted_bug_is_found_and_shrunk(planted: PlantedBug) -> None:
     assert shrunk.failure.check == failed.failure.check
     assert shrunk.faults <= FAULTS_MAX
     assert shrunk.operations <= planted.operations_max
-    assert shrunk.failure.check in shrunk.story[-1]
+    assert shrunk.failure.check in shrunk.timeline[-1]
 
     tables = tomllib.loads(shrunk.toml())
     for _ in range(3):
-        again = judge(simulate(read_scenario(tables, "planted", "shrunk.toml").plan, family))
+        again = find_failure(simulate(read_scenario(tables, "planted", "shrunk.toml").plan, family))
         assert again == shrunk.failure

@@ -10,13 +10,13 @@ import pytest
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import Verdict
 from replication.errors import ConfigError
-from replication.fuzz.seeds import SeedResult, draw_scenario, judge, run_seed, swarm
+from replication.fuzz.seeds import SeedResult, draw_scenario, find_failure, run_seed, run_seeds
 from replication.fuzz.shrinking import shrink_seed
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import read_scenario
 from replication.plan.schema import SwarmTable
-from replication.plan.units import duration_ns, to_toml
+from replication.plan.units import parse_duration_ns, to_toml
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 
@@ -125,7 +125,7 @@ def test_a_generated_scenario_is_valid_and_within_its_limits(seed: int) -> None:
     assert 1 <= len(drawn["fault"]) <= 6
     for fault in drawn["fault"]:
         assert fault["kind"] in [*ALL_KINDS, "clock", "disk"]
-        assert duration_ns(fault.get("for", "0s")) <= 400_000_000
+        assert parse_duration_ns(fault.get("for", "0s")) <= 400_000_000
     # It survives a round trip through TOML.
     assert tomllib.loads(to_toml(drawn, "a comment\nof two lines")) == drawn
 
@@ -181,7 +181,7 @@ def test_more_faults_change_neither_workload_nor_cluster() -> None:
 @pytest.mark.parametrize("family", Family)
 @pytest.mark.long
 def test_correct_clusters_meet_their_guarantees(family: Family) -> None:
-    results = list(swarm(SHORT, "short", product(range(1, 25), [family])))
+    results = list(run_seeds(SHORT, "short", product(range(1, 25), [family])))
     assert [result.seed for result in results] == [*range(1, 25)]
     assert not any(result.failure for result in results)
     assert sum(result.effective_faults for result in results) > 40
@@ -192,7 +192,7 @@ def test_correct_clusters_meet_their_guarantees(family: Family) -> None:
 @pytest.mark.parametrize("family", Family)
 def test_unusual_partitions_and_link_faults_violate_no_guarantee(family: Family) -> None:
     tables = {**SHORT, "swarm": {**SHORT["swarm"], "fault_kinds": MORE_KINDS}}
-    results = list(swarm(tables, "odd", product(range(1, 13), [family])))
+    results = list(run_seeds(tables, "odd", product(range(1, 13), [family])))
     assert not any(result.failure for result in results)
     assert sum(result.effective_faults for result in results) > 20
 
@@ -252,7 +252,7 @@ def test_workload_and_backend_settings_are_drawn_from_lists() -> None:
 
 
 def first_failure() -> SeedResult:
-    results = swarm(BROKEN, "broken", product(range(1, 50), [Family.LEADERLESS]))
+    results = run_seeds(BROKEN, "broken", product(range(1, 50), [Family.LEADERLESS]))
     return next(result for result in results if result.failure)
 
 
@@ -354,7 +354,7 @@ def test_a_late_commit_makes_converged_replicas_diverge_briefly() -> None:
     simulated = simulate(load_scenario("tests/support/late_writes.toml").plan, Family.LEADER)
     differing = [bool(sample.differing) for sample in simulated.history.samples]
     assert [differing[0], any(differing), differing[-1]] == [False, True, False]
-    assert judge(simulated) is None
+    assert find_failure(simulated) is None
 
 
 def test_last_write_wins_loses_a_write_to_clock_skew_without_violating_a_guarantee() -> None:
@@ -376,7 +376,7 @@ def test_last_write_wins_loses_a_write_to_clock_skew_without_violating_a_guarant
     durability = analyse(simulated.history).findings["durability"]
     assert durability.verdict is Verdict.VIOLATED
     assert not durability.promised
-    assert judge(simulated) is None
+    assert find_failure(simulated) is None
 
 
 @pytest.mark.parametrize(
@@ -444,4 +444,4 @@ def test_a_refused_final_read_is_retried() -> None:
     assert {operation.key for operation in final if operation.outcome is Outcome.OK} == set(
         plan.keys()
     )
-    assert judge(simulated) is None
+    assert find_failure(simulated) is None

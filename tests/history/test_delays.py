@@ -2,7 +2,13 @@
 
 from itertools import pairwise
 
-from replication.history.delays import SAMPLES_MAX, fault_windows, legs, quiet_times, undisturbed
+from replication.history.delays import (
+    SAMPLES_MAX,
+    delays_outside_windows,
+    excluded_windows,
+    fault_windows,
+    probe_spans_by_leg,
+)
 from replication.v1 import peer_pb2
 from tests.support.histories import Script, at
 
@@ -11,7 +17,7 @@ def test_probe_yields_the_delay_of_every_leg() -> None:
     probe = peer_pb2.Probe(
         decided_ns=120, left_ns=130, sent_ns=150, taken_ns=190, sync_begin_ns=104, sync_end_ns=109
     )
-    assert legs([probe], zero_ns=100) == {
+    assert probe_spans_by_leg([probe], zero_ns=100) == {
         "write": [(30, 50)],
         "acknowledgement": [(15, 90)],  # after a sync
         "read": [(20, 50)],
@@ -25,18 +31,18 @@ def test_probe_yields_the_delay_of_every_leg() -> None:
 
 def test_probes_are_ordered_by_arrival() -> None:
     probes = [peer_pb2.Probe(taken_ns=taken_ns) for taken_ns in (7, 3, 5)]
-    assert legs(probes)["queue"] == [(0, 3), (0, 5), (0, 7)]
+    assert probe_spans_by_leg(probes)["queue"] == [(0, 3), (0, 5), (0, 7)]
 
 
 def test_delays_that_overlap_a_fault_are_excluded() -> None:
     spans = {"write": [(0, 5), (90, 110), (150, 160), (250, 800), (310, 317)], "read": []}
-    assert undisturbed(spans, [(100, 300)]) == {"write": [5, 7]}
-    assert undisturbed(spans, [(0, 900)]) == {}
+    assert delays_outside_windows(spans, [(100, 300)]) == {"write": [5, 7]}
+    assert delays_outside_windows(spans, [(0, 900)]) == {}
 
 
 def test_many_delays_are_downsampled_evenly() -> None:
     spans = {"write": [(0, number) for number in range(3 * SAMPLES_MAX)]}
-    kept = undisturbed(spans, [])["write"]
+    kept = delays_outside_windows(spans, [])["write"]
     assert SAMPLES_MAX // 2 < len(kept) <= SAMPLES_MAX
     assert {after - before for before, after in pairwise(kept)} == {4}
 
@@ -45,7 +51,7 @@ def test_delays_outside_the_workload_are_excluded() -> None:
     script = Script()
     script.history.load_start_ns, script.history.load_end_ns = at(100), at(900)
     spans = {"write": [(at(ms), at(ms) + ms) for ms in (50, 200, 950)]}
-    assert undisturbed(spans, quiet_times(script.history)) == {"write": [200]}
+    assert delays_outside_windows(spans, excluded_windows(script.history)) == {"write": [200]}
 
 
 def test_link_fault_lasts_until_the_last_node_reports_its_end() -> None:

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from replication.host import clock as host_clock
-from replication.host.clock import NodeClock, problems
+from replication.host.clock import NodeClock, validate_clock_fault
 from replication.node.clock import ClockFault
 
 SECOND_NS = 1_000_000_000
@@ -36,12 +36,12 @@ def test_node_clock_equals_the_system_clock_without_a_fault() -> None:
 
 def test_offset_affects_only_the_wall_clock(machine: FakeSystemClock) -> None:
     clock = NodeClock()
-    clock.set(ClockFault(offset_ns=-2 * SECOND_NS))
+    clock.set_fault(ClockFault(offset_ns=-2 * SECOND_NS))
     now = clock.now()
     assert now.monotonic_ns == machine.now_ns
     assert now.wall_ns == machine.now_ns + 98 * SECOND_NS
     assert clock.wall_error_ns() == -2 * SECOND_NS
-    clock.set(ClockFault())
+    clock.set_fault(ClockFault())
     assert clock.wall_error_ns() == 0
 
 
@@ -51,7 +51,7 @@ def test_a_drift_changes_the_rate_of_both_and_the_monotonic_clock_never_jumps(
 ) -> None:
     clock = NodeClock()
     before = clock.now().monotonic_ns
-    clock.set(ClockFault(drift_ppm=ppm))
+    clock.set_fault(ClockFault(drift_ppm=ppm))
     assert clock.now().monotonic_ns == before
     machine.pass_time(10)
     gained_ns = ppm * 10_000
@@ -62,7 +62,7 @@ def test_a_drift_changes_the_rate_of_both_and_the_monotonic_clock_never_jumps(
     machine.pass_time(clock.delay_ns(due_ns) / SECOND_NS)
     assert abs(clock.now().monotonic_ns - due_ns) < 10
     at_the_end = clock.now().monotonic_ns
-    clock.set(ClockFault())
+    clock.set_fault(ClockFault())
     assert clock.now().monotonic_ns == at_the_end
     assert clock.wall_error_ns() == 0, "the wall clock is corrected"
     machine.pass_time(1)
@@ -72,7 +72,7 @@ def test_a_drift_changes_the_rate_of_both_and_the_monotonic_clock_never_jumps(
 
 def test_strobe_toggles_the_offset(machine: FakeSystemClock) -> None:
     clock = NodeClock()
-    clock.set(ClockFault(offset_ns=SECOND_NS, strobe_ns=SECOND_NS // 10))
+    clock.set_fault(ClockFault(offset_ns=SECOND_NS, strobe_ns=SECOND_NS // 10))
     seen = []
     for _ in range(6):
         seen.append(clock.wall_error_ns() // SECOND_NS)
@@ -81,5 +81,5 @@ def test_strobe_toggles_the_offset(machine: FakeSystemClock) -> None:
 
 
 def test_out_of_range_clock_fault_is_reported() -> None:
-    assert problems(ClockFault(1, 5, 6)) == []
-    assert len(problems(ClockFault(0, 200_001, -1))) == 2
+    assert validate_clock_fault(ClockFault(1, 5, 6)) == []
+    assert len(validate_clock_fault(ClockFault(0, 200_001, -1))) == 2

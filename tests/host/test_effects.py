@@ -17,12 +17,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from replication.errors import Overloaded
-from replication.host.effects import Performer
+from replication.host.effects import EffectExecutor
 from replication.host.store import Store
-from replication.plan.hardware import Constant, DiskSettings
+from replication.plan.hardware import ConstantDelay, DiskSettings
 from replication.protocol import Effect, Observe, Persist, Put, Reply, Send
 from replication.simulation.disk import Disk
-from replication.simulation.effects import VirtualPerformer
+from replication.simulation.effects import VirtualEffectQueue
 from replication.simulation.loop import Timeline
 from replication.v1 import event_pb2, storage_pb2
 
@@ -49,9 +49,9 @@ class RealHarness:
     ended: int = 0
 
     def __post_init__(self) -> None:
-        self.performer = Performer(self.store, self, self)  # type: ignore[arg-type]
+        self.performer = EffectExecutor(self.store, self, self)  # type: ignore[arg-type]
 
-    def request(self) -> None:
+    def request_sync(self) -> None:
         self.asked += 1
 
     def turn(self, *effects: Effect) -> None:
@@ -66,7 +66,7 @@ class RealHarness:
     def end_sync(self) -> int:
         self.ended += 1
         durable = self.store.sync()
-        self.performer.synced(durable)
+        self.performer.on_synced(durable)
         return durable
 
     def send(self, effect: Send) -> None:
@@ -97,9 +97,9 @@ class SimulatedHarness:
     def __init__(self) -> None:
         self.performed: list[Any] = []
         self._timeline = Timeline()
-        self._disk = Disk(DiskSettings(commit=Constant(1000)), Random(1))
+        self._disk = Disk(DiskSettings(commit=ConstantDelay(1000)), Random(1))
         link = SimpleNamespace(
-            waiting=RecordingList(self.performed), ship=lambda _: link.waiting.clear()
+            waiting=RecordingList(self.performed), send_frame=lambda _: link.waiting.clear()
         )
         answered = SimpleNamespace(
             body=None, answer=lambda _, __, result: self.performed.append(result)
@@ -113,7 +113,7 @@ class SimulatedHarness:
             events=RecordingList(self.performed, lambda entry: entry[2]),
             watcher=None,
         )
-        self.performer = VirtualPerformer(node)  # type: ignore[arg-type]
+        self.performer = VirtualEffectQueue(node)  # type: ignore[arg-type]
 
     def turn(self, *effects: Effect) -> None:
         self.performer.perform(effects, self._timeline.now_ns)
@@ -123,10 +123,10 @@ class SimulatedHarness:
         return self.performer.syncing
 
     def end_sync(self) -> int:
-        due_ns = self._timeline.next_ns()
+        due_ns = self._timeline.next_action_ns()
         assert due_ns is not None, "a sync is in flight"
         self._timeline.run(due_ns)
-        return self._disk.records
+        return self._disk.record_count
 
 
 @pytest.fixture(params=["real", "virtual"])
@@ -247,10 +247,10 @@ def test_persists_during_a_sync_share_the_next_sync(
     for answer in answers[1:]:
         world.turn(persist(), answer)
     assert world.asked == 1
-    world.performer.synced(covered_by_first)
+    world.performer.on_synced(covered_by_first)
     assert world.performed == payloads(answers[0])
     assert world.asked == 2
-    world.performer.synced(world.store.sync())
+    world.performer.on_synced(world.store.sync())
     assert world.performed == payloads(*answers)
     assert world.asked == 2
 
@@ -273,7 +273,7 @@ def test_effects_wait_only_for_the_write_call_when_sync_is_off(
 ) -> None:
     path = tmp_path / "store.log"
     world = RealHarness(Store(path, "off"))
-    world.performer = Performer(world.store, world, None)  # type: ignore[arg-type]
+    world.performer = EffectExecutor(world.store, world, None)  # type: ignore[arg-type]
     answer = reply(1)
     world.turn(persist(), answer)
     assert world.performed == payloads(answer)

@@ -14,10 +14,15 @@ from google.protobuf.message import Message
 from replication.host import links as links_module
 from replication.host.links import Link
 from replication.host.process import HostProcess
-from replication.node.link_faults import Fault, Gate, by_link, problems
+from replication.node.link_faults import (
+    LinkFaultInjector,
+    MessageFault,
+    group_faults_by_link,
+    validate_link_faults,
+)
 from replication.v1 import control_pb2, event_pb2, peer_pb2
 from tests.support.harness.host_cluster import (
-    KNOWS_SECRET,
+    AUTH_METADATA,
     SECRET,
     Client,
     Nodes,
@@ -178,7 +183,7 @@ def test_oversized_message_at_the_end_of_the_queue_is_sent_alone(
 def test_throttled_link_delivers_a_burst_in_order() -> None:
     async def scenario(peer: FakePeer, link: Link) -> None:
         await eventually(lambda: link.connected, "the link is up")
-        link.set_faults(Fault(bytes_per_s=10_000_000), None)
+        link.set_faults(MessageFault(bytes_per_s=10_000_000), None)
         link.send(b"0".rjust(200_000))
         for number in range(1, 501):  # small messages queued behind the large one
             link.send(b"%d" % number)
@@ -315,7 +320,7 @@ def test_connection_without_a_hello_times_out_and_peers_stay_connected(
 
 async def set_faults(client: Client, *faults: event_pb2.LinkFault) -> None:
     request = control_pb2.SetLinkFaultsRequest(faults=faults)
-    await client.control.SetLinkFaults(request, metadata=KNOWS_SECRET)
+    await client.control.SetLinkFaults(request, metadata=AUTH_METADATA)
 
 
 @pytest.mark.parametrize("inbound", [False, True])
@@ -379,8 +384,8 @@ def test_delayed_messages_have_their_own_due_times(tmp_path: Path) -> None:
 
 def test_loss_rate_is_as_configured_and_deterministic_per_seed() -> None:
     def sample_delays(seed: int) -> list[tuple[int, ...]]:
-        gate = Gate(Random(seed))
-        gate.fault = Fault(loss=0.3, delay_ns=5, jitter_ns=10)
+        gate = LinkFaultInjector(Random(seed))
+        gate.fault = MessageFault(loss=0.3, delay_ns=5, jitter_ns=10)
         made = [gate.delays_ns(1, 0) for _ in range(2000)]
         assert gate.dropped == made.count(())
         assert gate.delayed == 2000 - gate.dropped
@@ -393,8 +398,8 @@ def test_loss_rate_is_as_configured_and_deterministic_per_seed() -> None:
 
 
 def test_duplicated_and_reordered_messages_arrive_within_the_hold_time() -> None:
-    gate = Gate(Random(3))
-    gate.fault = Fault(duplicate=0.25, reorder=0.25, hold_ns=100)
+    gate = LinkFaultInjector(Random(3))
+    gate.fault = MessageFault(duplicate=0.25, reorder=0.25, hold_ns=100)
     made = [gate.delays_ns(1, 0) for _ in range(2000)]
     twice = [delays for delays in made if len(delays) == 2]
     late = [delays for delays in made if delays[0] > 0]
@@ -407,8 +412,8 @@ def test_duplicated_and_reordered_messages_arrive_within_the_hold_time() -> None
 
 
 def test_throttled_link_sends_sequentially_with_a_bounded_backlog() -> None:
-    gate = Gate(Random(1))
-    gate.fault = Fault(bytes_per_s=1000)
+    gate = LinkFaultInjector(Random(1))
+    gate.fault = MessageFault(bytes_per_s=1000)
     assert gate.delays_ns(500, 0) == (500_000_000,)
     assert gate.delays_ns(500, 0) == (1_000_000_000,)
     assert gate.delays_ns(500, 400_000_000) == (1_100_000_000,), "it waits for those before it"
@@ -418,7 +423,7 @@ def test_throttled_link_sends_sequentially_with_a_bounded_backlog() -> None:
 
 
 def test_faults_of_one_direction_add_up() -> None:
-    joined = by_link(
+    joined = group_faults_by_link(
         [
             event_pb2.LinkFault(peer="n2", loss=0.5, delay_ns=1),
             event_pb2.LinkFault(peer="n2", loss=0.5, jitter_ns=2, duplicate=0.1, hold_ns=3),
@@ -429,7 +434,7 @@ def test_faults_of_one_direction_add_up() -> None:
         *("peer", "inbound"),
     )
     assert joined == {
-        ("n2", False): Fault(
+        ("n2", False): MessageFault(
             loss=0.75,
             delay_ns=1,
             jitter_ns=2,
@@ -437,9 +442,9 @@ def test_faults_of_one_direction_add_up() -> None:
             hold_ns=3,
             bytes_per_s=8,
         ),
-        ("n2", True): Fault(loss=1),
+        ("n2", True): MessageFault(loss=1),
     }
-    assert problems([event_pb2.LinkFault(peer="n2", loss=-1, delay_ns=-1)]) == [
+    assert validate_link_faults([event_pb2.LinkFault(peer="n2", loss=-1, delay_ns=-1)]) == [
         "loss of n2 is -1.0, expected 0 to 1",
         "delay, jitter and hold of n2 must not be negative",
     ]
@@ -450,7 +455,7 @@ def test_partition_also_drops_queued_messages() -> None:
         link.send(b"on its way")
         await eventually(lambda: len(peer.frames) == 1, "the first frame")
         link.send(b"waiting")
-        link.set_faults(Fault(loss=1), None)
+        link.set_faults(MessageFault(loss=1), None)
         link.send(b"later")
         assert link.outbound.dropped == 2
         peer.answer()
@@ -524,7 +529,7 @@ def test_a_frame_for_a_connection_that_has_just_ended_is_dropped() -> None:
         near, far = socket.socketpair()
         with far:
             transport, connection = await asyncio.get_running_loop().create_connection(
-                lambda: links_module._Connection(print), sock=near
+                lambda: links_module._FramedConnection(print), sock=near
             )
             transport.abort()
             await connection.ended

@@ -7,7 +7,13 @@ import grpc.aio
 import pytest
 
 from replication.v1 import storage_pb2
-from tests.support.harness.host_cluster import Client, Nodes, eventually, on_one_node, operations
+from tests.support.harness.host_cluster import (
+    Client,
+    Nodes,
+    eventually,
+    pipeline_request,
+    run_on_one_node,
+)
 
 
 def test_pipeline_answers_every_operation_and_coalesces_what_completes_together(
@@ -20,7 +26,7 @@ def test_pipeline_answers_every_operation_and_coalesces_what_completes_together(
     async def scenario(nodes: Nodes, client: Client) -> None:
         stream = client.storage.Pipeline()
         count = 1000
-        await stream.write(operations([client.put_request(f"k{n}") for n in range(count)]))
+        await stream.write(pipeline_request([client.put_request(f"k{n}") for n in range(count)]))
         await stream.done_writing()
         sizes, numbers = [], []
         while (response := await stream.read()) is not grpc.aio.EOF:
@@ -33,13 +39,13 @@ def test_pipeline_answers_every_operation_and_coalesces_what_completes_together(
         host = (await client.status()).host
         assert (host.persists, host.syncs) == (count, 1)
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_pipeline_reports_each_kind_of_failure_by_its_class(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         stream = client.storage.Pipeline()
-        request = operations([client.put_request("k" * 2048), client.put_request("stuck-1")])
+        request = pipeline_request([client.put_request("k" * 2048), client.put_request("stuck-1")])
         request.operations[1].timeout_ms = 50
         request.operations.add(number=3)
         request.operations.add(number=4, get=storage_pb2.GetRequest(key="k"))
@@ -53,13 +59,13 @@ def test_pipeline_reports_each_kind_of_failure_by_its_class(tmp_path: Path) -> N
         assert dict(results[2].failure.metadata) == {"got": "1", "needed": "2"}
         assert results[4].HasField("get")
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_time_in_buffers_counts_as_waiting_and_against_the_timeout(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         stream = client.storage.Pipeline()
-        request = operations([client.put_request("k"), client.put_request("k")])
+        request = pipeline_request([client.put_request("k"), client.put_request("k")])
         request.operations[0].timeout_ms = 60_000
         request.operations[1].timeout_ms = 500
         request.sent_ns = time.monotonic_ns() - 1_000_000_000
@@ -72,7 +78,7 @@ def test_time_in_buffers_counts_as_waiting_and_against_the_timeout(tmp_path: Pat
         assert "the node is behind" in failures[1].message
         assert "the deadline passed" in failures[2].message
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_pipeline_applies_backpressure_to_a_client_that_does_not_read(
@@ -84,7 +90,7 @@ def test_pipeline_applies_backpressure_to_a_client_that_does_not_read(
         node = nodes.processes["n1"].node
         stream = client.storage.Pipeline()
         for frame in range(8):
-            request = operations([client.put_request(f"stuck-{frame}-{n}") for n in range(5)])
+            request = pipeline_request([client.put_request(f"stuck-{frame}-{n}") for n in range(5)])
             for operation in request.operations:
                 operation.timeout_ms = 300
             await stream.write(request)
@@ -98,4 +104,4 @@ def test_pipeline_applies_backpressure_to_a_client_that_does_not_read(
         assert answered == 40
         assert most <= 10
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)

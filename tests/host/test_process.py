@@ -19,26 +19,26 @@ from replication.host.config import (
     EXIT_CONFIG,
     EXIT_DATA_LOSS,
     NodeConfig,
+    format_ready_line,
     parse_ready_line,
-    ready_line,
 )
 from tests.support.harness.host_cluster import (
     ROOT,
     Client,
-    Spawned,
+    NodeSubprocess,
     eventually,
+    kill_and_close,
     make_configs,
-    operations,
-    release,
+    pipeline_request,
     reserve_ports,
     spawn,
-    spawned,
+    spawn_nodes,
 )
 
 pytestmark = pytest.mark.processes
 
 
-def put_keys(node: Spawned, *keys: str) -> None:
+def put_keys(node: NodeSubprocess, *keys: str) -> None:
     """Store the keys, one after the other."""
 
     async def run() -> None:
@@ -50,7 +50,7 @@ def put_keys(node: Spawned, *keys: str) -> None:
     asyncio.run(run())
 
 
-def get_values(node: Spawned, *keys: str) -> list[bytes | None]:
+def get_values(node: NodeSubprocess, *keys: str) -> list[bytes | None]:
     async def run() -> list[bytes | None]:
         client = Client(node.config.address)
         values = [await client.get(key) for key in keys]
@@ -60,24 +60,27 @@ def get_values(node: Spawned, *keys: str) -> list[bytes | None]:
     return asyncio.run(run())
 
 
-def event_names(node: Spawned) -> list[str]:
+def event_names(node: NodeSubprocess) -> list[str]:
     lines = (Path(node.config.folder) / "events.jsonl").read_text().splitlines()
     return [json.loads(line)["event"] for line in lines]
 
 
-async def end_with_open_stream(node: Spawned) -> tuple[int, float]:
+async def end_with_open_stream(node: NodeSubprocess) -> tuple[int, float]:
     client = Client(node.config.address)
     stream = client.storage.Pipeline()
     await stream.wait_for_connection()
-    ended = node.end(signal.SIGTERM)
+    ended = node.stop_with_signal(signal.SIGTERM)
     await client.channel.close()
     return ended
 
 
 def test_sigterm_stops_a_node_cleanly_with_or_without_open_streams(tmp_path: Path) -> None:
-    with spawned(tmp_path, 2) as nodes:
+    with spawn_nodes(tmp_path, 2) as nodes:
         put_keys(nodes[0], "k")
-        ends = [asyncio.run(end_with_open_stream(nodes[0])), nodes[1].end(signal.SIGTERM)]
+        ends = [
+            asyncio.run(end_with_open_stream(nodes[0])),
+            nodes[1].stop_with_signal(signal.SIGTERM),
+        ]
         for node, (code, _) in zip(nodes, ends, strict=True):
             assert code == 0, node.log_text()
             assert "Traceback" not in node.log_text()
@@ -86,18 +89,18 @@ def test_sigterm_stops_a_node_cleanly_with_or_without_open_streams(tmp_path: Pat
 
 @pytest.mark.timing
 def test_open_stream_does_not_delay_shutdown(tmp_path: Path) -> None:
-    with spawned(tmp_path, 1) as (node,):
+    with spawn_nodes(tmp_path, 1) as (node,):
         _, seconds = asyncio.run(end_with_open_stream(node))
         assert seconds < 0.5
 
 
 def test_operations_in_flight_are_answered_before_shutdown(tmp_path: Path) -> None:
-    with spawned(tmp_path, 1) as (node,):
+    with spawn_nodes(tmp_path, 1) as (node,):
 
         async def run() -> list[str]:
             client = Client(node.config.address)
             stream = client.storage.Pipeline()
-            request = operations([client.put_request("stuck-1"), client.put_request("k")])
+            request = pipeline_request([client.put_request("stuck-1"), client.put_request("k")])
             request.operations[0].timeout_ms = 150
             await stream.write(request)
             first = await stream.read()
@@ -121,8 +124,8 @@ def test_kill_9_loses_nothing_that_was_acknowledged(tmp_path: Path) -> None:
                 key.encode() for key in keys[: 5 * lifetime]
             ]
             put_keys(node, *keys[5 * lifetime : 5 * lifetime + 5])
-            assert node.end(signal.SIGKILL)[0] == -signal.SIGKILL
-            release(node)
+            assert node.stop_with_signal(signal.SIGKILL)[0] == -signal.SIGKILL
+            kill_and_close(node)
         lines = (tmp_path / "n1" / "events.jsonl").read_text().splitlines()
         starts = [json.loads(line) for line in lines if "node_started" in line]
         assert [event["recovered_records"] for event in starts] == [0, 5, 10]
@@ -138,8 +141,8 @@ def test_torn_tail_is_truncated_and_reported(tmp_path: Path) -> None:
             node = spawn(config)
             node.wait_ready()
             put_keys(node, "k")
-            node.end(signal.SIGKILL)
-            release(node)
+            node.stop_with_signal(signal.SIGKILL)
+            kill_and_close(node)
             with (tmp_path / "n1" / "store.log").open("ab") as stream:
                 stream.write(b"garbage")
         lines = (tmp_path / "n1" / "events.jsonl").read_text().splitlines()
@@ -155,8 +158,8 @@ def test_a_corrupt_store_stops_the_node_with_data_loss_in_its_log(tmp_path: Path
         node = spawn(config)
         node.wait_ready()
         put_keys(node, "a", "b", "c")
-        node.end(signal.SIGKILL)
-        release(node)
+        node.stop_with_signal(signal.SIGKILL)
+        kill_and_close(node)
         store = tmp_path / "n1" / "store.log"
         data = bytearray(store.read_bytes())
         data[40] ^= 1
@@ -165,7 +168,7 @@ def test_a_corrupt_store_stops_the_node_with_data_loss_in_its_log(tmp_path: Path
         assert restarted.popen.wait(10) == EXIT_DATA_LOSS
         assert "DATA_LOSS" in restarted.log_text()
         assert "store.log" in restarted.log_text()
-        release(restarted)
+        kill_and_close(restarted)
 
 
 @pytest.mark.parametrize(
@@ -175,7 +178,7 @@ def test_a_corrupt_store_stops_the_node_with_data_loss_in_its_log(tmp_path: Path
 def test_a_bug_in_the_core_stops_the_node_with_a_traceback(
     tmp_path: Path, key: str, expected_log: str
 ) -> None:
-    with spawned(tmp_path, 1) as (node,):
+    with spawn_nodes(tmp_path, 1) as (node,):
         try:
             put_keys(node, key)
         except grpc.aio.AioRpcError:
@@ -233,7 +236,7 @@ def _is_alive(pid: int) -> bool:
 
 def test_closing_stdin_stops_a_node_cleanly(tmp_path: Path) -> None:
     """The pipe detects the launcher's death on systems without PR_SET_PDEATHSIG."""
-    with spawned(tmp_path, 1) as (node,):
+    with spawn_nodes(tmp_path, 1) as (node,):
         assert node.popen.stdin is not None
         node.popen.stdin.close()
         assert node.popen.wait(5) == 0
@@ -248,22 +251,22 @@ def test_connections_are_refused_while_the_launcher_alone_holds_the_port(tmp_pat
 @pytest.mark.parametrize("same", ["address", "addresses"])
 def test_an_address_that_another_process_serves_is_refused(tmp_path: Path, same: str) -> None:
     """SO_REUSEPORT alone would let two nodes share it, each getting half of the calls."""
-    with spawned(tmp_path, 1) as (node,), reserve_ports(1) as ports:
+    with spawn_nodes(tmp_path, 1) as (node,), reserve_ports(1) as ports:
         (tmp_path / "other").mkdir()
         (other,) = make_configs(tmp_path / "other", ports).values()
         second = spawn(replace(other, **{same: getattr(node.config, same)}))
         assert second.popen.wait(10) == EXIT_CONFIG
         assert "another process is listening" in second.log_text()
-        release(second)
+        kill_and_close(second)
 
 
 def test_a_folder_that_another_node_uses_is_refused(tmp_path: Path) -> None:
-    with spawned(tmp_path, 1), reserve_ports(1) as ports:
+    with spawn_nodes(tmp_path, 1), reserve_ports(1) as ports:
         (config,) = make_configs(tmp_path, ports).values()
         second = spawn(config)
         assert second.popen.wait(10) == EXIT_CONFIG
         assert "in use by another process" in second.log_text()
-        release(second)
+        kill_and_close(second)
 
 
 IMPORTS = """
@@ -322,7 +325,7 @@ def test_configuration_round_trips_and_an_invalid_one_reports_every_problem(tmp_
     for text in ("[]", "{", json.dumps({"seed": True, "extra": 1})):
         with pytest.raises(ConfigError):
             NodeConfig.from_json(text)
-    assert parse_ready_line(ready_line("n1", "h:1")) == ("n1", "h:1")
+    assert parse_ready_line(format_ready_line("n1", "h:1")) == ("n1", "h:1")
     assert parse_ready_line("Traceback (most recent call last):") is None
 
 
@@ -341,4 +344,4 @@ def test_invalid_backend_settings_are_logged(
         node = spawn(config)
         assert node.popen.wait(10) == EXIT_CONFIG
         assert expected_log in node.log_text()
-        release(node)
+        kill_and_close(node)

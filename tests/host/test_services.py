@@ -22,15 +22,15 @@ from replication.host.process import HostProcess
 from replication.protocol import Send
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from tests.support.harness.host_cluster import (
-    KNOWS_SECRET,
+    AUTH_METADATA,
     Client,
     Nodes,
     eventually,
     make_configs,
     nodes_in_process,
-    on_one_node,
-    operations,
+    pipeline_request,
     reserve_ports,
+    run_on_one_node,
 )
 
 
@@ -54,7 +54,7 @@ def test_get_returns_the_value_that_was_put(tmp_path: Path) -> None:
         await client.put("large", bytes(1024 * 1024))
         assert len(await client.get("large") or b"") == 1024 * 1024
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_bad_requests_are_invalid_arguments_and_say_why(tmp_path: Path) -> None:
@@ -79,7 +79,7 @@ def test_bad_requests_are_invalid_arguments_and_say_why(tmp_path: Path) -> None:
             assert (info.reason, info.domain) == ("InvalidRequest", "replication")
             assert len(status.details) == 1, "no RetryInfo: a retry would fail too"
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_core_error_arrives_with_its_metadata_before_the_deadline(
@@ -91,7 +91,7 @@ def test_core_error_arrives_with_its_metadata_before_the_deadline(
         assert info.reason == "QuorumTimeout"
         assert dict(info.metadata) == {"got": "1", "needed": "2"}
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_operations_beyond_the_limit_are_rejected_as_overloaded(
@@ -118,7 +118,7 @@ def test_operations_beyond_the_limit_are_rejected_as_overloaded(
                 await call
         await client.put("k")
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_calls_that_wait_share_turns_and_syncs(
@@ -161,33 +161,33 @@ def test_control_service_requires_the_secret_and_storage_does_not(tmp_path: Path
         assert (await client.status()).status.backend == "echo"
         await client.put("k")
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_a_command_reaches_the_core_and_an_empty_one_does_not(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         transfer = control_pb2.TransferLeadership(to="n1")
         command = control_pb2.CommandRequest(transfer_leadership=transfer)
-        response = await client.control.Command(command, metadata=KNOWS_SECRET)
+        response = await client.control.Command(command, metadata=AUTH_METADATA)
         assert (response.served.node, response.words) == ("n1", "heard of transfer_leadership")
         with pytest.raises(grpc.aio.AioRpcError, match="no command") as caught:
-            await client.control.Command(control_pb2.CommandRequest(), metadata=KNOWS_SECRET)
+            await client.control.Command(control_pb2.CommandRequest(), metadata=AUTH_METADATA)
         assert caught.value.code() is grpc.StatusCode.INVALID_ARGUMENT
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_unknown_node_cannot_join(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         for name in ("n9", ""):
             add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node=name))
-            code, info = await call_error(client.control.Command(add, metadata=KNOWS_SECRET))
+            code, info = await call_error(client.control.Command(add, metadata=AUTH_METADATA))
             assert (code, info.reason) == (grpc.StatusCode.INVALID_ARGUMENT, "InvalidRequest")
         # A node whose log already lists such a member drops messages to it.
         nodes.processes["n1"].node.perform([Send("n9", storage_pb2.PutRequest())])
         await client.put("k")
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_health_and_reflection_answer(tmp_path: Path) -> None:
@@ -210,7 +210,7 @@ def test_health_and_reflection_answer(tmp_path: Path) -> None:
         await stream.done_writing()
         assert await stream.read() is grpc.aio.EOF
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_storage_health_follows_the_core_status(tmp_path: Path) -> None:
@@ -229,7 +229,7 @@ def test_storage_health_follows_the_core_status(tmp_path: Path) -> None:
         whole = await health.Check(health_pb2.HealthCheckRequest())
         assert whole.status == health_pb2.HealthCheckResponse.SERVING
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_a_client_that_goes_away_does_not_disturb_the_node(
@@ -238,7 +238,7 @@ def test_a_client_that_goes_away_does_not_disturb_the_node(
     async def scenario(nodes: Nodes, client: Client) -> None:
         node = nodes.processes["n1"].node
         stream = client.storage.Pipeline()
-        request = operations([client.put_request("stuck-1")])
+        request = pipeline_request([client.put_request("stuck-1")])
         request.operations[0].timeout_ms = 200
         await stream.write(request)
         unary = asyncio.ensure_future(client.put("stuck-2", deadline_s=0.2))
@@ -248,7 +248,7 @@ def test_a_client_that_goes_away_does_not_disturb_the_node(
         await eventually(lambda: node.in_flight == 0, "the core answered both all the same")
         await client.put("k")
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
     assert [record for record in caplog.records if record.levelno >= logging.WARNING] == []
 
 
@@ -257,13 +257,13 @@ def test_event_file_records_each_fault_change_once(tmp_path: Path) -> None:
         fault = event_pb2.LinkFault(peer="client-7", loss=1)
         request = control_pb2.SetLinkFaultsRequest(faults=[fault])
         for _ in range(2):
-            await client.control.SetLinkFaults(request, metadata=KNOWS_SECRET)
+            await client.control.SetLinkFaults(request, metadata=AUTH_METADATA)
         await client.control.SetLinkFaults(
-            control_pb2.SetLinkFaultsRequest(), metadata=KNOWS_SECRET
+            control_pb2.SetLinkFaultsRequest(), metadata=AUTH_METADATA
         )
 
     before_ns = time.monotonic_ns()
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
     lines = (tmp_path / "n1" / "events.jsonl").read_text().splitlines()
     events = [json.loads(line) for line in lines]
     assert [event["event"] for event in events] == [
@@ -281,11 +281,11 @@ def test_a_fault_out_of_range_is_refused(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         fault = event_pb2.LinkFault(peer="n2", loss=1.5)
         request = control_pb2.SetLinkFaultsRequest(faults=[fault])
-        call = client.control.SetLinkFaults(request, metadata=KNOWS_SECRET)
+        call = client.control.SetLinkFaults(request, metadata=AUTH_METADATA)
         code, info = await call_error(call)
         assert (code, info.reason) == (grpc.StatusCode.INVALID_ARGUMENT, "InvalidRequest")
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_contents_come_in_chunks_and_completely(
@@ -295,18 +295,18 @@ def test_contents_come_in_chunks_and_completely(
 
     async def scenario(nodes: Nodes, client: Client) -> None:
         stream = client.storage.Pipeline()
-        await stream.write(operations([client.put_request(f"k{n:03}") for n in range(35)]))
+        await stream.write(pipeline_request([client.put_request(f"k{n:03}") for n in range(35)]))
         await stream.done_writing()
         while await stream.read() is not grpc.aio.EOF:
             pass
         listing = client.control.ListContents(
-            control_pb2.ListContentsRequest(), metadata=KNOWS_SECRET
+            control_pb2.ListContentsRequest(), metadata=AUTH_METADATA
         )
         chunks = [[entry.key for entry in response.keys] async for response in listing]
         assert [len(chunk) for chunk in chunks] == [10, 10, 10, 5]
         assert [key for chunk in chunks for key in chunk] == [f"k{n:03}" for n in range(35)]
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_a_disk_that_fails_to_sync_stops_the_node_and_nothing_is_acknowledged(
@@ -372,4 +372,4 @@ def test_messages_beyond_the_limit_are_dropped_without_blocking_operations(
         await client.put("k")
         assert node.core.status().counters["heard_n2"] == 5
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)

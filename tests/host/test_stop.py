@@ -9,11 +9,11 @@ import pytest
 
 from replication.host import process, server
 from tests.support.harness.host_cluster import (
-    PATIENCE_SECONDS,
+    TIMEOUT_SECONDS,
     Client,
     Nodes,
     eventually,
-    on_one_node,
+    run_on_one_node,
 )
 
 
@@ -33,7 +33,7 @@ def test_node_stops_even_if_an_operation_outlasts_the_grace_period(
 
     async def scenario(nodes: Nodes, client: Client) -> None:
         host = nodes.processes.pop("n1")
-        stuck = asyncio.create_task(client.put("stuck-1", deadline_s=PATIENCE_SECONDS))
+        stuck = asyncio.create_task(client.put("stuck-1", deadline_s=TIMEOUT_SECONDS))
         await eventually(lambda: host.node.in_flight, "the put is accepted")
         await host.stop("test")
         with pytest.raises(grpc.aio.AioRpcError) as aborted:
@@ -41,7 +41,7 @@ def test_node_stops_even_if_an_operation_outlasts_the_grace_period(
         assert aborted.value.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED)
         assert not host.node.failed.done()
 
-    on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario)
     assert graces == [None]
 
 
@@ -59,9 +59,9 @@ def test_stopping_node_rejects_new_operations_with_a_definite_error(
                 await client.put("k")
             refusals.append((refused.value.code(), refused.value.details()))
 
-        monkeypatch.setattr(host.node, "drained", put_meanwhile)
+        monkeypatch.setattr(host.node, "wait_until_drained", put_meanwhile)
         await host.stop("test")
         assert refusals == [(grpc.StatusCode.RESOURCE_EXHAUSTED, "the node is stopping")]
 
-    monkeypatch.setattr(process, "STOP_GRACE_SECONDS", PATIENCE_SECONDS)
-    on_one_node(tmp_path, scenario)
+    monkeypatch.setattr(process, "STOP_GRACE_SECONDS", TIMEOUT_SECONDS)
+    run_on_one_node(tmp_path, scenario)

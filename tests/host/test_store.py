@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from replication.errors import ConfigError, CorruptStore
 from replication.host.effects import DiskThread
-from replication.host.store import HEADER_BYTES, Space, Store
+from replication.host.store import HEADER_BYTES, SortedMap, Store
 from replication.protocol import Erase, Put, Write
 
 Contents = dict[str, list[tuple[bytes, bytes]]]
@@ -181,7 +181,7 @@ def test_the_store_is_a_sorted_map_with_ranges(
 
 
 def test_erasing_a_range_sees_keys_put_out_of_order() -> None:
-    space = Space()
+    space = SortedMap()
     for key in (b"c", b"a", b"d", b"b"):
         space.put(key, key)
     space.erase(b"b", b"d")
@@ -404,11 +404,11 @@ def test_the_disk_thread_syncs_between_the_steps_of_a_compaction(path: Path) -> 
         failures: list[BaseException] = []
         disk = DiskThread(store, asyncio.get_running_loop(), synced.put_nowait, failures.append)
         store.begin_compaction()
-        disk.compact()
+        disk.request_compaction()
         appended = []
         while disk.compactions == 0 or len(appended) < 5:
             appended.append(store.append([Put("log", b"%d" % len(appended), b"x")]))
-            disk.request()
+            disk.request_sync()
             assert await synced.get() == appended[-1]
         disk.stop()
         store.abandon()

@@ -15,13 +15,13 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from replication.analysis.metrics.lookup import measure, written
+from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.cli import main
 from replication.lab import checker
-from replication.lab.answers import observe, wrong
-from replication.lab.catalogue import Lab, Question, Task, Twist, all_labs, guide
-from replication.lab.checker import Result, check
-from replication.lab.diagnosis import ELECTED, Miss
+from replication.lab.answers import analyse_side, check_answer
+from replication.lab.catalogue import Lab, Question, Task, Twist, all_labs, render_guide
+from replication.lab.checker import PartResult, check_lab
+from replication.lab.diagnosis import ELECTION_HINT, PartFailure
 from replication.lab.scripted import TRACE_PREFIX
 from replication.lab.submission import OUT_OF_TIME
 from replication.plan.load import load_scenario
@@ -35,7 +35,7 @@ EXPERIMENTS = [lab for lab in LABS if lab.is_experiment]
 
 
 @dataclass(frozen=True)
-class Mistake:
+class KnownBug:
     lab: Lab
     name: str
     part: int
@@ -47,13 +47,13 @@ class Mistake:
         return f"{self.lab.name}-{self.name}"
 
 
-def solution(lab: Lab, name: str = "") -> str:
+def read_solution(lab: Lab, name: str = "") -> str:
     return (SOLUTIONS / lab.name / f"solution{Path(name or lab.file).suffix}").read_text()
 
 
-def mistakes() -> list[Mistake]:
+def known_bugs() -> list[KnownBug]:
     return [
-        Mistake(
+        KnownBug(
             lab,
             name,
             record["part"],
@@ -66,7 +66,7 @@ def mistakes() -> list[Mistake]:
     ]
 
 
-def edited(text: str, edits: Sequence[Sequence[str]]) -> str:
+def apply_edits(text: str, edits: Sequence[Sequence[str]]) -> str:
     for old, new in edits:
         assert old in text, old
         text = text.replace(old, new)
@@ -75,58 +75,58 @@ def edited(text: str, edits: Sequence[Sequence[str]]) -> str:
 
 def check_submission(
     lab: Lab, text: str, folder: Path, course: str = "", run_of: str = "ada", **options: Any
-) -> list[Result]:
+) -> list[PartResult]:
     """Check ada's submission, filling in "measured" answers from the run of student ``run_of``."""
     task = Task(lab.name, "ada", course)
-    seed = Task(lab.name, run_of, course).own_seed
+    seed = Task(lab.name, run_of, course).experiment_seed
     for name in lab.files:
-        written = text if name == lab.file else solution(lab, name)
+        written = text if name == lab.file else read_solution(lab, name)
         for question in (asked for part in task.parts(lab) for asked in part.question):
             if (open_answer := f'{question.name} = "measured"') in written:
                 answer = toml_value(measured_answer(question, lab, seed))
                 written = written.replace(open_answer, f"{question.name} = {answer}")
         (folder / name).write_text(written)
-    return check(lab, task, folder, **options)
+    return check_lab(lab, task, folder, **options)
 
 
 def measured_answer(question: Question, lab: Lab, seed: int) -> str | list[str]:
     """Return the answer to a question, as the run with this seed reports it."""
     own = lab.folder / question.scenario
     scenario = str(own) if own.with_name(own.name.partition(":")[0]).is_file() else own.name
-    side, history = observe(scenario, question.side, seed)
+    side, history = analyse_side(scenario, question.side, seed)
     if question.write:
         by_index = {op.index: op.write_id for op in history.operations}
         proof = side.findings[question.check].witnesses[0].operations
         return [*filter(None, map(by_index.get, proof))][:2]
     name = question.measure or f"{question.check}-violations"
-    return written(name, measure(side, name))
+    return format_metric(name, metric_value(side, name))
 
 
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
 def test_starter_scores_zero_without_crashing(lab: Lab, tmp_path: Path) -> None:
     for name, starter in lab.files.items():
         (tmp_path / name).write_text(starter.read_text())
-    results = check(lab, Task(lab.name, "ada"), tmp_path)
+    results = check_lab(lab, Task(lab.name, "ada"), tmp_path)
     assert sum(result.score for result in results) == 0
-    assert results[0].miss is not None
-    assert "Error" not in results[0].miss.message, results[0].miss.message
+    assert results[0].failure is not None
+    assert "Error" not in results[0].failure.message, results[0].failure.message
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
 def test_solution_scores_full_points(lab: Lab, tmp_path: Path) -> None:
-    for result in check_submission(lab, solution(lab), tmp_path):
+    for result in check_submission(lab, read_solution(lab), tmp_path):
         assert result.score == result.part.points, (
             result.seed,
-            result.miss and result.miss.message,
+            result.failure and result.failure.message,
         )
 
 
 def test_cluster_without_a_leader_gets_the_election_hint(tmp_path: Path) -> None:
     lab = LABS[1]
     [result, *_] = check_submission(lab, lab.starter.read_text(), tmp_path, only=1)
-    assert result.miss is not None
-    assert result.miss.hint == ELECTED
+    assert result.failure is not None
+    assert result.failure.hint == ELECTION_HINT
 
 
 @pytest.mark.long
@@ -135,18 +135,20 @@ def test_solution_with_old_hook_names_scores_full_points(lab: Lab, tmp_path: Pat
     """``old_names.py`` is the solution of release 9aa0de6: it overrides ``ring`` and ``homes``."""
     text = (SOLUTIONS / lab.name / "old_names.py").read_text()
     for result in check_submission(lab, text, tmp_path):
-        assert result.score == result.part.points, result.miss and result.miss.message
+        assert result.score == result.part.points, result.failure and result.failure.message
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("mistake", mistakes(), ids=str)
-def test_known_bug_fails_its_part(mistake: Mistake, tmp_path: Path) -> None:
-    text = edited(solution(mistake.lab), mistake.edits)
-    result = check_submission(mistake.lab, text, tmp_path, only=mistake.part)[mistake.part - 1]
-    assert result.miss is not None
-    assert mistake.reason in result.miss.message
-    assert mistake.hint in result.miss.hint
-    assert "Error" not in result.miss.message, result.miss.message
+@pytest.mark.parametrize("known_bug", known_bugs(), ids=str)
+def test_known_bug_fails_its_part(known_bug: KnownBug, tmp_path: Path) -> None:
+    text = apply_edits(read_solution(known_bug.lab), known_bug.edits)
+    result = check_submission(known_bug.lab, text, tmp_path, only=known_bug.part)[
+        known_bug.part - 1
+    ]
+    assert result.failure is not None
+    assert known_bug.reason in result.failure.message
+    assert known_bug.hint in result.failure.hint
+    assert "Error" not in result.failure.message, result.failure.message
 
 
 SEED_DEPENDENT_BUGS = (
@@ -156,18 +158,23 @@ SEED_DEPENDENT_BUGS = (
 )
 
 
-@pytest.mark.parametrize("simulated", [None, Miss(OUT_OF_TIME)], ids=["passes", "endless"])
+@pytest.mark.parametrize("simulated", [None, PartFailure(OUT_OF_TIME)], ids=["passes", "endless"])
 @pytest.mark.parametrize(
-    "mistake", [bug for bug in mistakes() if str(bug) in SEED_DEPENDENT_BUGS], ids=str
+    "known_bug", [bug for bug in known_bugs() if str(bug) in SEED_DEPENDENT_BUGS], ids=str
 )
 def test_script_finds_bugs_that_some_seeds_miss(
-    mistake: Mistake, simulated: Miss | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    known_bug: KnownBug,
+    simulated: PartFailure | None,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(checker, "_simulate", lambda *_: simulated)
-    text = edited(solution(mistake.lab), mistake.edits)
-    result = check_submission(mistake.lab, text, tmp_path, only=mistake.part)[mistake.part - 1]
-    assert result.miss is not None
-    assert TRACE_PREFIX in result.miss.message
+    text = apply_edits(read_solution(known_bug.lab), known_bug.edits)
+    result = check_submission(known_bug.lab, text, tmp_path, only=known_bug.part)[
+        known_bug.part - 1
+    ]
+    assert result.failure is not None
+    assert TRACE_PREFIX in result.failure.message
 
 
 @pytest.mark.long
@@ -199,15 +206,17 @@ def test_answers_copied_from_the_output_are_accepted(
 def test_no_outage_has_several_spellings_and_is_wrong_for_raft(answer: str | int) -> None:
     lab = LABS[0]
     raft, dynamo = (part.question[0] for part in lab.part[:2])
-    seed = Task(lab.name, "ada").own_seed
-    assert wrong(dynamo, {dynamo.name: answer}, lab.folder, seed) is None
-    assert "shows another value" in (wrong(raft, {raft.name: answer}, lab.folder, seed) or "")
+    seed = Task(lab.name, "ada").experiment_seed
+    assert check_answer(dynamo, {dynamo.name: answer}, lab.folder, seed) is None
+    assert "shows another value" in (
+        check_answer(raft, {raft.name: answer}, lab.folder, seed) or ""
+    )
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("lab", EXPERIMENTS, ids=lambda lab: lab.name)
 def test_another_students_results_score_zero(lab: Lab, tmp_path: Path) -> None:
-    for result in check_submission(lab, solution(lab), tmp_path, run_of="bob"):
+    for result in check_submission(lab, read_solution(lab), tmp_path, run_of="bob"):
         assert result.score == 0, result.part.name
 
 
@@ -222,13 +231,15 @@ def test_twist_is_solvable_and_rejects_the_published_solution(
     course = next(
         code for code in map(str, count()) if Task(lab.name, "", code).twist(lab) is twist
     )
-    [*_, missed] = check_submission(lab, solution(lab), tmp_path, course, only=len(lab.part) + 1)
-    assert missed.miss is not None
+    [*_, missed] = check_submission(
+        lab, read_solution(lab), tmp_path, course, only=len(lab.part) + 1
+    )
+    assert missed.failure is not None
     edits = tomllib.loads((SOLUTIONS / lab.name / "twists.toml").read_text())[twist.name]["edits"]
     [*_, solved] = check_submission(
-        lab, edited(solution(lab), edits), tmp_path, course, only=len(lab.part) + 1
+        lab, apply_edits(read_solution(lab), edits), tmp_path, course, only=len(lab.part) + 1
     )
-    assert solved.miss is None, solved.miss.message
+    assert solved.failure is None, solved.failure.message
 
 
 CHOICES = [
@@ -244,12 +255,12 @@ CHOICES = [
 @pytest.mark.parametrize(("lab", "question"), CHOICES, ids=[asked.scenario for _, asked in CHOICES])
 def test_service_requirements_determine_the_correct_cluster(lab: Lab, question: Question) -> None:
     for side in Family:
-        problem = wrong(question, {question.name: str(side)}, lab.folder, 1)
+        problem = check_answer(question, {question.name: str(side)}, lab.folder, 1)
         assert (problem is None) is (side == question.side), problem
 
 
 def test_every_lesson_in_the_guide_has_captions() -> None:
-    lessons = re.findall(r"^\| \d+ \| [^|]+ \| ([a-z-]+) \|", guide(), re.MULTILINE)
+    lessons = re.findall(r"^\| \d+ \| [^|]+ \| ([a-z-]+) \|", render_guide(), re.MULTILINE)
     assert lessons
     for lesson in lessons:
         assert load_scenario(lesson).plan.moments, lesson

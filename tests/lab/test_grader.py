@@ -14,9 +14,9 @@ from click.testing import CliRunner
 from replication.cli import ExitCode, main
 from replication.lab import grader, sandbox
 from replication.lab.catalogue import Lab, Task, all_labs, find_lab, read_task
-from replication.lab.checker import RESULTS, check, read_source
+from replication.lab.checker import RESULTS, check_lab, read_source
 from replication.lab.grader import Grade, grade, submit, write_grades
-from replication.lab.unpacking import names, same_lock, task_of, unpack
+from replication.lab.unpacking import find_shared_locks, infer_task, submission_names, unpack
 from replication.plan.load import load_scenario
 from tests.support.paths import TESTS
 
@@ -83,11 +83,11 @@ def write_submission(folder: Path, student: str, text: str | None) -> None:
 @pytest.mark.long
 def test_bad_code_fails_with_a_one_line_reason(text: str, reason: str, tmp_path: Path) -> None:
     (tmp_path / QUORUMS.file).write_text(text)
-    [result, *_] = check(QUORUMS, Task(QUORUMS.name, "ada"), tmp_path, only=1)
+    [result, *_] = check_lab(QUORUMS, Task(QUORUMS.name, "ada"), tmp_path, only=1)
     assert result.score == 0
-    assert result.miss is not None
-    assert reason in result.miss.message
-    assert "\n" not in result.miss.message
+    assert result.failure is not None
+    assert reason in result.failure.message
+    assert "\n" not in result.failure.message
     assert [path.name for path in tmp_path.iterdir()] == [QUORUMS.file]
 
 
@@ -110,9 +110,9 @@ def test_blocked_code_is_aborted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(sandbox, "IDLE_S", 0.5)
     sleeps = f"{SOLUTION}\nimport typing\ntyping.sys.modules['signal'].pause()\n"
     (tmp_path / QUORUMS.file).write_text(sleeps)
-    [result, *_] = check(QUORUMS, Task(QUORUMS.name, "ada"), tmp_path, only=1)
-    assert result.miss is not None
-    assert result.miss.message == "your code is blocked: it neither responds nor uses the CPU"
+    [result, *_] = check_lab(QUORUMS, Task(QUORUMS.name, "ada"), tmp_path, only=1)
+    assert result.failure is not None
+    assert result.failure.message == "your code is blocked: it neither responds nor uses the CPU"
 
 
 def test_bad_submission_does_not_affect_the_others(
@@ -177,7 +177,7 @@ COMPLETE_FILES = {"lab.lock": ADA, "quorum.py": SOLUTION}
 def test_common_submission_formats_are_read(name: str, data: bytes, tmp_path: Path) -> None:
     (tmp_path / name).write_bytes(data)
     assert unpack(tmp_path / name, tmp_path / "ada") == ""
-    task, guessed = task_of(tmp_path / "ada")
+    task, guessed = infer_task(tmp_path / "ada")
     assert isinstance(task, Task)
     assert (task.lab, task.student) == (QUORUMS.name, "ada")
     assert bool(guessed) == (not (tmp_path / "ada/lab.lock").is_file())
@@ -189,7 +189,7 @@ def test_answers_file_alone_identifies_its_student(tmp_path: Path) -> None:
     begin = ["lab", "start", "1", str(tmp_path / "lab"), "--student", "ada", "--course", "x"]
     assert CliRunner().invoke(main, begin).exit_code == 0
     unpack(tmp_path / "lab/answers.toml", tmp_path / "Ada Lovelace")
-    task, note = task_of(tmp_path / "Ada Lovelace")
+    task, note = infer_task(tmp_path / "Ada Lovelace")
     assert task == Task("01-one-crash", "ada", "x")
     assert note == "no lab.lock: assumed to be 01-one-crash of ada"
 
@@ -197,14 +197,14 @@ def test_answers_file_alone_identifies_its_student(tmp_path: Path) -> None:
 def test_students_without_an_id_get_distinct_seeds(tmp_path: Path) -> None:
     for name in ("a", "b"):
         assert CliRunner().invoke(main, ["lab", "start", "1", str(tmp_path / name)]).exit_code == 0
-    assert read_task(tmp_path / "a").own_seed != read_task(tmp_path / "b").own_seed
+    assert read_task(tmp_path / "a").experiment_seed != read_task(tmp_path / "b").experiment_seed
 
 
 def test_every_entry_in_the_folder_gets_a_row(tmp_path: Path) -> None:
     for name in ("Ada.zip", "ada.py", "report.pdf", ".DS_Store"):
         (tmp_path / name).write_bytes(b"?")
     (tmp_path / "ada.lovelace").mkdir()
-    assert [*names(tmp_path).values()] == ["Ada", "ada.lovelace", "ada-py", "report"]
+    assert [*submission_names(tmp_path).values()] == ["Ada", "ada.lovelace", "ada-py", "report"]
     reason = unpack(tmp_path / "report.pdf", tmp_path / "out")
     assert reason == "report.pdf: expected the zip of `replication lab submit`"
     reason = unpack(tmp_path / "ada.lovelace", tmp_path / "out")
@@ -215,7 +215,7 @@ def test_resubmission_is_not_a_borrowed_lock(tmp_path: Path) -> None:
     folders = [tmp_path / name for name in ("Ada", "ada (late)", "bob")]
     for folder in folders:
         write_submission(folder, "ada", SOLUTION)
-    borrowed, repeat = same_lock(folders)
+    borrowed, repeat = find_shared_locks(folders)
     assert [*borrowed] == ["bob"]
     assert repeat["Ada"] == "submitted more than once: see also ada (late)"
 
@@ -274,8 +274,8 @@ def test_client_that_waited_until_the_end_is_not_tampering(seed: int, tmp_path: 
     election = find_lab("election")
     solution = TESTS / "lab/solutions" / election.name / "solution.py"
     (tmp_path / election.file).write_text(solution.read_text())
-    result = check(election, Task(election.name), tmp_path, only=4, seed=seed)[3]
-    assert result.miss is None, result.miss
+    result = check_lab(election, Task(election.name), tmp_path, only=4, seed=seed)[3]
+    assert result.failure is None, result.failure
 
 
 def test_script_reports_a_missing_message(tmp_path: Path) -> None:
@@ -284,15 +284,15 @@ def test_script_reports_a_missing_message(tmp_path: Path) -> None:
         "self.send_or_deliver(home, Ask(request.id, request.key))", "pass"
     )
     (tmp_path / repair.file).write_text(silent)
-    result = check(repair, Task(repair.name), tmp_path, only=3)[2]
-    assert result.miss is not None
-    assert result.miss.message.endswith("n1 did not send the message that this check needs")
+    result = check_lab(repair, Task(repair.name), tmp_path, only=3)[2]
+    assert result.failure is not None
+    assert result.failure.message.endswith("n1 did not send the message that this check needs")
 
 
 def test_answers_without_a_lock_are_matched_to_their_lab(tmp_path: Path) -> None:
     answers = TESTS / "earlier/daea6dd/lab/answers.toml"
     unpack(answers, tmp_path / "mia")
-    task, note = task_of(tmp_path / "mia")
+    task, note = infer_task(tmp_path / "mia")
     assert task == Task("06-table", "mia", format=1)
     assert "earlier version" in note
 

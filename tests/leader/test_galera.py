@@ -20,7 +20,7 @@ def test_a_galera_node_without_files_joins_the_others(
     hosts = {node: Host(node, node, node, tmp_path / node) for node in ("n1", "n2")}
     engine = Galera(GaleraSettings(), hosts)
     assert "--wsrep-new-cluster" in engine.commands(hosts["n1"])[0]
-    engine._founder = ""  # as after the first bootstrap
+    engine._bootstrap_node = ""  # as after the first bootstrap
     engine._positions["n1"] = "position of deleted files"
     monkeypatch.setattr(engine, "status", AsyncMock())
     hosts["n1"].folder.mkdir()
@@ -41,7 +41,7 @@ def test_most_advanced_galera_node_bootstraps_after_a_full_outage(
         (host.folder / "data" / "ibdata1").touch()
         (host.folder / "data" / "grastate.dat").write_text("safe_to_bootstrap: 0\n")
     engine = Galera(GaleraSettings(), hosts)
-    engine._founder = ""
+    engine._bootstrap_node = ""
 
     async def recover(host: Host, *_: str) -> str:
         if positions[host.node] is None:
@@ -49,7 +49,7 @@ def test_most_advanced_galera_node_bootstraps_after_a_full_outage(
         return f"WSREP: Recovered position: 1-2:{positions[host.node]}\n"
 
     async def status(host: Host) -> None:
-        if host.node != engine._founder:
+        if host.node != engine._bootstrap_node:
             raise ConnectionRefusedError
 
     monkeypatch.setattr(Host, "run", recover)

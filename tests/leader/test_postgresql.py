@@ -9,74 +9,87 @@ from pathlib import Path
 import pytest
 
 from leader import postgresql, postgresql_server
-from leader.postgresql_monitor import Monitor, Seen, is_left_behind
+from leader.postgresql_monitor import FailoverMonitor, ReplicationState, cannot_follow_primary
 from replication import api
 from replication.engines.engine import CommandFailed, Host
 from replication.engines.install import packages
-from replication.engines.run_process import system_of
-from replication.engines.sandbox.partition_proxy import Proxy
+from replication.engines.run_process import create_system
+from replication.engines.sandbox.partition_proxy import PartitionProxy
 from replication.engines.sandbox.processes import DatabaseNode
-from replication.engines.system import Databases
+from replication.engines.system import DatabaseCluster
 from replication.engines.transaction import Transaction
 from replication.errors import NotLeader, Unreachable
 from replication.protocol import Family
 from tests.support.harness.host_cluster import eventually
 
 WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
-STREAMS = Seen(0, False, 1, follows="n1", streams=True, source="host=n1", receives=True, end=5)
-LOST = Seen(0, False, 1, source="host=n1", receives=True, end=5)
+STREAMS = ReplicationState(
+    0, False, 1, follows="n1", streams=True, source="host=n1", receives=True, end=5
+)
+LOST = ReplicationState(0, False, 1, source="host=n1", receives=True, end=5)
 
 
-def detached(end: int | None) -> Seen:
+def detached(end: int | None) -> ReplicationState:
     """Return the state of a standby that the monitor has detached from the primary."""
-    return Seen(0, False, 1, end=end)
+    return ReplicationState(0, False, 1, end=end)
 
 
-def monitor_with_standbys(members: int, copies: int, *, patience_s: float = 0) -> Monitor:
+def monitor_with_standbys(members: int, copies: int, *, patience_s: float = 0) -> FailoverMonitor:
     """Return a monitor that has seen all standbys stream from n1."""
-    monitor = Monitor("n1", members, copies, patience_s)
+    monitor = FailoverMonitor("n1", members, copies, patience_s)
     standbys = {f"n{number}": STREAMS for number in range(2, members + 1)}
-    assert not monitor.lost(0, {"n1": Seen(0, True, 1), **standbys})
+    assert not monitor.standbys_due_for_failover(
+        0, {"n1": ReplicationState(0, True, 1), **standbys}
+    )
     return monitor
 
 
 def test_failover_starts_after_a_majority_has_lost_the_primary_for_the_timeout() -> None:
     monitor = monitor_with_standbys(3, 1, patience_s=1)
-    assert not monitor.lost(2, {"n2": LOST, "n3": STREAMS}), "n3 still streams"
-    assert not monitor.lost(4, {"n2": LOST, "n3": LOST}), "the timeout has not expired"
-    assert monitor.lost(5, {"n2": LOST, "n3": LOST}) == {"n2", "n3"}
+    assert not monitor.standbys_due_for_failover(2, {"n2": LOST, "n3": STREAMS}), "n3 still streams"
+    assert not monitor.standbys_due_for_failover(4, {"n2": LOST, "n3": LOST}), (
+        "the timeout has not expired"
+    )
+    assert monitor.standbys_due_for_failover(5, {"n2": LOST, "n3": LOST}) == {"n2", "n3"}
 
 
 def test_primary_that_crashes_before_the_first_monitor_round_is_replaced() -> None:
-    monitor = Monitor("n1", 3, 1, 0)
-    monitor.look({"n1": Seen(0, True, 1), "n2": STREAMS, "n3": STREAMS})  # as the cluster starts
-    assert monitor.lost(1, {"n2": LOST, "n3": LOST}) == {"n2", "n3"}
+    monitor = FailoverMonitor("n1", 3, 1, 0)
+    monitor.record_streaming_standbys(
+        {"n1": ReplicationState(0, True, 1), "n2": STREAMS, "n3": STREAMS}
+    )  # as the cluster starts
+    assert monitor.standbys_due_for_failover(1, {"n2": LOST, "n3": LOST}) == {"n2", "n3"}
 
 
 def test_standby_on_the_old_primarys_side_is_not_promoted() -> None:
     """It may have the longest WAL, but the other standbys could not reach it."""
     rest = {"n3": LOST, "n4": LOST, "n5": LOST}
     monitor = monitor_with_standbys(5, 2)
-    assert monitor.lost(1, {"n2": STREAMS, **rest}) == set(rest)
+    assert monitor.standbys_due_for_failover(1, {"n2": STREAMS, **rest}) == set(rest)
     states = dict.fromkeys(rest, detached(5))
-    assert monitor.heir({"n2": replace(STREAMS, end=9), **states}) in rest
+    assert monitor.choose_standby_to_promote({"n2": replace(STREAMS, end=9), **states}) in rest
 
 
 def test_longest_wal_is_promoted_once_no_write_can_be_confirmed() -> None:
     monitor = monitor_with_standbys(3, 1)
-    assert monitor.heir({"n2": detached(7), "n3": LOST}) is None, (
+    assert monitor.choose_standby_to_promote({"n2": detached(7), "n3": LOST}) is None, (
         "n3 may still confirm a write to n1"
     )
     receiving = replace(detached(9), receives=True)
-    assert monitor.heir({"n2": detached(7), "n3": receiving}) is None, (
+    assert monitor.choose_standby_to_promote({"n2": detached(7), "n3": receiving}) is None, (
         "so may a standby whose WAL receiver still runs"
     )
-    assert monitor.heir({"n2": detached(7), "n3": detached(9)}) == "n3"
+    assert monitor.choose_standby_to_promote({"n2": detached(7), "n3": detached(9)}) == "n3"
 
 
 def test_monitor_waits_for_a_standby_that_is_replaying_its_wal() -> None:
     """Its WAL may be the longest, but its position is not known yet."""
-    assert monitor_with_standbys(3, 1).heir({"n2": detached(None), "n3": detached(5)}) is None
+    assert (
+        monitor_with_standbys(3, 1).choose_standby_to_promote(
+            {"n2": detached(None), "n3": detached(5)}
+        )
+        is None
+    )
 
 
 @pytest.mark.parametrize(
@@ -91,19 +104,21 @@ def test_detached_standbys_include_every_confirmed_write(
     fewer = dict(list(standbys.items())[: required - 1])
     enough = dict(list(standbys.items())[:required])
     assert members - 1 - required < copies, "the remaining standbys are too few to confirm a write"
-    assert monitor.heir(fewer) is None
-    assert monitor.heir(enough) is not None
+    assert monitor.choose_standby_to_promote(fewer) is None
+    assert monitor.choose_standby_to_promote(enough) is not None
 
 
 def test_only_standbys_of_the_current_primary_count() -> None:
     """A standby of another primary, or a rebuilt one, may lack confirmed writes."""
     monitor = monitor_with_standbys(3, 1)
-    monitor.forget("n2")
-    assert monitor.heir({"n2": detached(9), "n3": detached(5)}) is None
-    monitor.replace("n3")
+    monitor.forget_standby("n2")
+    assert monitor.choose_standby_to_promote({"n2": detached(9), "n3": detached(5)}) is None
+    monitor.set_primary("n3")
     behind = replace(STREAMS, follows="n3")
-    assert not monitor.lost(1, {"n3": Seen(0, True, 2), "n2": STREAMS, "n1": behind})
-    assert monitor.heir({"n1": detached(5), "n2": detached(5)}) is None
+    assert not monitor.standbys_due_for_failover(
+        1, {"n3": ReplicationState(0, True, 2), "n2": STREAMS, "n1": behind}
+    )
+    assert monitor.choose_standby_to_promote({"n1": detached(5), "n2": detached(5)}) is None
 
 
 @pytest.mark.parametrize(
@@ -117,9 +132,13 @@ def test_only_standbys_of_the_current_primary_count() -> None:
 )
 def test_standby_that_can_never_follow_is_detected_from_its_log(log_message: str) -> None:
     changed = 'LOG:  parameter "primary_conninfo" changed to "host=n2"\n'
-    assert is_left_behind(f"{changed}FATAL:  {log_message}\n")
-    assert not is_left_behind(f"FATAL:  {log_message}\n{changed}"), "that was another primary"
-    assert not is_left_behind(f'{changed}FATAL:  could not connect to "n2": Connection refused\n')
+    assert cannot_follow_primary(f"{changed}FATAL:  {log_message}\n")
+    assert not cannot_follow_primary(f"FATAL:  {log_message}\n{changed}"), (
+        "that was another primary"
+    )
+    assert not cannot_follow_primary(
+        f'{changed}FATAL:  could not connect to "n2": Connection refused\n'
+    )
 
 
 def test_node_keeps_its_data_until_the_base_backup_is_complete(
@@ -128,7 +147,7 @@ def test_node_keeps_its_data_until_the_base_backup_is_complete(
     """The new primary may crash during the backup."""
     hosts = {node: Host(node, node, node, tmp_path / node) for node in ("n1", "n2")}
     engine = postgresql.Postgresql(postgresql.PostgresqlSettings(), hosts)
-    engine._seen["n1"] = Seen(0, True, 1)
+    engine._states["n1"] = ReplicationState(0, True, 1)
     old = tmp_path / "n2" / "data"
     old.mkdir(parents=True)
 
@@ -148,17 +167,19 @@ def test_node_keeps_its_data_until_the_base_backup_is_complete(
 
 
 def missing_programs() -> str:
-    return ", ".join(packages.find("postgresql", postgresql.Postgresql.package).missing)
+    return ", ".join(
+        packages.find_installation("postgresql", postgresql.Postgresql.package).missing
+    )
 
 
 @asynccontextmanager
 async def cluster(
     folder: Path, *changes: str
-) -> AsyncIterator[tuple[Databases, postgresql.Postgresql]]:
+) -> AsyncIterator[tuple[DatabaseCluster, postgresql.Postgresql]]:
     """Yield a running cluster of three servers."""
     plan = api.load_scenario("real-crash", ["cluster.leader=postgresql", *changes]).plan
-    system = system_of(plan, Family.LEADER, folder)
-    assert isinstance(system, Databases)
+    system = create_system(plan, Family.LEADER, folder)
+    assert isinstance(system, DatabaseCluster)
     try:
         await system.start()
         engine = system._cluster.engine
@@ -244,10 +265,10 @@ def test_restarted_standby_reports_its_wal_position(tmp_path: Path) -> None:
             await system.kill("n3")
             await engine.write(n1, "key", "text", 0)  # so n2 has it
             await system.kill("n1")
-            before = (await engine._look(n2)).end
+            before = (await engine._poll_replication_state(n2)).end
             await system.kill("n2")
             await system.start_node("n2")
-            while (after := (await engine._look(n2)).end) is None:
+            while (after := (await engine._poll_replication_state(n2)).end) is None:
                 pass
             assert before is not None
             assert after >= before
@@ -270,18 +291,18 @@ def test_standby_that_is_ahead_or_too_far_behind_is_rebuilt(tmp_path: Path) -> N
             await system.kill("n3")
             await engine.write(n1, "key", "new", 0)
             await system.kill("n1")
-            engine._monitor.replace("n3")  # which lacks what n2 has
+            engine._monitor.set_primary("n3")  # which lacks what n2 has
             await asyncio.gather(system.start_node("n3"), system.start_node("n1"))
             await wait_until_replicated(engine, "old")
 
             await system.kill("n1")
-            await engine._ask(n3, "ALTER SYSTEM SET wal_keep_size = 0")
-            await engine._ask(n3, "ALTER SYSTEM SET min_wal_size = '2MB'")
-            await engine._ask(n3, "SELECT pg_reload_conf()")
+            await engine._query(n3, "ALTER SYSTEM SET wal_keep_size = 0")
+            await engine._query(n3, "ALTER SYSTEM SET min_wal_size = '2MB'")
+            await engine._query(n3, "SELECT pg_reload_conf()")
             for number in range(5):
                 await engine.write(n3, "key", f"newer {number}", 0)
-                await engine._ask(n3, "SELECT pg_switch_wal()")
-            await engine._ask(n3, "CHECKPOINT")
+                await engine._query(n3, "SELECT pg_switch_wal()")
+            await engine._query(n3, "CHECKPOINT")
             await system.start_node("n1")
             await wait_until_replicated(engine, "newer 4")
 
@@ -296,15 +317,15 @@ def test_standby_that_is_ahead_or_too_far_behind_is_rebuilt(tmp_path: Path) -> N
 def test_writes_waiting_for_a_standby_are_not_cancelled_and_do_not_block_reads(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    installation = packages.find("postgresql", postgresql.Postgresql.package)
-    monkeypatch.setattr(postgresql_server, "WRITES", 5)
-    address = Proxy(["n1"], tmp_path, ()).binds("n1")
+    installation = packages.find_installation("postgresql", postgresql.Postgresql.package)
+    monkeypatch.setattr(postgresql_server, "WRITE_POOL_SIZE", 5)
+    address = PartitionProxy(["n1"], tmp_path, ()).bind_address("n1")
     host = Host("n1", address, address, tmp_path, environment=installation.environment)
     engine = postgresql.Postgresql(postgresql.PostgresqlSettings(copies=0), {"n1": host})
 
     async def wait_for(names: str) -> None:
-        await engine._ask(host, f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
-        await engine._ask(host, "SELECT pg_reload_conf()")
+        await engine._query(host, f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
+        await engine._query(host, "SELECT pg_reload_conf()")
 
     async def write(text: str) -> str:
         try:
@@ -321,17 +342,17 @@ def test_writes_waiting_for_a_standby_are_not_cancelled_and_do_not_block_reads(
             pass  # its checkpointer has not read the new setting yet
         outcomes = await asyncio.gather(*(write("new") for _ in range(7)))
         assert sorted(outcomes) == ["TimeoutError"] * 4 + ["Unreachable"] * 3
-        assert (await engine._ask(host, WAITING))[0][0] > 0
+        assert (await engine._query(host, WAITING))[0][0] > 0
         stored = await engine.read(host, "key", 0)
         assert stored is not None
         assert stored.text == "old", "no standby has the new one"
         await wait_for("")
-        while (await engine._ask(host, WAITING))[0][0]:
+        while (await engine._query(host, WAITING))[0][0]:
             pass
         assert await write("newer") == "done"
 
     async def run() -> None:
-        node = DatabaseNode(host, engine.ends_by, lambda failure: None)
+        node = DatabaseNode(host, engine.shutdown_signal, lambda failure: None)
         await engine.prepare(host)
         await node.start(engine.commands(host))
         try:

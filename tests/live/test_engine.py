@@ -25,15 +25,15 @@ from replication.cli.live import live_command
 from replication.cluster.launcher import ClusterSpec
 from replication.errors import ConfigError
 from replication.live.engine import Engine
-from replication.live.library import Installed, Library, Packed, pack
-from replication.live.observations import VALUES
-from replication.live.real import RealShow, choose
+from replication.live.library import InstalledScenarios, Library, Packed, pack_scenario_plans
+from replication.live.observations import COLOURS
+from replication.live.real import RealClusterSession, choose_clusters
 from replication.live.server import Server
-from replication.live.simulation import LATE_NS, Show
+from replication.live.simulation import MESSAGE_DELAY_NS, SimulatedSession
 from replication.live.site import LOCK, PYODIDE, export
 from replication.plan.model import BackendChoice
 from replication.protocol import Family
-from replication.service.detached import start_protocol, stop_cluster
+from replication.service.detached import start_protocol_cluster, stop_cluster
 from replication.service.state import ClusterState
 from replication.simulation.node import VirtualNode
 from tests.support.paths import ROOT
@@ -42,7 +42,7 @@ MS = 1_000_000
 SIDES = ("leader", "leaderless")
 
 
-INSTALLED = Installed()
+INSTALLED = InstalledScenarios()
 
 
 class Page:
@@ -162,8 +162,8 @@ def test_opening_a_lesson_frees_the_previous_clusters() -> None:
     page = Page(seed=1)
     page.run(300)
     page.do("cut", [["n1", "n2"], ["n3", "n4", "n5"]])
-    assert isinstance(page.engine._show, Show)
-    clusters = [ref(side) for side in page.engine._show.sides.values()]
+    assert isinstance(page.engine._session, SimulatedSession)
+    clusters = [ref(side) for side in page.engine._session.sides.values()]
     page.ask({"open": {"seed": 2}})
     gc.collect()
     assert [cluster() for cluster in clusters] == [None, None]
@@ -185,7 +185,7 @@ def test_run_can_branch_at_an_earlier_time(faulted_page: Page) -> None:
 
 @pytest.mark.long
 def test_exported_page_gives_the_same_facts_without_scenario_files(faulted_page: Page) -> None:
-    packed = Packed.read(bytes(pack(INSTALLED)))
+    packed = Packed.read(bytes(pack_scenario_plans(INSTALLED)))
     away = Page(packed, seed=1, log=faulted_page.log[:1], until=900 * MS)
     here = Page(seed=1, log=faulted_page.log[:1], until=900 * MS)
     assert digest(away.facts) == digest(here.facts)
@@ -302,7 +302,7 @@ def test_a_message_can_be_dropped_or_delayed() -> None:
     sent = before.find_facts("leader", "sent", carries=True)
     one = next(fact for fact in sent if fact["t"] > 300 * MS and fact["at"])
     at_ns = one["t"] - 20 * MS
-    for command, at in (("drop", None), ("delay", one["at"] + LATE_NS)):
+    for command, at in (("drop", None), ("delay", one["at"] + MESSAGE_DELAY_NS)):
         fork = Page(seed=1, until=1000 * MS, log=[[at_ns, [command, "leader", one["number"]]]])
         assert fork.find_facts("leader", "sent", number=one["number"]) == [{**one, "at": at}]
         early = [fact for fact in fork.facts["leader"] if fact["t"] < one["t"]]
@@ -316,13 +316,13 @@ def test_dropping_a_broadcast_message_affects_one_receiver(
 ) -> None:
     """A leader sends the same message object to several followers."""
     arrived: list[tuple[int, str, str]] = []
-    take_frame = VirtualNode.take_frame
+    take_frame = VirtualNode.receive_frame
 
     def record_frame(node: VirtualNode, frame: Any) -> None:
         arrived.append((node.timeline.now_ns, frame[0], node.name))
         take_frame(node, frame)
 
-    monkeypatch.setattr(VirtualNode, "take_frame", record_frame)
+    monkeypatch.setattr(VirtualNode, "receive_frame", record_frame)
     before = Page(seed=1, until=400 * MS)
     expected = [*arrived]
     *_, first, last = before.find_facts("leader", "sent", what="append_entries", carries=True)
@@ -446,7 +446,7 @@ def clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[ClusterS
         for name, family in (("raft", Family.LEADER), ("dynamo", Family.LEADERLESS)):
             choice = BackendChoice(name, backend_path(name), load_backend(name).settings_type())
             spec = ClusterSpec(("n1", "n2", "n3"), choice, family, root / name)
-            states.append(start_protocol(name, spec))
+            states.append(start_protocol_cluster(name, spec))
         yield states
     finally:
         for state in states:
@@ -457,7 +457,7 @@ class RealPage(Page):
     """A page for real clusters, which polls until the expected fact arrives."""
 
     def __init__(self, states: list[ClusterState]) -> None:
-        self.engine = Engine(INSTALLED, lambda: RealShow(states))
+        self.engine = Engine(INSTALLED, lambda: RealClusterSession(states))
         self.facts = {side: [] for side in SIDES}
         self.log = []
         self.opened = self.ask({"open": {}})
@@ -482,7 +482,7 @@ def test_real_clusters_accept_the_same_fault_commands(clusters: list[ClusterStat
         leader = page.wait_for("leader", "node", role="leader")["n"]
         for side in SIDES:
             assert page.wait_for(side, "ended", what="write", outcome="ok")
-            assert page.wait_for(side, "holds", key="cart")["values"][0] in VALUES
+            assert page.wait_for(side, "holds", key="cart")["values"][0] in COLOURS
         page.do("kill", leader)
         assert page.wait_for("leader", "event", kind="elected")["n"] != leader
         page.wait_for("leaderless", "fault", kind="kill", nodes=[leader])
@@ -502,7 +502,7 @@ def test_real_clusters_accept_the_same_fault_commands(clusters: list[ClusterStat
 
 def test_missing_cluster_is_reported_with_a_start_command() -> None:
     with pytest.raises(ConfigError) as refused:
-        choose([], {Family.LEADER: None, Family.LEADERLESS: None})
+        choose_clusters([], {Family.LEADER: None, Family.LEADERLESS: None})
     assert [problem.split("; ")[1] for problem in refused.value.problems] == [
         "start one: replication up raft",
         "start one: replication up dynamo",

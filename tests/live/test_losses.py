@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
-from replication.analysis.metrics.conflicts import ledger
+from replication.analysis.metrics.conflicts import build_conflict_report
 from replication.analysis.view import View
 from replication.history import Operation, OperationKind, Outcome, Phase, SeenVersion
 from replication.live.engine import Engine
-from replication.live.library import Installed
-from replication.live.losses import Losses
-from replication.live.simulation import staged
+from replication.live.library import InstalledScenarios
+from replication.live.losses import LossDetector
+from replication.live.simulation import adapt_for_viewing
 from replication.promises import Promises
 from replication.protocol import Family
 from replication.simulation.execute import simulate
@@ -25,7 +25,7 @@ def run_live(
     ms: int, commands: Sequence[tuple[int, list[Any]]] = (), **options: Any
 ) -> dict[str, Any]:
     """Return each side's facts after ``ms`` milliseconds, running ``commands`` at their times."""
-    engine = Engine(Installed())
+    engine = Engine(InstalledScenarios())
     answer = engine.answer({"open": options})
     facts = {side: answer["sides"][side] for side in SIDES}
     waiting = [*commands]
@@ -85,13 +85,13 @@ def test_last_write_wins_discards_the_conflicting_cart() -> None:
 @pytest.mark.long
 def test_loss_count_matches_the_checkers() -> None:
     """Every write follows a read, so the history is checked like a set workload."""
-    plan = Installed().plan("shopping-cart", ())
-    plan = replace(staged(plan), timing=plan.timing)
+    plan = InstalledScenarios().plan("shopping-cart", ())
+    plan = replace(adapt_for_viewing(plan), timing=plan.timing)
     history = simulate(plan, Family.LEADERLESS).history
     history.workload = "set"
     live = run_live(8000, scenario="shopping-cart")
     lost = events(live["leaderless"], "write_lost")
-    assert ledger(View(history)).lww_discarded_count == len(lost) > 0
+    assert build_conflict_report(View(history)).lww_discarded_count == len(lost) > 0
     assert all(event["discarded"] for event in lost)
 
 
@@ -117,7 +117,7 @@ class KeyHistory:
     """Builds a history of operations on one key; times are in milliseconds."""
 
     def __init__(self, **promises: Any) -> None:
-        self.losses = Losses(Promises("", **promises), updates=False)
+        self.losses = LossDetector(Promises("", **promises), updates=False)
         self.count = 0
 
     def write(self, name: str, begin: int, end: int, *based_on: str, delete: bool = False) -> None:
@@ -131,7 +131,7 @@ class KeyHistory:
 
     def _end(self, kind: OperationKind, begin: int, end: int, **fields: Any) -> Operation | None:
         self.count += 1
-        return self.losses.ended(
+        return self.losses.record_operation(
             Operation(
                 index=self.count,
                 client="c1",
@@ -149,8 +149,8 @@ class KeyHistory:
     def set_contents(self, at: int, **stored: str) -> list[str | None]:
         """Set the versions that each node stores; return the writes that are detected as lost."""
         for node, versions in stored.items():
-            self.losses.holds(node, {"k": tuple(versions.split())})
-        return [write.write_id for _, write in self.losses.judge(at * MS)]
+            self.losses.record_contents(node, {"k": tuple(versions.split())})
+        return [write.write_id for _, write in self.losses.detect_losses(at * MS)]
 
 
 def test_write_is_lost_once_a_request_succeeds_without_it() -> None:
@@ -176,11 +176,11 @@ def test_write_read_by_a_later_writer_is_not_lost() -> None:
 
 def test_only_the_latest_leader_decides_what_is_lost() -> None:
     history = KeyHistory(has_leader=True, one_order=True)
-    history.losses.leads("n1", 1)
+    history.losses.record_leader("n1", 1)
     history.write("a", 0, 10)
     history.write("b", 20, 30)
     assert history.set_contents(30, n1="b", n2="a") == []
-    history.losses.leads("n2", 2)
+    history.losses.record_leader("n2", 2)
     assert history.set_contents(40) == []
     history.read(50, 60, "b", node="n1")
     assert history.set_contents(60) == [], "the old leader still answers"

@@ -15,7 +15,7 @@ from urllib.parse import urljoin
 import pytest
 
 from replication.live.engine import Engine
-from replication.live.library import Installed
+from replication.live.library import InstalledScenarios
 from replication.live.server import Server
 from replication.live.site import export
 
@@ -234,7 +234,7 @@ def digest(sides: Any) -> str:
 
 @in_browser
 def test_the_same_clicks_give_the_same_facts_in_a_browser(browser: Any, site: str) -> None:
-    engine = Engine(Installed())
+    engine = Engine(InstalledScenarios())
     here = [engine.answer(question)["sides"] for question in LESSON]
     engine.close()
     page = browser.new_page()

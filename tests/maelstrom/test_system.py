@@ -21,11 +21,11 @@ from replication.analysis.findings import SideFindings
 from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.errors import ConfigError, OperationError
-from replication.lab.programs import BUSY
+from replication.lab.programs import OVERLOAD_HINT
 from replication.maelstrom import system
-from replication.maelstrom.leader_detection import Leading
+from replication.maelstrom.leader_detection import LeaderDetector
 from replication.maelstrom.process import Message
-from replication.maelstrom.requests import Asking
+from replication.maelstrom.requests import RequestClient
 from replication.maelstrom.workloads import Broadcast
 from replication.plan.scenario import Scenario, read_scenario
 from tests.support.paths import ROOT, TESTS
@@ -310,16 +310,16 @@ def wait_for(condition: Callable[[], bool]) -> None:
     raise AssertionError("the condition was not met in time")
 
 
-def client_with_fixed_reply(**body: object) -> Asking:
+def client_with_fixed_reply(**body: object) -> RequestClient:
     """Return a client of a fake program that sends the same reply to every request."""
 
     def write_line(_: str, line: bytes) -> None:
         number = json.loads(line)["body"]["msg_id"]
         for reply_to in ([number], number):  # the first reply matches no request
             reply = json.dumps({**body, "in_reply_to": reply_to}).encode()
-            client.answered(Message("n1", "c0", Raw(reply)))
+            client.on_reply(Message("n1", "c0", Raw(reply)))
 
-    client = Asking(write_line, {"n1": "n1"}, has_leader=False)
+    client = RequestClient(write_line, {"n1": "n1"}, has_leader=False)
     return client
 
 
@@ -327,7 +327,7 @@ def client_with_fixed_reply(**body: object) -> Asking:
 def test_missing_key_and_failed_precondition_are_definite_errors(code: int) -> None:
     client = client_with_fixed_reply(type="error", code=code, text="not now")
     with pytest.raises(OperationError, match="not now") as refused:
-        asyncio.run(client.ask("n1", "write", key=1, value=1))
+        asyncio.run(client.request("n1", "write", key=1, value=1))
     assert refused.value.definite
 
 
@@ -338,31 +338,31 @@ def test_read_reply_without_a_list_fails_the_probe() -> None:
 
 
 def test_leader_is_the_only_node_that_sends_to_all_others() -> None:
-    detector = Leading(["n1", "n2", "n3"])
-    detector.sent("n2", "n1", arrives=True)
+    detector = LeaderDetector(["n1", "n2", "n3"])
+    detector.record_message("n2", "n1", arrives=True)
     assert detector.leader is None, "a follower forwards a request"
     for peer in ("n2", "n3"):
-        detector.sent("n1", peer, arrives=True)
+        detector.record_message("n1", peer, arrives=True)
     assert detector.leader == "n1"
     for peer in ("n1", "n2"):
-        detector.sent("n3", peer, arrives=False)
+        detector.record_message("n3", peer, arrives=False)
     assert detector.leader == "n1", "the messages of n3 do not arrive"
-    detector.forget("n1")
+    detector.forget_node("n1")
     assert detector.leader is None
     for peer in ("n1", "n3"):
-        detector.sent("n2", peer, arrives=peer == "n3")
+        detector.record_message("n2", peer, arrives=peer == "n3")
     assert detector.leader == "n2"
 
 
 def test_leader_is_the_node_that_all_others_send_to() -> None:
-    detector = Leading(["n1", "n2", "n3"])
-    detector.sent("n2", "n1", arrives=True)
+    detector = LeaderDetector(["n1", "n2", "n3"])
+    detector.record_message("n2", "n1", arrives=True)
     assert detector.leader is None
-    detector.sent("n3", "n1", arrives=True)
+    detector.record_message("n3", "n1", arrives=True)
     assert detector.leader == "n1"
-    detector.forget("n1")
-    detector.sent("n2", "n1", arrives=False)
-    detector.sent("n3", "n1", arrives=False)
+    detector.forget_node("n1")
+    detector.record_message("n2", "n1", arrives=False)
+    detector.record_message("n3", "n1", arrives=False)
     assert detector.leader is None
 
 
@@ -377,7 +377,7 @@ def test_lab_checks_a_program_and_reports_unchecked_parts(
     monkeypatch.chdir(tmp_path)
     program = write(quorum_node())
     result = lab(program, "--part", "1")
-    assert "2 of 2 points" in result.output or BUSY in " ".join(result.output.split())
+    assert "2 of 2 points" in result.output or OVERLOAD_HINT in " ".join(result.output.split())
     program.write_text(quorum_node().replace("disk.seek(0)", "disk.seek(0, 2)"))
     result = lab(program, "--part", "3", "--seed", "1")
     assert result.exit_code == 1

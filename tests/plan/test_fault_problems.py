@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.scenarios import SOUND, problems
+from tests.support.scenarios import VALID_SCENARIO, validation_errors
 
 FAULT = '[[fault]]\nkind = "kill"\nat = "2s"\ntarget = "n1"\n'
 PARTITION = '[[fault]]\nkind = "partition"\nat = "2s"\n'
@@ -19,19 +19,19 @@ FAULTS = [
     (FAULT.replace("2s", "-1s"), '.at: "-1s" is negative, expected 0s or more'),
     (
         FAULT.replace("2s", "9s"),
-        ".at: 9s is not within the load, expected less than run.duration = 8s",
+        ".at: 9s is too late for a fault, expected less than run.duration = 8s",
     ),
     (FAULT + 'until = "1s"', ".until: 1s is not after at = 2s"),
     (FAULT + 'for = "0s"', '.for: "0s" is too short, expected more than 0s'),
     (
         FAULT + 'for = "7s"',
-        ".for: ends at 9s, after the end of the load (run.duration = 8s); "
-        "omit for and until to heal it when the load ends",
+        ".for: the fault ends at 9s, after the end of the load (run.duration = 8s); "
+        "omit `for` and `until` to heal it when the load ends",
     ),
-    (FAULT + 'for = "1s"\nuntil = "3s"', ".until: both for and until are set"),
+    (FAULT + 'for = "1s"\nuntil = "3s"', ".until: both `for` and `until` are set"),
     (
         FAULT.replace("2s", "0s") + 'for = "1s"',
-        ".for: ends at 1s, within the warm-up, which is not measured (run.warmup = 1s)",
+        ".for: the fault ends at 1s, within the warm-up, which is not measured (run.warmup = 1s)",
     ),
     (
         FAULT.replace("kill", "restart") + 'for = "1s"',
@@ -49,7 +49,7 @@ FAULTS = [
         '.target: "all" leaves no node on the other side of the partition',
     ),
     (FAULT.replace("n1", "n1,n9"), '.target: "n9" is not a node'),
-    (FAULT.replace('"n1"', '["n1", "n1"]'), ".target: a name is listed twice"),
+    (FAULT.replace('"n1"', '["n1", "n1"]'), ".target: the target lists the same name twice"),
     (
         FAULT.replace("n1", "c1"),
         '.target: "c1" is a client, which is a valid target only for kind = "delay"',
@@ -57,7 +57,7 @@ FAULTS = [
     (
         FAULT.replace("n1", "minority-with-leader")
         + "[cluster]\nnodes = 2\n[leaderless.dynamo]\nn=2",
-        '.target: "minority-with-leader" needs 3 nodes or more, cluster.nodes is 2',
+        '.target: "minority-with-leader" needs 3 nodes or more, but cluster.nodes is 2',
     ),
     (FAULT + 'side = "follower"', '.side: "follower" is unknown, expected "leader" or'),
     (
@@ -74,15 +74,15 @@ FAULTS = [
     ),
     (
         '[[fault]]\nkind = "join"\nat = "2s"',
-        '.kind: "join" needs a spare node, cluster.spares is 0',
+        '.kind: "join" needs a spare node, but cluster.spares is 0',
     ),
     (
         '[[fault]]\nkind = "join"\nat = "2s"\ntarget = "n1"\n' + SPARES,
-        ".target: expected a spare node, n6",
+        ".target: only a spare node can join, expected n6",
     ),
     (
         FAULT.replace("kill", "replace"),
-        '.kind: "replace" needs a spare node, cluster.spares is 0',
+        '.kind: "replace" needs a spare node, but cluster.spares is 0',
     ),
     (
         FAULT.replace("kill", "replace").replace("n1", "n1,n2") + SPARES,
@@ -139,7 +139,7 @@ FAULTS = [
     (FAULT.replace("kill", "clock"), '.offset: missing, expected offset = "2s" or drift_ppm = 500'),
     (
         FAULT.replace("kill", "clock") + 'drift_ppm = 5\nstrobe = "1s"',
-        ".strobe: requires an offset, which it switches on and off",
+        ".strobe: strobe switches a clock offset on and off, but no offset is set",
     ),
     (FAULT.replace("kill", "clock") + 'offset = "--2s"', '.offset: "-2s" is negative'),
     (FAULT.replace("kill", "clock") + "drift_ppm = 999999", ".drift_ppm: 999999 is too large"),
@@ -168,7 +168,10 @@ FAULTS = [
         '.sides: "n2" is on two sides',
     ),
     (PARTITION + 'sides = [["n1", "n1"]]', '.sides: "n1" is twice on one side'),
-    (PARTITION + 'sides = [["n1"], []]', ".sides[2]: empty, expected at least one node or client"),
+    (
+        PARTITION + 'sides = [["n1"], []]',
+        ".sides[2]: this side is empty, expected at least one node or client",
+    ),
     (
         PARTITION + 'sides = [["n1", "n2", "n3", "n4", "n5"]]',
         ".sides: all nodes are on one side, expected two sides",
@@ -189,24 +192,24 @@ FAULTS = [
     (
         PARTITION
         + 'shape = "minority-with-leader"\n[cluster]\nnodes = 2\n[leaderless.dynamo]\nn=2',
-        '.shape: "minority-with-leader" needs 3 nodes or more, cluster.nodes is 2',
+        '.shape: "minority-with-leader" needs 3 nodes or more, but cluster.nodes is 2',
     ),
 ]
 
 
 @pytest.mark.parametrize(("text", "line"), FAULTS, ids=[line for _, line in FAULTS])
 def test_errors_in_faults_are_reported(text: str, line: str) -> None:
-    found = problems(SOUND + text)
+    found = validation_errors(VALID_SCENARIO + text)
     assert len(found) == 1
     assert found[0].startswith(f"fault[1]{line}")
 
 
 EXPECT = "[[expect]]\n"
 EXPECTATIONS = [
-    ("", ": expected either check or measure, but neither is set"),
+    ("", ": expected either `check` or `measure`, but neither is set"),
     (
         'check = "durability"\nmeasure = "known.a"\nbelow = 1',
-        ": expected either check or measure, but both are set",
+        ": expected either `check` or `measure`, but both are set",
     ),
     ('check = "durabilty"', '.check: "durabilty" is not a check; did you mean "durability"?'),
     (
@@ -225,7 +228,7 @@ EXPECTATIONS = [
     ('measure = "known.a"\nbelow = true', ".below: true is a boolean"),
     (
         'measure = "known.a"\nequals = 1\nbelow = 2',
-        ".equals: cannot be combined with below or above",
+        ".equals: `equals` cannot be combined with `below` or `above`",
     ),
     ('measure = "known.a"\nbelow = 1\nverdict = "valid"', ".verdict: applies only to a check"),
     ('side = "leaders"\ncheck = "durability"', '.side: "leaders" is unknown; did you mean'),
@@ -254,7 +257,7 @@ EXPECTATIONS = [
 
 @pytest.mark.parametrize(("text", "line"), EXPECTATIONS, ids=[line for _, line in EXPECTATIONS])
 def test_errors_in_expectations_are_reported(text: str, line: str) -> None:
-    found = problems(SOUND + EXPECT + text)
+    found = validation_errors(VALID_SCENARIO + EXPECT + text)
     assert len(found) == 1
     assert found[0].startswith(f"expect[1]{line}")
 
@@ -262,9 +265,11 @@ def test_errors_in_expectations_are_reported(text: str, line: str) -> None:
 def test_membership_changes_are_validated_in_time_order() -> None:
     joins = '[[fault]]\nkind = "join"\nat = "2s"\n'
     later = '[[fault]]\nkind = "leave"\nat = "3s"\ntarget = "n6"\n'
-    assert not problems(SOUND + "[cluster]\nspares = 1\n" + joins + later)
+    assert not validation_errors(VALID_SCENARIO + "[cluster]\nspares = 1\n" + joins + later)
     after = '[[fault]]\nkind = "kill"\nat = "4s"\ntarget = "n6"\n'
-    (found,) = problems(SOUND + "[cluster]\nspares = 1\n" + joins + later + after)
+    (found,) = validation_errors(VALID_SCENARIO + "[cluster]\nspares = 1\n" + joins + later + after)
     assert found == "fault[3].target: n6 has already left the cluster at that time"
-    (found,) = problems(SOUND + "[cluster]\nspares = 1\n" + joins + joins.replace("2s", "3s"))
-    assert found == "fault[2].kind: no spare node is left, cluster.spares is 1"
+    (found,) = validation_errors(
+        VALID_SCENARIO + "[cluster]\nspares = 1\n" + joins + joins.replace("2s", "3s")
+    )
+    assert found == "fault[2].kind: other faults use all spare nodes (cluster.spares = 1)"

@@ -5,7 +5,7 @@ import pytest
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import Verdict
 from replication.backends.registry import load_backend
-from replication.plan.guarantees import promised
+from replication.plan.guarantees import effective_guarantees
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.promises import Promises
@@ -15,7 +15,7 @@ from replication.simulation.execute import simulate
 
 def promises(family: Family, *overrides: str) -> Promises:
     plan = make_plan(load_scenario("steady", overrides), 1)
-    return promised(plan, family, load_backend(plan.backends[family].path))
+    return effective_guarantees(plan, family, load_backend(plan.backends[family].path))
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,9 @@ def test_durability_in_a_power_loss_requires_a_sync_before_the_acknowledgement(
     overrides: tuple[str, ...], durable: bool
 ) -> None:
     plan = make_plan(load_scenario("power-cut", overrides), 1)
-    found = promised(plan, Family.LEADER, load_backend(plan.backends[Family.LEADER].path))
+    found = effective_guarantees(
+        plan, Family.LEADER, load_backend(plan.backends[Family.LEADER].path)
+    )
     assert found.durable is durable
     assert found.sentence.endswith("that were not synced yet.") is not durable
 
@@ -105,7 +107,7 @@ def test_the_printed_guarantee_of_a_model_is_checked(get: str, put: str) -> None
     history = simulate(load_scenario("steady", overrides).plan, Family.LEADERLESS).history
     side = analyse(history)
     assert side.promise.startswith("A read sees every write acknowledged before it")
-    assert (side.verdict, side.doubt) == (Verdict.VALID, None)
+    assert (side.verdict, side.inconclusive_reason) == (Verdict.VALID, None)
 
     # The same history with one stale read breaks the guarantee.
     reads = [read for read in history.operations if read.seen]

@@ -9,7 +9,7 @@ from replication.plan.load import find_scenario, list_scenarios, load_scenario
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from tests.support.scenarios import SOUND
+from tests.support.scenarios import VALID_SCENARIO
 
 FAULT = '[[fault]]\nkind = "kill"\nat = "2s"\ntarget = "n1"\n'
 
@@ -17,7 +17,7 @@ FAULT = '[[fault]]\nkind = "kill"\nat = "2s"\ntarget = "n1"\n'
 @pytest.fixture
 def path(tmp_path: Path) -> Path:
     path = tmp_path / "sound.toml"
-    path.write_text(SOUND + 2 * FAULT)
+    path.write_text(VALID_SCENARIO + 2 * FAULT)
     return path
 
 

@@ -12,14 +12,14 @@ from replication.errors import ConfigError
 from replication.plan.load import load_scenario
 from replication.plan.scenario import read_scenario
 from replication.protocol import Backend
-from tests.support.scenarios import SOUND, problems
+from tests.support.scenarios import VALID_SCENARIO, validation_errors
 
 FAULT = '[[fault]]\nkind = "kill"\nat = "2s"\ntarget = "n1"\n'
 
 
 def test_a_valid_scenario_has_no_errors() -> None:
-    assert problems(SOUND) == []
-    assert problems(SOUND + FAULT) == []
+    assert validation_errors(VALID_SCENARIO) == []
+    assert validation_errors(VALID_SCENARIO + FAULT) == []
 
 
 def test_five_errors_give_five_lines(tmp_path: Path) -> None:
@@ -55,13 +55,13 @@ target = "leader"
 
 
 def replaced(old: str, new: str) -> str:
-    assert old in SOUND
-    return SOUND.replace(old, new)
+    assert old in VALID_SCENARIO
+    return VALID_SCENARIO.replace(old, new)
 
 
 FORM = [
     (replaced('title = "Sound"', ""), "title: missing, expected one line of text"),
-    (replaced('title = "Sound"', 'title = ""'), "title: empty, expected text"),
+    (replaced('title = "Sound"', 'title = ""'), "title: the value is empty, expected text"),
     (replaced('title = "Sound"', "title = 3"), "title: 3 is a number, expected text"),
     (replaced('"8s"', "8"), 'run.duration: 8 has no unit, write "8s" or "8ms"'),
     (replaced('"8s"', '"0s"'), 'run.duration: "0s" is too short, expected more than 0s'),
@@ -75,7 +75,7 @@ FORM = [
     ),
     (replaced("duration", "durration"), 'run.durration: unknown key; did you mean "duration"?'),
     (
-        "duration = '8s'\n" + SOUND,
+        "duration = '8s'\n" + VALID_SCENARIO,
         'duration: unknown key; did you mean "run.duration"?',
     ),
     (replaced('"1s"', '"1s"\nseed = "x"'), 'run.seed: "x" is text, expected a whole number'),
@@ -86,36 +86,45 @@ FORM = [
         "run.warmup: 2020-01-01 cannot be used here, expected text or a number",
     ),
     (
-        SOUND + "mix = { get = nan }",
+        VALID_SCENARIO + "mix = { get = nan }",
         "workload.mix.get: nan cannot be used here, expected text or a number",
     ),
-    (SOUND + "[cluster]\nnodes = 1001", "cluster.nodes: 1001 is too large, expected at most 1000"),
-    (SOUND + "[cluster]\nnodes = 0", "cluster.nodes: 0 is too small, expected 1 or more"),
     (
-        SOUND + '[cluster]\nsync = "on"',
+        VALID_SCENARIO + "[cluster]\nnodes = 1001",
+        "cluster.nodes: 1001 is too large, expected at most 1000",
+    ),
+    (VALID_SCENARIO + "[cluster]\nnodes = 0", "cluster.nodes: 0 is too small, expected 1 or more"),
+    (
+        VALID_SCENARIO + '[cluster]\nsync = "on"',
         'cluster.sync: "on" is unknown, expected "always" or "off"',
     ),
     (
-        SOUND + "context = 1",
+        VALID_SCENARIO + "context = 1",
         "workload.context: 1 is a number, expected true or false",
     ),
-    (SOUND + "placement = { a = 1 }", "workload.placement: a table, expected text or a list"),
+    (
+        VALID_SCENARIO + "placement = { a = 1 }",
+        "workload.placement: a table, expected text or a list",
+    ),
     (
         replaced('"1s"', '"1s"\nseed = 99999999999999999999'),
         "run.seed: 99999999999999999999 is too large, expected at most 9223372036854775807",
     ),
-    ("run = 3\n" + SOUND.replace("[run]", "[workload.x]"), "run: 3 is a number, expected a table"),
     (
-        SOUND + '[fault]\nkind = "kill"',
+        "run = 3\n" + VALID_SCENARIO.replace("[run]", "[workload.x]"),
+        "run: 3 is a number, expected a table",
+    ),
+    (
+        VALID_SCENARIO + '[fault]\nkind = "kill"',
         "fault: expected a list of tables; write [[fault]] with double brackets",
     ),
-    ('fault = ["x"]\n' + SOUND, 'fault[1]: "x" is text, expected a table'),
+    ('fault = ["x"]\n' + VALID_SCENARIO, 'fault[1]: "x" is text, expected a table'),
 ]
 
 
 @pytest.mark.parametrize(("text", "line"), FORM, ids=[line for _, line in FORM])
 def test_schema_errors_are_reported_in_plain_english(text: str, line: str) -> None:
-    found = problems(text)
+    found = validation_errors(text)
     assert line in found
     # A misplaced table, as in the case "run = 3", also causes an unknown key.
     assert len([problem for problem in found if "unknown key" not in problem]) <= 1
@@ -174,12 +183,12 @@ BACKENDS = [
 
 @pytest.mark.parametrize(("text", "line"), BACKENDS, ids=[line for _, line in BACKENDS])
 def test_settings_are_validated_by_their_backend(text: str, line: str) -> None:
-    assert problems(SOUND + text) == [line]
+    assert validation_errors(VALID_SCENARIO + text) == [line]
 
 
 def test_the_default_that_replaces_an_invalid_setting_causes_no_error() -> None:
     """w = 5 would fit n = 5, which only has the wrong type, so w is not reported."""
-    found = problems(SOUND + '[leaderless.dynamo]\nn = "5"\nw = 5\nheartbeat = 1')
+    found = validation_errors(VALID_SCENARIO + '[leaderless.dynamo]\nn = "5"\nw = 5\nheartbeat = 1')
     assert found == [
         'leaderless.dynamo.n: "5" is text, expected a whole number',
         'leaderless.dynamo.heartbeat: 1 has no unit, write "1s" or "1ms"',
@@ -189,7 +198,7 @@ def test_the_default_that_replaces_an_invalid_setting_causes_no_error() -> None:
 def test_settings_of_an_unselected_backend_are_validated_too(
     fake_raft: Callable[[str], Backend],
 ) -> None:
-    text = SOUND + '[cluster]\nleader = "my.core:backend"\n[leader.raft]\nheartbeat = 3'
+    text = VALID_SCENARIO + '[cluster]\nleader = "my.core:backend"\n[leader.raft]\nheartbeat = 3'
     with pytest.raises(ConfigError) as caught:
         read_scenario(tomllib.loads(text), "x", "x.toml", find=fake_raft)
     assert caught.value.problems == (
@@ -235,7 +244,7 @@ WORKLOAD = [
         'expected "spread" or a list of nodes such as ["n1", "n3"]',
     ),
     ('placement = ["n1", "n9"]', 'workload.placement[2]: "n9" is not a node, expected n1 to n5'),
-    ("placement = []", "workload.placement: empty, expected at least one node"),
+    ("placement = []", "workload.placement: the list is empty, expected at least one node"),
     (
         'route = "follo"',
         'workload.route: "follo" is unknown; did you mean "follow"?',
@@ -272,7 +281,7 @@ WORKLOAD = [
 
 @pytest.mark.parametrize(("text", "line"), WORKLOAD, ids=[line for _, line in WORKLOAD])
 def test_errors_in_the_workload_are_reported(text: str, line: str) -> None:
-    assert problems(SOUND + text) == [line]
+    assert validation_errors(VALID_SCENARIO + text) == [line]
 
 
 ARRIVAL = 'arrival = { kind = "open", rate = "100/s" }'
@@ -313,7 +322,7 @@ ARRIVALS = [
 
 @pytest.mark.parametrize(("old", "new", "line"), ARRIVALS, ids=[line for *_, line in ARRIVALS])
 def test_errors_in_arrival_and_keys_are_reported(old: str, new: str, line: str) -> None:
-    assert problems(replaced(old, new)) == [line]
+    assert validation_errors(replaced(old, new)) == [line]
 
 
 EXPLICIT = replaced(ARRIVAL, 'kind = "explicit"').replace("keys = { count = 20 }\n", "")
@@ -330,7 +339,7 @@ OPERATIONS = [
     (OPERATION + 'expected = "u"', ".expected: applies only to compare-and-set"),
     (
         OPERATION + 'at = "8s"',
-        ".at: after the end of the load, expected less than run.duration",
+        ".at: the operation starts too late, expected less than run.duration",
     ),
 ]
 
@@ -338,12 +347,12 @@ OPERATIONS = [
 @pytest.mark.parametrize(("text", "line"), OPERATIONS, ids=[line for _, line in OPERATIONS])
 def test_errors_in_listed_operations_are_reported(text: str, line: str) -> None:
     path = "workload.operation[1]" if line.startswith(".") else ""
-    assert problems(EXPLICIT + text) == [path + line]
+    assert validation_errors(EXPLICIT + text) == [path + line]
 
 
 def test_listed_operations_of_a_client_are_in_order_of_time() -> None:
     text = EXPLICIT + OPERATION + 'at = "2s"\n' + OPERATION + 'at = "1s"\n'
-    assert problems(text) == [
+    assert validation_errors(text) == [
         "workload.operation[2].at: 1s is earlier than the previous operation of c1; "
         "list them in time order"
     ]
@@ -354,45 +363,50 @@ EXPECT = "[[expect]]\n"
 
 def test_a_side_that_does_not_run_need_not_fit_the_nodes() -> None:
     """The other side keeps three replicas of each key, on two nodes."""
-    two = f"{SOUND}[cluster]\nnodes = 2\n"
+    two = f"{VALID_SCENARIO}[cluster]\nnodes = 2\n"
     refused = "leaderless.dynamo.n is 3, expected 1 to 2, the number of members"
-    assert problems(two) == [refused]
-    assert problems(two.replace("[run]", '[run]\nside = "leaderless"')) == [refused]
-    assert problems(two.replace("[run]", '[run]\nside = "leader"')) == []
+    assert validation_errors(two) == [refused]
+    assert validation_errors(two.replace("[run]", '[run]\nside = "leaderless"')) == [refused]
+    assert validation_errors(two.replace("[run]", '[run]\nside = "leader"')) == []
 
 
 def test_a_side_that_does_not_run_is_not_validated() -> None:
     """Neither its backend nor its consistency levels are checked."""
-    text = f"""{SOUND}[cluster]
+    text = f"""{VALID_SCENARIO}[cluster]
 leaderless = "not_there"
 [leaderless.not_there]
 w = 9
 [workload.consistency.leaderless]
 get = "lease"
 """
-    assert len(problems(text)) == 2
-    assert problems(text.replace("[run]", '[run]\nside = "leader"')) == []
+    assert len(validation_errors(text)) == 2
+    assert validation_errors(text.replace("[run]", '[run]\nside = "leader"')) == []
 
 
 def test_a_system_that_is_not_chosen_need_not_fit_the_nodes() -> None:
-    text = f"{SOUND}[cluster]\nnodes = 2\nleaderless = 'like:riak'\n[leaderless.dynamo]\nn = 3\n"
-    assert not [problem for problem in problems(text) if problem.startswith("leaderless.dynamo")]
+    text = (
+        f"{VALID_SCENARIO}[cluster]\nnodes = 2\nleaderless "
+        "= 'like:riak'\n[leaderless.dynamo]\nn = 3\n"
+    )
+    assert not [
+        problem for problem in validation_errors(text) if problem.startswith("leaderless.dynamo")
+    ]
 
 
 def test_list_positions_in_errors_count_from_one() -> None:
-    found = problems(SOUND + FAULT + FAULT.replace("n1", "n8"))
+    found = validation_errors(VALID_SCENARIO + FAULT + FAULT.replace("n1", "n8"))
     assert [line.split(":")[0] for line in found] == ["fault[2].target"]
 
 
 def test_an_invalid_run_duration_causes_no_error_in_a_fault() -> None:
-    assert problems(replaced('"8s"', "1") + FAULT) == [
+    assert validation_errors(replaced('"8s"', "1") + FAULT) == [
         'run.duration: 1 has no unit, write "1s" or "1ms"'
     ]
 
 
 def test_problems_come_in_the_order_of_the_sections() -> None:
-    found = problems(
-        SOUND.replace("title", "titel")
+    found = validation_errors(
+        VALID_SCENARIO.replace("title", "titel")
         + "[leaderless.dynamo]\nw = 9\n"
         + EXPECT
         + "[cluster]\nnodes = 'x'\n"
@@ -407,18 +421,20 @@ def test_problems_come_in_the_order_of_the_sections() -> None:
 
 
 def test_the_rest_of_an_invalid_table_causes_no_second_error() -> None:
-    delay = SOUND + '[simulation.network]\ndelay = { kind = "exponential", floor = "1ms" }\n'
+    delay = (
+        VALID_SCENARIO + '[simulation.network]\ndelay = { kind = "exponential", floor = "1ms" }\n'
+    )
     variants = 'variant = [7, { name = "a", set = ["run.duration=5s"] }, { set = ["x=1"] }]\n'
 
-    assert problems(delay) == [
+    assert validation_errors(delay) == [
         'simulation.network.delay.kind: unknown key, expected "median", "sigma", "floor", "mean", '
         '"low" or "high"'
     ]
-    assert problems(variants + SOUND) == [
+    assert validation_errors(variants + VALID_SCENARIO) == [
         "variant[1]: 7 is a number, expected a table",
         "variant[3].name: missing",
     ]
-    assert problems(SOUND + '[variant]\nname = "a"\n') == [
+    assert validation_errors(VALID_SCENARIO + '[variant]\nname = "a"\n') == [
         "variant: expected a list of tables; write [[variant]] with double brackets"
     ]
 
@@ -428,19 +444,19 @@ def test_the_rest_of_an_invalid_table_causes_no_second_error() -> None:
     [
         (
             {"arrival": {"kind": "open", "rate": "1000000/s"}},
-            "workload.arrival.rate: 10,000,000 operations in run.duration, "
+            "workload.arrival.rate: this rate gives 10,000,000 operations in run.duration, "
             "expected at most 5,000,000",
         ),
         (
             {"arrival": {"kind": "open", "rate": "200/s"}, "value_bytes": 1_000_000},
-            "workload.value_bytes: 2.0 GB of values in total, expected at most 1 GB",
+            "workload.value_bytes: the values add up to 2.0 GB, expected at most 1 GB",
         ),
     ],
 )
 def test_a_workload_too_large_for_memory_is_refused_by_validation(
     workload: dict[str, object], problem: str
 ) -> None:
-    raw = tomllib.loads(SOUND)
+    raw = tomllib.loads(VALID_SCENARIO)
     raw["run"]["duration"] = "10s"
     raw["workload"] |= workload
     with pytest.raises(ConfigError) as caught:

@@ -7,14 +7,14 @@ from click.testing import CliRunner
 
 from replication.backends.registry import installed_backends, load_backend
 from replication.cli import main
-from replication.plan.metrics import MEASURES, suggest_measure
+from replication.plan.metrics import METRICS, suggest_metric
 from replication.plan.problems import Problems
 from replication.plan.reference import (
-    all_tables,
-    backend_table,
-    part_of,
+    all_reference_tables,
+    backend_reference_table,
     scenario_keys,
-    scenario_tables,
+    scenario_reference_tables,
+    select_tables,
 )
 from replication.plan.settings import read_settings
 from replication.plan.validation import read_document
@@ -31,13 +31,13 @@ def parse_with_examples(lines: str) -> dict[str, object]:
 
 
 def test_every_key_has_a_description_on_lines_of_less_than_100_columns() -> None:
-    for table in all_tables(BACKENDS):
-        assert all(key.meaning for key in table.keys), table.path
+    for table in all_reference_tables(BACKENDS):
+        assert all(key.description for key in table.keys), table.path
         assert all(len(line) < 100 for line in table.lines()), table.path
 
 
 def test_every_default_and_every_example_is_valid() -> None:
-    lines = "\n".join(line for table in scenario_tables() for line in table.lines())
+    lines = "\n".join(line for table in scenario_reference_tables() for line in table.lines())
     problems = Problems("reference")
     read_document(parse_with_examples(lines), problems)
     assert problems.lines() == []
@@ -52,7 +52,7 @@ def test_the_settings_of_a_backend_are_its_defaults() -> None:
         return settings
 
     for backend in BACKENDS:
-        text = "\n".join(backend_table(backend).lines())
+        text = "\n".join(backend_reference_table(backend).lines())
         assert read(backend, text)
         defaults_only = re.sub("^# .*$", "", text, flags=re.MULTILINE)
         assert read(backend, defaults_only) == backend.settings_type()
@@ -80,15 +80,15 @@ def test_a_part_is_a_table_a_backend_or_a_key() -> None:
 
 
 def test_every_path_that_a_message_may_name_is_known() -> None:
-    tables = scenario_tables()
+    tables = scenario_reference_tables()
     for path in (*scenario_keys(), "fault[2].at", "workload.mix.get", "expect[12].measure"):
-        (found,) = part_of(tables, path)
+        (found,) = select_tables(tables, path)
         assert found.keys[0].name in path.split(".")
 
 
 def test_the_metrics_are_listed_with_their_labels() -> None:
     output = CliRunner().invoke(main, ["settings", "measures"]).output
-    assert all(f"\n{metric.name} " in output and metric.label in output for metric in MEASURES)
-    assert suggest_measure("lag") == "; did you mean 'replication-lag-p50'?"
-    assert suggest_measure("zzz") == "; `replication settings measures` lists them"
-    assert suggest_measure("p99") == "; did you mean 'write-p99'?"
+    assert all(f"\n{metric.name} " in output and metric.label in output for metric in METRICS)
+    assert suggest_metric("lag") == "; did you mean 'replication-lag-p50'?"
+    assert suggest_metric("zzz") == "; `replication settings measures` lists them"
+    assert suggest_metric("p99") == "; did you mean 'write-p99'?"

@@ -8,13 +8,13 @@ import pytest
 
 from replication.history import History, Outcome, Phase
 from replication.plan.describe import describe
-from replication.plan.faults import Unresolvable, resolve
+from replication.plan.faults import UnresolvableTarget, resolve
 from replication.plan.model import ClusterView, ResolvedFault
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
-from tests.support.scenarios import problems
+from tests.support.scenarios import validation_errors
 
 MS = 1_000_000
 CODES = '["eu-central", "eu-west", "us-east"]'
@@ -61,7 +61,10 @@ def links(fault: ResolvedFault) -> set[tuple[str, str]]:
     [CITIES, '["FRANKFURT", "ireland", "us-east-1"]', '["EU-Central", "dublin", "eastus"]'],
 )
 def test_aliases_have_the_distances_of_their_regions(regions: str) -> None:
-    assert plan_of(shop(regions=regions)).distances() == plan_of(shop(regions=CODES)).distances()
+    assert (
+        plan_of(shop(regions=regions)).region_delay_rules()
+        == plan_of(shop(regions=CODES)).region_delay_rules()
+    )
 
 
 def test_a_region_keeps_its_first_spelling() -> None:
@@ -75,7 +78,7 @@ def test_a_region_keeps_its_first_spelling() -> None:
 )
 def test_a_round_trip_overrides_the_table_in_both_directions(regions: str, pair: str) -> None:
     plan = plan_of(shop(regions=regions, cluster=f'nodes = 3, round_trips.{pair} = "10ms"'))
-    delays = {(rule.source, rule.destination): rule.delay_ns for rule in plan.distances()}
+    delays = {(rule.source, rule.destination): rule.delay_ns for rule in plan.region_delay_rules()}
     assert delays["n1", "n2"] == delays["n2", "n1"] == 5 * MS
     assert delays["n1", "n3"] == 95 * MS // 2
 
@@ -136,7 +139,7 @@ def test_a_region_means_its_current_members() -> None:
     partition, cluster = 'kind = "partition", target = "Frankfurt"', "nodes = 6, spares = 1"
     fault = resolved(partition, ("n2", "n3", "n4", "n5", "n6", "n7"), cluster)
     assert fault.sides[0] == ("n4", "n7", "c1", "c4")
-    with pytest.raises(Unresolvable, match="no member of the cluster is in Frankfurt"):
+    with pytest.raises(UnresolvableTarget, match="no member of the cluster is in Frankfurt"):
         resolved(partition, ("n2", "n3", "n5"))
 
 
@@ -174,7 +177,7 @@ def test_the_description_names_the_region_and_counts_its_nodes() -> None:
     ids=lambda value: "" if "\n" in value else value,
 )
 def test_an_unusable_region_is_reported_once(text: str, error: str) -> None:
-    (message,) = problems(text)
+    (message,) = validation_errors(text)
     assert error in message
 
 

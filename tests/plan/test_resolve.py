@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from replication.plan.faults import Unresolvable, resolve
+from replication.plan.faults import UnresolvableTarget, resolve
 from replication.plan.model import (
     ClusterView,
     Direction,
@@ -164,7 +164,7 @@ def test_a_target_for_each_side_is_resolved_on_each_side() -> None:
 )
 def test_a_vacant_role_is_unresolvable(target: str, seen: ClusterView, reason: str) -> None:
     rng = Random(1)
-    with pytest.raises(Unresolvable) as caught:
+    with pytest.raises(UnresolvableTarget) as caught:
         resolve(fault(target), seen, rng)
     assert str(caught.value) == reason
     # A retry must not depend on the number of failed attempts.
@@ -204,7 +204,7 @@ def test_the_minority_with_the_leader_is_as_large_as_a_minority_can_be() -> None
 
 
 def test_there_is_no_minority_with_a_node_that_has_left() -> None:
-    with pytest.raises(Unresolvable, match="n6 has left the cluster"):
+    with pytest.raises(UnresolvableTarget, match="n6 has left the cluster"):
         resolve(partition_fault(PartitionShape.MINORITY_WITH_LEADER, "n6"), LEADER_VIEW, Random(1))
 
 

@@ -8,8 +8,8 @@ import pytest
 from replication.plan.load import load_scenario
 from replication.plan.scenario import read_scenario
 from replication.plan.schema import ScenarioDocument
-from replication.plan.units import percentage
-from tests.support.scenarios import problems
+from replication.plan.units import parse_percentage
+from tests.support.scenarios import validation_errors
 
 TEMPLATE = """
 title = "Fractions"
@@ -48,7 +48,7 @@ keys = {{ pick = "hotspot", hot_keys = {0}, hot_operations = {1} }}
     ],
 )
 def test_a_percentage_equals_its_decimal_fraction_exactly(text: str, value: float) -> None:
-    assert percentage(text) == value
+    assert parse_percentage(text) == value
 
 
 def test_percentages_and_numbers_give_the_same_plan() -> None:
@@ -96,5 +96,5 @@ def test_every_number_limited_to_one_takes_a_percentage() -> None:
 )
 def test_an_invalid_percentage_is_reported(line: str, error: str) -> None:
     text = f'title = "t"\nquestion = "q"\nworkload.arrival.kind = "closed"\n{line}'
-    (message,) = problems(text)
+    (message,) = validation_errors(text)
     assert error in message

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from replication.plan.units import DURATION_NS_MAX, duration_ns, duration_text, rate_per_s
+from replication.plan.units import DURATION_NS_MAX, duration_text, parse_duration_ns, parse_rate
 
 
 @pytest.mark.parametrize(
@@ -26,7 +26,7 @@ from replication.plan.units import DURATION_NS_MAX, duration_ns, duration_text, 
     ],
 )
 def test_durations_are_exact(text: str, expected_ns: int) -> None:
-    assert duration_ns(text) == expected_ns
+    assert parse_duration_ns(text) == expected_ns
 
 
 @pytest.mark.parametrize(
@@ -47,13 +47,13 @@ def test_durations_are_exact(text: str, expected_ns: int) -> None:
 )
 def test_a_wrong_duration_says_what_to_write(value: object, message: str) -> None:
     with pytest.raises(ValueError) as caught:
-        duration_ns(value)
+        parse_duration_ns(value)
     assert str(caught.value) == message
 
 
 @given(st.integers(0, DURATION_NS_MAX))
 def test_a_duration_survives_being_written_and_read(value_ns: int) -> None:
-    assert duration_ns(duration_text(value_ns)) == value_ns
+    assert parse_duration_ns(duration_text(value_ns)) == value_ns
 
 
 @pytest.mark.parametrize(
@@ -73,10 +73,10 @@ def test_durations_are_formatted_with_the_natural_unit(value_ns: int, text: str)
 
 
 def test_rates_are_per_second() -> None:
-    assert rate_per_s("400/s") == 400
-    assert rate_per_s("90/m") == 1.5
-    assert rate_per_s("0.5 / s") == 0.5
-    assert rate_per_s("1,000/s") == rate_per_s("1_000/S") == 1000
+    assert parse_rate("400/s") == 400
+    assert parse_rate("90/m") == 1.5
+    assert parse_rate("0.5 / s") == 0.5
+    assert parse_rate("1,000/s") == parse_rate("1_000/S") == 1000
 
 
 @pytest.mark.parametrize(
@@ -92,5 +92,5 @@ def test_rates_are_per_second() -> None:
 )
 def test_a_wrong_rate_says_what_to_write(value: object, message: str) -> None:
     with pytest.raises(ValueError) as caught:
-        rate_per_s(value)
+        parse_rate(value)
     assert str(caught.value) == message

@@ -16,10 +16,10 @@ from replication.plan.model import PlannedOperation, Update
 from replication.plan.scenario import read_scenario
 from replication.plan.workload import (
     ClosedArrival,
-    DrawnWorkload,
-    Keys,
+    GeneratedWorkload,
+    KeyDistribution,
+    KeySpace,
     OpenArrival,
-    Pick,
     Spacing,
 )
 from replication.protocol import Family
@@ -36,14 +36,16 @@ MIX = (
 def workload(
     *,
     clients: int = 4,
-    keys: Keys = Keys(20),  # noqa: B008 (frozen)
+    keys: KeySpace = KeySpace(20),  # noqa: B008 (frozen)
     arrival: OpenArrival | ClosedArrival = ClosedArrival(),  # noqa: B008 (frozen)
     value_bytes: int = 16,
-) -> DrawnWorkload:
-    return DrawnWorkload(MIX, keys, arrival, clients, value_bytes, with_context=True)
+) -> GeneratedWorkload:
+    return GeneratedWorkload(MIX, keys, arrival, clients, value_bytes, with_context=True)
 
 
-def take(work: DrawnWorkload, count: int, client: int = 0, seed: int = 1) -> list[PlannedOperation]:
+def take(
+    work: GeneratedWorkload, count: int, client: int = 0, seed: int = 1
+) -> list[PlannedOperation]:
     return list(islice(work.operations(seed, client, 10 * SECOND_NS), count))
 
 
@@ -68,8 +70,8 @@ def test_neither_clients_nor_rate_nor_duration_change_the_operations_of_a_client
 
 
 def test_a_change_of_the_mix_does_not_change_the_keys() -> None:
-    other = DrawnWorkload(
-        ((OperationKind.PUT, 1.0),), Keys(20), ClosedArrival(), 4, 16, with_context=True
+    other = GeneratedWorkload(
+        ((OperationKind.PUT, 1.0),), KeySpace(20), ClosedArrival(), 4, 16, with_context=True
     )
     assert [operation.key for operation in take(other, 100)] == [
         operation.key for operation in take(workload(), 100)
@@ -78,7 +80,7 @@ def test_a_change_of_the_mix_does_not_change_the_keys() -> None:
 
 def test_the_first_operations_of_seed_1_never_change() -> None:
     """A stored plan must stay reproducible, so only ``random()`` is used."""
-    work = workload(arrival=OpenArrival(100.0), keys=Keys(50, Pick.ZIPFIAN))
+    work = workload(arrival=OpenArrival(100.0), keys=KeySpace(50, KeyDistribution.ZIPFIAN))
     found = [(operation.due_ns, operation.kind.value, operation.key) for operation in take(work, 4)]
     assert found == GOLDEN
 
@@ -128,7 +130,7 @@ def plan_digest() -> str:
     decided = [
         plan.to_json(),
         [repr(operation) for client in plan.clients for operation in plan.operations(client.name)],
-        [repr(resolve(fault, view, plan.fault_random(fault))) for fault in plan.faults],
+        [repr(resolve(fault, view, plan.fault_rng(fault))) for fault in plan.faults],
         [repr(step) for step in schedule(plan, Family.LEADER)],
         plan.keys(),
     ]
@@ -178,7 +180,7 @@ def test_the_mix_is_as_configured() -> None:
 
 @pytest.mark.parametrize("theta", [0.0, 0.5, 0.99, 1.5])
 def test_zipfian_keys_follow_the_formula(theta: float) -> None:
-    keys = Keys(30, Pick.ZIPFIAN, theta)
+    keys = KeySpace(30, KeyDistribution.ZIPFIAN, theta)
     total = sum(1 / rank**theta for rank in range(1, 31))
     expected = {f"k{rank:04d}": 1 / rank**theta / total for rank in range(1, 31)}
     found = Counter(operation.key for operation in take(workload(keys=keys), 20_000))
@@ -191,21 +193,21 @@ def test_uniform_keys_are_equally_likely() -> None:
 
 
 def test_a_hotspot_gets_its_share() -> None:
-    keys = Keys(10, Pick.HOTSPOT, hot_keys=0.2, hot_operations=0.9)
+    keys = KeySpace(10, KeyDistribution.HOTSPOT, hot_keys=0.2, hot_operations=0.9)
     found = Counter(operation.key for operation in take(workload(keys=keys), 10_000))
     hot = dict.fromkeys(["k0001", "k0002"], 0.45)
     assert_shares(found, hot | {f"k{rank:04d}": 0.1 / 8 for rank in range(3, 11)})
-    everything = Keys(3, Pick.HOTSPOT, hot_keys=1.0, hot_operations=0.5)
+    everything = KeySpace(3, KeyDistribution.HOTSPOT, hot_keys=1.0, hot_operations=0.5)
     found = Counter(operation.key for operation in take(workload(keys=everything), 3_000))
     assert_shares(found, {f"k{rank:04d}": 1 / 3 for rank in range(1, 4)})
 
 
 def test_keys_are_named_by_rank() -> None:
-    assert Keys(3).names() == ("k0001", "k0002", "k0003")
-    assert Keys(10_000).names()[-1] == "k10000"
+    assert KeySpace(3).names() == ("k0001", "k0002", "k0003")
+    assert KeySpace(10_000).names()[-1] == "k10000"
 
 
-def dues(work: DrawnWorkload, client: int, seconds: int) -> list[int]:
+def dues(work: GeneratedWorkload, client: int, seconds: int) -> list[int]:
     found = [operation.due_ns for operation in work.operations(7, client, seconds * SECOND_NS)]
     assert None not in found
     return [due_ns for due_ns in found if due_ns is not None]
@@ -244,9 +246,9 @@ def updates(
     update: Update = Update.ADD,
     share: float = 0.5,
     arrival: OpenArrival | ClosedArrival = ClosedArrival(),  # noqa: B008 (frozen)
-) -> DrawnWorkload:
+) -> GeneratedWorkload:
     mix = ((OperationKind.PUT, share), (OperationKind.GET, 1 - share))
-    return DrawnWorkload(mix, Keys(5), arrival, clients=3, value_bytes=9, update=update)
+    return GeneratedWorkload(mix, KeySpace(5), arrival, clients=3, value_bytes=9, update=update)
 
 
 def test_an_update_is_a_read_and_the_write_that_builds_on_it() -> None:
@@ -274,8 +276,8 @@ def test_an_open_loop_schedules_the_read_and_its_write_follows() -> None:
 
 
 def test_latest_writes_in_turn_and_reads_what_was_written_last() -> None:
-    keys = Keys(12, Pick.LATEST)
-    work = DrawnWorkload(MIX[:2], keys, ClosedArrival(), 3, 4, with_context=True)
+    keys = KeySpace(12, KeyDistribution.LATEST)
+    work = GeneratedWorkload(MIX[:2], keys, ClosedArrival(), 3, 4, with_context=True)
     operations = take(work, 3000, client=1)
     written = [operation.key for operation in operations if operation.kind is OperationKind.PUT]
     assert written[:5] == ["k0002", "k0005", "k0008", "k0011", "k0002"], "every third one is ours"

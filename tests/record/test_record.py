@@ -11,10 +11,10 @@ from replication.analysis.findings import METRIC_DEFINITIONS
 from replication.cli import main
 from replication.errors import ConfigError
 from replication.record import page, runs
-from replication.record.columns import QUESTIONS
-from replication.record.rows import Row, rows
+from replication.record.columns import COLUMNS
+from replication.record.rows import Row, load_rows
 from replication.record.runs import Run
-from replication.record.site import publish
+from replication.record.site import build_site
 from replication.wording.amounts import DASH
 from tests.support.paths import ROOT
 
@@ -38,14 +38,19 @@ def crashes(count: int, **changes: object) -> list[Run]:
 
 def test_only_missing_or_outdated_runs_are_executed() -> None:
     row = replace(ROW, asks=("crash", "outage"))  # both from one run
-    assert [job.seed for job in runs.missing([row], crashes(3), range(1, 6))] == [4, 5]
-    assert len(runs.missing([row], crashes(5, version="0.0.1"), range(1, 6))) == 5
-    assert len(runs.missing([row], crashes(5, doubt="the machine was too busy"), range(1, 6))) == 5
+    assert [job.seed for job in runs.missing_jobs([row], crashes(3), range(1, 6))] == [4, 5]
+    assert len(runs.missing_jobs([row], crashes(5, version="0.0.1"), range(1, 6))) == 5
+    assert (
+        len(runs.missing_jobs([row], crashes(5, doubt="the machine was too busy"), range(1, 6)))
+        == 5
+    )
 
 
 def test_cell_shows_the_range_of_at_least_five_valid_runs(tmp_path: Path) -> None:
-    assert f"| Raft | {DASH} | {DASH} |" in page.write(tmp_path, [ROW], crashes(4)).read_text()
-    text = page.write(tmp_path, [ROW], crashes(5)).read_text()
+    assert (
+        f"| Raft | {DASH} | {DASH} |" in page.write_pages(tmp_path, [ROW], crashes(4)).read_text()
+    )
+    text = page.write_pages(tmp_path, [ROW], crashes(5)).read_text()
     assert "| Raft | **[0 to 4](record/raft-crash.md)** | 250 ms |" in text
     assert "**Raft lost acknowledged writes.**" in text
     finding = (tmp_path / "record" / "raft-crash.md").read_text()
@@ -53,7 +58,7 @@ def test_cell_shows_the_range_of_at_least_five_valid_runs(tmp_path: Path) -> Non
     assert "replication run real-crash --leader raft --seeds 1-5" in finding
     assert "| 5 | 0.1.0 | 4 | 1,200 | linearizability |" in finding
     clean = [replace(stored, figures={**LOST, "lost-writes": 0.0}) for stored in crashes(5)]
-    assert "| Raft | none |" in page.write(tmp_path, [ROW], clean).read_text()
+    assert "| Raft | none |" in page.write_pages(tmp_path, [ROW], clean).read_text()
     assert not (tmp_path / "record" / "raft-crash.md").exists()
 
 
@@ -62,7 +67,7 @@ def test_no_fix_is_suggested_for_an_anomaly_seen_in_one_run(times: int, tmp_path
     other = replace(ROW, words="careful")
     clean = [replace(stored, figures={**LOST, "lost-writes": 0.0}) for stored in crashes(5)]
     results = clean[:-times] + crashes(5)[-times:]
-    page.write(
+    page.write_pages(
         tmp_path, [ROW, other], results + [replace(stored, row=other.name) for stored in clean]
     )
     text = (tmp_path / "record" / "raft-crash.md").read_text()
@@ -72,12 +77,12 @@ def test_no_fix_is_suggested_for_an_anomaly_seen_in_one_run(times: int, tmp_path
 
 def test_overloaded_machine_invalidates_timings_but_not_losses(tmp_path: Path) -> None:
     busy = [replace(stored, busy=True) for stored in crashes(5)]
-    text = page.write(tmp_path, [ROW], busy).read_text()
+    text = page.write_pages(tmp_path, [ROW], busy).read_text()
     assert "| Raft | **[0 to 4](record/raft-crash.md)** | at most 250 ms |" in text
-    assert page.BUSY in text
-    assert page.BUSY not in page.write(tmp_path, [ROW], crashes(5)).read_text()
-    assert runs.missing([replace(ROW, asks=("crash",))], busy, range(1, 6)) == []
-    assert len(runs.missing([replace(ROW, asks=("outage",))], busy, range(1, 6))) == 5
+    assert page.BUSY_NOTE in text
+    assert page.BUSY_NOTE not in page.write_pages(tmp_path, [ROW], crashes(5)).read_text()
+    assert runs.missing_jobs([replace(ROW, asks=("crash",))], busy, range(1, 6)) == []
+    assert len(runs.missing_jobs([replace(ROW, asks=("outage",))], busy, range(1, 6))) == 5
 
 
 def test_an_outage_of_zero_is_no_outage(tmp_path: Path) -> None:
@@ -86,7 +91,7 @@ def test_an_outage_of_zero_is_no_outage(tmp_path: Path) -> None:
             replace(run, figures={**LOST, "write-outage": outage_ns})
             for run, outage_ns in zip(crashes(5, busy=busy), outages_ns, strict=True)
         ]
-        return page.write(tmp_path, [ROW], results).read_text()
+        return page.write_pages(tmp_path, [ROW], results).read_text()
 
     assert "| no outage |" in table(0, 0, 0, 0, 0)
     assert "| no outage |" in table(0, 0, 0, 0, 0, busy=True)
@@ -95,20 +100,20 @@ def test_an_outage_of_zero_is_no_outage(tmp_path: Path) -> None:
 
 def test_outages_of_the_earlier_definition_are_marked_and_measured_again(tmp_path: Path) -> None:
     earlier = crashes(5, metric_definitions=1)
-    assert page.EARLIER_OUTAGES in page.write(tmp_path, [ROW], earlier).read_text()
-    assert page.EARLIER_OUTAGES not in page.write(tmp_path, [ROW], crashes(5)).read_text()
-    assert len(runs.missing([replace(ROW, asks=("outage",))], earlier, range(1, 6))) == 5
-    assert not runs.missing([replace(ROW, asks=("crash",))], earlier, range(1, 6))
+    assert page.EARLIER_OUTAGES in page.write_pages(tmp_path, [ROW], earlier).read_text()
+    assert page.EARLIER_OUTAGES not in page.write_pages(tmp_path, [ROW], crashes(5)).read_text()
+    assert len(runs.missing_jobs([replace(ROW, asks=("outage",))], earlier, range(1, 6))) == 5
+    assert not runs.missing_jobs([replace(ROW, asks=("crash",))], earlier, range(1, 6))
 
 
 def test_stored_runs_round_trip(tmp_path: Path) -> None:
-    runs.write(tmp_path, crashes(2))
-    assert runs.read(tmp_path) == crashes(2)
-    [stored] = runs.read(ROOT / "tests" / "support" / "record_of_format_1")
+    runs.write_runs(tmp_path, crashes(2))
+    assert runs.read_runs(tmp_path) == crashes(2)
+    [stored] = runs.read_runs(ROOT / "tests" / "support" / "record_of_format_1")
     assert (stored.row, stored.figures["lost-writes"], stored.busy) == ("redis", 112, False)
     (tmp_path / runs.FILE).write_text('{"format": 99, "runs": []}')
-    with pytest.raises(ConfigError, match="later version"):
-        runs.read(tmp_path)
+    with pytest.raises(ConfigError, match="newer version"):
+        runs.read_runs(tmp_path)
 
 
 @pytest.mark.processes
@@ -118,7 +123,7 @@ def test_run_keeps_its_logs_and_its_reproduce_command(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     short = ("run.duration=2s", "run.warmup=200ms", "fault[1].at=500ms", "fault[1].for=500ms")
-    results = runs.perform(runs.Job(ROW, "real-crash", short, 3))
+    results = runs.execute_job(runs.Job(ROW, "real-crash", short, 3))
     assert results.figures["lost-writes"] == 0
     run_folder = tmp_path / "runs" / "latest"
     assert "event=node_started" in (run_folder / "leader" / "n1" / "node.log").read_text()
@@ -136,8 +141,8 @@ def test_system_names_ignore_case_and_spaces(tmp_path: Path) -> None:
 
 
 def test_rows_refer_only_to_existing_columns() -> None:
-    known = {stored.name for stored in QUESTIONS}
-    for row in rows():
+    known = {stored.name for stored in COLUMNS}
+    for row in load_rows():
         assert {*row.asks, *row.says} <= known, row.name
         assert row.title
 
@@ -145,7 +150,7 @@ def test_rows_refer_only_to_existing_columns() -> None:
 @pytest.mark.long
 @pytest.mark.filterwarnings("ignore::PendingDeprecationWarning")  # of MyST in Sphinx
 def test_site_has_no_broken_links_or_external_resources(tmp_path: Path) -> None:
-    assert publish(ROOT, tmp_path) == []
+    assert build_site(ROOT, tmp_path) == []
     for path in tmp_path.rglob("*.html"):
         text = path.read_text(encoding="utf-8")
         for kind, address in re.findall(
@@ -153,5 +158,5 @@ def test_site_has_no_broken_links_or_external_resources(tmp_path: Path) -> None:
         ):
             if "://" in address:
                 assert kind == "a", f"{path.name} loads {address}"
-            elif path := re.sub(r"[#?].*", "", address):
-                assert (path.parent / path).exists(), f"{path.name}: {address}"
+            elif target := re.sub(r"[#?].*", "", address):
+                assert (path.parent / target).exists(), f"{path.name}: {address}"

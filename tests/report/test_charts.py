@@ -13,11 +13,11 @@ from rich.console import Console
 from replication.analysis.findings import RunFindings
 from replication.analysis.records.data import VisibilityBin
 from replication.report import svg, timeline_chart
-from replication.report.page import markdown, page
+from replication.report.page import render_html_report, render_markdown
 from replication.report.summary import summarize
 from replication.report.terminal import print_summary
-from replication.report.timeline_chart import Flag
-from replication.report.visibility import interval
+from replication.report.timeline_chart import ViolationFlag
+from replication.report.visibility import confidence_interval
 from tests.support import diagrams_sample as sample
 from tests.support.findings_sample import MS
 
@@ -25,7 +25,7 @@ SVG = re.compile(r"<svg\b.*?</svg>", re.DOTALL)
 
 
 def render_html(run: RunFindings) -> str:
-    return page(summarize(run))
+    return render_html_report(summarize(run))
 
 
 def first_diagram(text: str) -> Element:
@@ -82,7 +82,7 @@ def test_fault_labels_in_one_lane_do_not_overlap() -> None:
         )
         for number in range(7)
     ]
-    frame = timeline_chart.Frame(side, svg.Linear(0, 8, 200, 1000))
+    frame = timeline_chart.TimelineFrame(side, svg.LinearScale(0, 8, 200, 1000))
     lanes = timeline_chart.fault_lanes(frame)
     assert sorted(lane_fault.number for lane in lanes for lane_fault in lane) == [
         1,
@@ -138,7 +138,7 @@ def test_hostile_text_is_escaped_in_a_diagram() -> None:
 
 def test_html_and_markdown_both_show_prediction_and_split_brain() -> None:
     run = sample.leader_crash()
-    text, markdown_text = render_html(run), markdown(summarize(run)).replace("\\", "")
+    text, markdown_text = render_html(run), render_markdown(summarize(run)).replace("\\", "")
     for phrase in (
         "detected after 335 ms on average, in 90 % of cases between 270 ms and 435 ms; "
         "elected after 354 ms.",
@@ -165,7 +165,7 @@ def test_a_conflicting_key_is_drawn_across_clients_and_nodes() -> None:
 
 def test_html_and_markdown_both_show_the_timeline_of_a_key() -> None:
     run = sample.conflicting_key()
-    text, markdown_text = render_html(run), markdown(summarize(run)).replace("\\", "")
+    text, markdown_text = render_html(run), render_markdown(summarize(run)).replace("\\", "")
     for phrase in (
         "Timeline of k7, the most affected key",
         "A = c1:1 (put ",
@@ -185,7 +185,7 @@ def test_read_repair_and_failure_detector_counters_are_reported() -> None:
         "hedges_won": 2, "tombstones_purged": 9, "deletes_undone": 1, "taken_for_dead": 0,
         "false_suspicions": 4,
     }  # fmt: skip
-    markdown_text = markdown(summarize(run)).replace("\\", "")
+    markdown_text = render_markdown(summarize(run)).replace("\\", "")
     for phrase in (
         "read bytes (2.00 KiB)",
         "digest reads (12), digest mismatches (3)",
@@ -223,7 +223,7 @@ def test_the_reproduce_command_is_never_wrapped_in_a_narrow_terminal() -> None:
 
 def test_measured_freshness_is_shown_with_its_prediction() -> None:
     run = sample.partial_quorums()
-    text, markdown_text = render_html(run), markdown(summarize(run)).replace("\\", "")
+    text, markdown_text = render_html(run), render_markdown(summarize(run)).replace("\\", "")
     result = next(
         svg_part for svg_part in SVG.findall(text) if "percentage of fresh reads" in svg_part
     )
@@ -242,9 +242,9 @@ def test_measured_freshness_is_shown_with_its_prediction() -> None:
 
 def test_more_reads_give_a_narrower_confidence_interval() -> None:
     few, many = (VisibilityBin(0, 1, reads, reads // 2, None) for reads in (10, 10_000))
-    assert interval(few) == pytest.approx((0.2366, 0.7634), abs=1e-4)  # Wilson, by hand
-    assert interval(many) == pytest.approx((0.4902, 0.5098), abs=1e-4)
-    assert interval(VisibilityBin(0, 1, 30, 30, None))[1] == pytest.approx(1.0)
+    assert confidence_interval(few) == pytest.approx((0.2366, 0.7634), abs=1e-4)  # Wilson, by hand
+    assert confidence_interval(many) == pytest.approx((0.4902, 0.5098), abs=1e-4)
+    assert confidence_interval(VisibilityBin(0, 1, 30, 30, None))[1] == pytest.approx(1.0)
 
 
 @pytest.mark.parametrize("seed", range(50))
@@ -252,12 +252,12 @@ def test_no_flag_covers_the_label_of_another(seed: int) -> None:
     rng = Random(seed)
     times = [rng.randrange(80, 1028) for _ in range(3)]  # several at one moment are common
     result = [
-        Flag(
+        ViolationFlag(
             float(rng.choice([*times, rng.randrange(80, 1028)])), "w" * rng.randrange(12, 28), *"pa"
         )
         for _ in range(rng.randrange(1, 9))
     ]
-    rows = timeline_chart.place(result, 1040)
+    rows = timeline_chart.place_flags(result, 1040)
     assert {item.row for item in result} == set(range(rows))
     for one, other in combinations(result, 2):
         (low, high), (other_low, other_high) = one.span, other.span

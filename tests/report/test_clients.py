@@ -70,15 +70,15 @@ def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> Non
     findings = run(tmp_path, COUNTER)
     summary = summarize(findings)
     short, table = StringIO(), StringIO()
-    terminal.print_answer(Console(file=short), summary)
+    terminal.print_short_summary(Console(file=short), summary)
     variants.print_table(Console(file=table), [findings, findings])
     for text in (
         short.getvalue(),
         table.getvalue(),
-        page.page(summary),
-        page.markdown(summary),
+        page.render_html_report(summary),
+        page.render_markdown(summary),
         variants.markdown_table([findings]),
-        variants.comparison([findings, findings]),
+        variants.render_comparison_page([findings, findings]),
     ):
         remark = "Read-modify-write: compare-and-set with Raft; put with Dynamo."
         assert " ".join(text.split()).count(remark) == 1

@@ -29,12 +29,12 @@ from replication.report import formats, svg
 def test_a_duration_has_three_digits_and_the_unit_of_its_size(
     nanoseconds: int | None, text: str
 ) -> None:
-    assert formats.duration_ns(nanoseconds) == text
+    assert formats.format_duration_ns(nanoseconds) == text
 
 
 def test_a_configured_duration_is_formatted_without_padding() -> None:
-    assert formats.setting_duration(30_000_000) == "30 ms"
-    assert formats.setting_duration(1_500_000_000) == "1.5 s"
+    assert formats.format_exact_duration(30_000_000) == "30 ms"
+    assert formats.format_exact_duration(1_500_000_000) == "1.5 s"
 
 
 @pytest.mark.parametrize(
@@ -51,7 +51,7 @@ def test_a_configured_duration_is_formatted_without_padding() -> None:
     ],
 )
 def test_a_percentage_never_rounds_to_0_or_100(part: float | None, text: str) -> None:
-    assert formats.share(part) == text
+    assert formats.format_percentage(part) == text
 
 
 @pytest.mark.parametrize(
@@ -70,19 +70,24 @@ def test_a_percentage_never_rounds_to_0_or_100(part: float | None, text: str) ->
 def test_a_comparison_has_no_ratio_with_zero_or_a_missing_value(
     base: float | None, other: float | None, words: str
 ) -> None:
-    assert formats.comparison(base, other, "longer", "shorter") == words
+    assert formats.format_ratio(base, other, "longer", "shorter") == words
 
 
 def test_bytes_and_rates_keep_their_units() -> None:
-    assert formats.byte_count(812.4) == "812 B"
-    assert formats.byte_count(1480) == "1.45 KiB"
-    assert formats.rate(339.2) == "339/s"
-    assert formats.rate(None) == formats.number(None) == formats.count(None) == formats.DASH
+    assert formats.format_bytes(812.4) == "812 B"
+    assert formats.format_bytes(1480) == "1.45 KiB"
+    assert formats.format_rate(339.2) == "339/s"
+    assert (
+        formats.format_rate(None)
+        == formats.format_number(None)
+        == formats.format_count(None)
+        == formats.DASH
+    )
 
 
 @given(st.text())
 def test_untrusted_text_becomes_printable_and_encodable(text: str) -> None:
-    shown = formats.printable(text)
+    shown = formats.escape_unprintable(text)
     assert shown.isprintable()
     shown.encode("utf-8")
     if text.isprintable():
@@ -90,9 +95,9 @@ def test_untrusted_text_becomes_printable_and_encodable(text: str) -> None:
 
 
 def test_a_huge_key_is_truncated_with_its_length() -> None:
-    shown = formats.readable("k" * 1024, "key")
+    shown = formats.sanitize("k" * 1024, "key")
     assert shown == "k" * formats.KEY_CHARACTERS_MAX + "… (1,024 characters)"
-    assert len(formats.readable("v" * 1_000_000, "value")) < 80
+    assert len(formats.sanitize("v" * 1_000_000, "value")) < 80
 
 
 def test_a_property_that_is_not_guaranteed_is_never_marked_as_failed() -> None:
@@ -104,15 +109,15 @@ def test_a_property_that_is_not_guaranteed_is_never_marked_as_failed() -> None:
 def test_ticks_are_round_and_cover_the_range(value: float, about: int) -> None:
     top = svg.nice_ceiling(value, about)
     assert top >= value * 0.9999
-    ticks = svg.Linear(0.0, top, 0.0, 100.0).ticks(about)
+    ticks = svg.LinearScale(0.0, top, 0.0, 100.0).ticks(about)
     assert ticks[0] == 0
     assert 2 <= len(ticks) <= about * 3 + 2
 
 
 def test_scales_clamp_values_outside_their_range() -> None:
-    linear = svg.Linear(0.0, 10.0, 100.0, 200.0)
+    linear = svg.LinearScale(0.0, 10.0, 100.0, 200.0)
     assert [linear.at(value) for value in (-5, 0, 5, 99)] == [100, 100, 150, 200]
-    logarithmic = svg.Log(0.1, 1000.0, 400.0, 0.0)
+    logarithmic = svg.LogScale(0.1, 1000.0, 400.0, 0.0)
     assert logarithmic.at(10.0) == pytest.approx(200.0)
     assert logarithmic.at(0.0) == pytest.approx(400.0)
     assert logarithmic.ticks() == pytest.approx([0.1, 1, 10, 100, 1000])

@@ -9,9 +9,9 @@ from xml.etree.ElementTree import Element, fromstring
 import pytest
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.records.service import Gossip, RolePeriod, Spread
+from replication.analysis.records.service import Gossip, GossipUpdate, RolePeriod
 from replication.report import timeline_chart
-from replication.report.page import markdown, page
+from replication.report.page import render_html_report, render_markdown
 from replication.report.summary import summarize
 from tests.support import findings_sample as sample
 
@@ -52,7 +52,7 @@ class StrictParser(HTMLParser):
 
 
 def render_html(run: RunFindings) -> str:
-    return page(summarize(run))
+    return render_html_report(summarize(run))
 
 
 def drawings(text: str) -> list[Element]:
@@ -129,7 +129,7 @@ def test_a_long_run_merges_buckets_into_wider_bars() -> None:
 
 def test_both_sides_share_every_axis() -> None:
     run = sample.leader_crash()
-    _, marks = timeline_chart.figure(summarize(run))
+    _, marks = timeline_chart.draw_timeline(summarize(run))
     first, second = marks["sides"]  # type: ignore[misc]
     offset = second["top"] - first["top"]
     assert offset > 0
@@ -139,7 +139,7 @@ def test_both_sides_share_every_axis() -> None:
     side.latency_points = [
         replace(side_findings) for side_findings in run.sides["leader"].latency_points
     ]
-    _, again = timeline_chart.figure(summarize(run))
+    _, again = timeline_chart.draw_timeline(summarize(run))
     for x, y, latency, *_ in again["sides"][1]["points"]:  # type: ignore[index]
         assert y - points[x, latency] == pytest.approx(offset, abs=0.11)
 
@@ -235,7 +235,7 @@ def test_only_the_first_nodes_of_a_large_cluster_have_a_row() -> None:
     run = sample.leader_crash()
     for side in run.sides.values():
         side.nodes = [f"n{number}" for number in range(1, 1_001)]
-    text = page(summarize(run))
+    text = render_html_report(summarize(run))
     assert text.count("role of the first 51 of 1,000 nodes") == 2
     assert ">n51</text>" in text
     assert ">n52</text>" not in text
@@ -245,9 +245,9 @@ def test_gossip_rounds_are_reported_for_every_update() -> None:
     run = sample.leader_crash()
     side = run.sides["leaderless"]
     begun_ns = side.load_start_ns + 1_000_000_000
-    spread = Spread("n2", 1, begun_ns, 4, 4, begun_ns + 21_000_000, "n4", 3)
+    spread = GossipUpdate("n2", 1, begun_ns, 4, 4, begun_ns + 21_000_000, "n4", 3)
     side.gossip = Gossip(5, 10_000_000, 40, 1, 2.5, 4, 2.38, 1.05, 2.32, [spread])
-    for text in (page(summarize(run)), markdown(summarize(run))):
+    for text in (render_html_report(summarize(run)), render_markdown(summarize(run))):
         assert "A round takes 10 ms" in " ".join(text.split())
         assert "Gossip updates: suspected nodes" in text
         assert "1.021 s" in text

@@ -12,10 +12,10 @@ from replication.analysis.findings import RunFindings, Verdict, findings_to_json
 from replication.history import DriverReport, MachineReport
 from replication.report import formats, variants
 from replication.report.junit import junit_xml
-from replication.report.model import Summary, remarks
-from replication.report.page import markdown, page
+from replication.report.model import Summary, collect_remarks
+from replication.report.page import render_html_report, render_markdown
 from replication.report.summary import summarize
-from replication.report.terminal import print_answer, print_summary
+from replication.report.terminal import print_short_summary, print_summary
 from tests.support import findings_sample as sample
 
 RUNS = {
@@ -53,13 +53,13 @@ def test_every_renderer_shows_the_same_text_and_numbers(run: RunFindings) -> Non
     summary = summarize(run)
     outputs = {
         "terminal": terminal(summary),
-        "page": plain_page(page(summary)),
-        "markdown": plain_markdown(markdown(summary)),
+        "page": plain_page(render_html_report(summary)),
+        "markdown": plain_markdown(render_markdown(summary)),
         "junit": "\n".join(fromstring(junit_xml(summary)).itertext()),
     }
-    wanted = {summary.run.again, summary.mark, summary.verdict_words}
+    wanted = {summary.run.again, summary.mark, summary.verdict_sentence}
     cells = set()
-    for row in summary.short:
+    for row in summary.headline_rows:
         cells |= {row.text(head.side) for head in summary.heads if head.side in row.cells}
     assert len(cells) >= 2 or all(side.problems for side in run.sides.values())
     for name, text in outputs.items():
@@ -76,14 +76,14 @@ def test_the_conditions_of_a_database_accompany_its_results() -> None:
     run.sides["leader"].conditions = phrase
     summary = summarize(run)
     stream = io.StringIO()
-    print_answer(Console(file=stream, width=80), summary)
+    print_short_summary(Console(file=stream, width=80), summary)
     variants.print_table(Console(file=stream, width=80), [run, run])
     assert stream.getvalue().count(phrase) == 2
     for text in (
         terminal(summary),
-        plain_page(page(summary)),
-        plain_page(variants.comparison([run, run])),
-        plain_markdown(markdown(summary)),
+        plain_page(render_html_report(summary)),
+        plain_page(variants.render_comparison_page([run, run])),
+        plain_markdown(render_markdown(summary)),
         variants.markdown_table([run, run]),
         findings_to_json(run),
     ):
@@ -94,7 +94,7 @@ def test_only_differing_conditions_of_a_database_are_repeated() -> None:
     runs = [sample.leader_crash(), sample.leader_crash(), sample.leader_crash()]
     for run, level in zip(runs, ("one", "two", "two"), strict=True):
         run.sides["leader"].conditions = f"SQL: It has an operator. Its level is {level}. Set: x."
-    assert remarks(runs) == [
+    assert collect_remarks(runs) == [
         "SQL: It has an operator. Its level is one. Set: x.",
         "SQL: Its level is two.",
     ]
@@ -165,7 +165,7 @@ def test_missing_metrics_are_dashes_not_zeros() -> None:
         "Convergence time after healing",
     ):
         assert rows[label] == formats.DASH, label
-    assert "nan" not in page(summary).lower()
+    assert "nan" not in render_html_report(summary).lower()
 
 
 def test_latencies_on_simulated_and_real_disks_are_not_compared() -> None:
@@ -177,12 +177,17 @@ def test_latencies_on_simulated_and_real_disks_are_not_compared() -> None:
         assert rows[label].text("leaderless") not in ("simulated disk", formats.DASH)
         assert not rows[label].note
     assert rows["Longest write outage"].text("leader") != "simulated disk"
-    assert page(summarize(run)).count("simulated disks are not comparable with real ones") == 1
+    assert (
+        render_html_report(summarize(run)).count(
+            "simulated disks are not comparable with real ones"
+        )
+        == 1
+    )
 
 
 def test_one_side_alone_has_no_comparison() -> None:
     summary = summarize(sample.nothing_measured())
-    assert summary.note_title == ""
+    assert summary.comparison_heading == ""
     assert all(not row.note for section in summary.measures for row in section.rows)
 
 
@@ -205,14 +210,14 @@ def test_the_longest_outage_of_several_faults_is_shown() -> None:
 
 
 def test_violated_guarantees_come_first_and_other_checks_fail_nothing() -> None:
-    judgements = summarize(sample.split_writers("lww")).judgements
+    judgements = summarize(sample.split_writers("lww")).check_results
     first = judgements[0]
     assert (first.finding.verdict, first.finding.promised) == (Verdict.VIOLATED, True)
     unpromised = next(
         check_result for check_result in judgements if not check_result.finding.promised
     )
     assert unpromised.mark == "○ violated"
-    assert unpromised.needs_words
+    assert unpromised.needs_explanation
 
 
 def test_caveats_name_each_reason_to_distrust_the_results() -> None:
@@ -223,11 +228,11 @@ def test_caveats_name_each_reason_to_distrust_the_results() -> None:
     side.faults[0].effective = False
     side.findings["linearizability"].coverage.notes = ["fault 1 left no evidence"]
     summary = summarize(run)
-    serious = " ".join(mark.words for mark in summary.trust if mark.serious)
+    serious = " ".join(mark.words for mark in summary.caveats if mark.serious)
     for phrase in ("Interrupted", "DATA_LOSS", "Generator-bound", "no evidence"):
         assert phrase in serious
         assert phrase in terminal(summary)
-    assert any("fault 1 left no evidence" in mark.words for mark in summary.trust)
+    assert any("fault 1 left no evidence" in mark.words for mark in summary.caveats)
 
 
 def test_driver_lag_that_barely_affects_latency_is_not_a_warning() -> None:
@@ -237,13 +242,13 @@ def test_driver_lag_that_barely_affects_latency_is_not_a_warning() -> None:
     side.driver = DriverReport(1000, 995, 87_000, 7_060_000, 0.107, True)
     for share, felt in ((0.03, False), (0.4, True)):
         side.lag_share = share
-        marks = [item for item in summarize(run).trust if "Generator-bound" in item.words]
+        marks = [item for item in summarize(run).caveats if "Generator-bound" in item.words]
         assert [mark.serious for mark in marks] == [felt]
         assert "1 % of operations more than 7.06 ms late (limit 2 ms" in marks[0].words
     side.lag_share, side.driver.cpu_share = 0.03, 0.7
-    (mark,) = [item for item in summarize(run).trust if "Generator-bound" in item.words]
+    (mark,) = [item for item in summarize(run).caveats if "Generator-bound" in item.words]
     assert mark.serious
-    unsent = [item for item in summarize(run).trust if "never started" in item.words]
+    unsent = [item for item in summarize(run).caveats if "never started" in item.words]
     assert [(mark.words[:4], mark.serious) for mark in unsent] == [("5 of", False)]
 
 
@@ -254,7 +259,7 @@ def test_too_few_clients_cause_a_warning() -> None:
     side.driver = DriverReport(150 * seconds, 150 * seconds, clients=10)
     for took_ms, named in ((40.0, False), (153.0, True)):
         side.reads.p50_ms = took_ms
-        marks = [item for item in summarize(run).trust if "10 clients can sustain" in item.words]
+        marks = [item for item in summarize(run).caveats if "10 clients can sustain" in item.words]
         assert [mark.serious for mark in marks] == [True] * named
     assert "150/s only if a request takes less than 66.7 ms; here it took 153 ms" in marks[0].words
     assert marks[0].words.endswith("set workload.clients to at least 29.")  # 150/s * 153 ms / 0.8
@@ -267,7 +272,7 @@ def test_a_busy_machine_causes_a_warning_and_disables_comparisons() -> None:
     summary = summarize(run)
     assert "the machine was too busy" in junit_xml(summary)
     assert not any(row.note for section in summary.measures for row in section.rows)
-    (mark,) = [item for item in summary.trust if item.side == "leaderless" and item.serious]
+    (mark,) = [item for item in summary.caveats if item.side == "leaderless" and item.serious]
     assert "The nodes waited for a CPU core for 85.0 % of the workload" in mark.words
     assert "Other programs" not in mark.words, "their CPU use was not measured"
 
@@ -276,7 +281,7 @@ def test_a_real_database_reports_only_driver_wait_and_other_programs() -> None:
     run = sample.leader_crash()
     for side in run.sides.values():
         side.machine = MachineReport(None, 0.385, 0.71)
-    marks = summarize(run).trust
+    marks = summarize(run).caveats
     assert not any("schedstat" in mark.words for mark in marks)
     phrase = next(mark.words for mark in marks if "too busy" in mark.words)
     assert "The load driver waited for a CPU core for 38.5 % of the workload" in phrase
@@ -285,7 +290,7 @@ def test_a_real_database_reports_only_driver_wait_and_other_programs() -> None:
 
 
 def test_a_kernel_without_schedstat_causes_one_caveat() -> None:
-    marks = summarize(sample.leader_crash()).trust
+    marks = summarize(sample.leader_crash()).caveats
     assert [mark.serious for mark in marks if "schedstat" in mark.words] == [False]
 
 
@@ -313,6 +318,6 @@ def test_merkle_bytes_sent_are_reported_with_the_bytes_that_differed() -> None:
         "merkle_bytes_sent": 2600,
         "merkle_bytes_differing": 2000,
     }
-    text = plain_markdown(markdown(summarize(run)))
+    text = plain_markdown(render_markdown(summarize(run)))
     assert "merkle ranges compared (64), merkle ranges differing (3)" in text
     assert "merkle bytes sent (2.54 KiB), merkle bytes differing (1.95 KiB)" in text

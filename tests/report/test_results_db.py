@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import RunFindings, Rung, Verdict
-from replication.analysis.records.data import AppearedWrite, StaleRead
+from replication.analysis.findings import ConsistencyLevelResult, RunFindings, Verdict
+from replication.analysis.records.data import StaleRead, UnacknowledgedWrite
 from replication.analysis.records.service import (
     Gossip,
+    GossipUpdate,
     Handoff,
     LeasePeriod,
     MemberChange,
@@ -21,11 +22,10 @@ from replication.analysis.records.service import (
     Region,
     SnapshotInstall,
     SplitBrain,
-    Spread,
-    StandbyNote,
+    StandbyEvent,
 )
 from replication.errors import ConfigError
-from replication.plan.metrics import MEASURES
+from replication.plan.metrics import METRICS
 from replication.report import results_db
 from replication.report.results_db import SCHEMA_VERSION
 from tests.support import diagrams_sample
@@ -67,17 +67,17 @@ def run_with_all_records() -> RunFindings:
     leader.split_brains.append(
         SplitBrain("n1", 1, "n2", 2, origin_ns, origin_ns + 2_000_000, 7, 9, 1, ["c1:4"])
     )
-    leader.standbys.append(StandbyNote("n1", 5, "n2 lags behind"))
+    leader.standbys.append(StandbyEvent("n1", 5, "n2 lags behind"))
     leader.leases.append(LeasePeriod("n2", 2, origin_ns + 5_000_000))
     leader.snapshots.append(SnapshotInstall(0, 9, 9, during, before, "n3", "n2", 40, 1000, 1200))
     leaderless.handoffs.append(Handoff(0, 9, 9, during, before, "n3", 30, 3000, 2, {"cap": 4}, 4))
     leaderless.member_changes.append(MemberChange(0, 9, 9, during, before, "n6 joined", 12, 3000))
     leaderless.regions.append(Region("us-east", 2, during, before))
     leaderless.gossip = Gossip(5, 10_000_000, 40, 1, 2.5, 4, 2.38, 1.05, 2.32)
-    leaderless.gossip.spreads.append(Spread("n3", 2, 0, 4, 4))
-    leaderless.ladder.rungs.append(Rung("causal", "Causal", Verdict.VALID))
+    leaderless.gossip.spreads.append(GossipUpdate("n3", 2, 0, 4, 4))
+    leaderless.ladder.rungs.append(ConsistencyLevelResult("causal", "Causal", Verdict.VALID))
     leaderless.staleness.worst.append(StaleRead(7, "c1", "k", "n1", 9, 3, ["c2:1"]))
-    leaderless.conflicts.appeared.append(AppearedWrite("c1:9", "k", "fail", None, 4, 8))
+    leaderless.conflicts.appeared.append(UnacknowledgedWrite("c1:9", "k", "fail", None, 4, 8))
     return run
 
 
@@ -107,7 +107,7 @@ def test_a_side_has_a_row_for_each_of_its_metrics(path: Path) -> None:
     results_db.import_run(path, RUN, run_with_all_records())
     rows = query(path, "SELECT * FROM measures WHERE run = ? AND side = 'leader'", RUN)
     result = {row["name"]: row for row in rows}
-    assert result.keys() < {metric.name for metric in MEASURES}
+    assert result.keys() < {metric.name for metric in METRICS}
     outage = result["write-outage"]
     assert (outage["value"], outage["unit"]) == (347, "ms")
     assert outage["label"] == "longest write outage"
@@ -156,10 +156,10 @@ def test_a_database_of_an_older_schema_keeps_its_tables_under_other_names(path: 
                INSERT INTO runs VALUES ('old', 'violated');
                PRAGMA user_version = 5;"""
         )
-    assert results_db.verdicts(path) == {}
+    assert results_db.read_verdicts(path) == {}
     results_db.import_run(path, RUN, run_with_all_records())
     assert query(path, "PRAGMA user_version")[0][0] == SCHEMA_VERSION
-    assert results_db.verdicts(path) == {RUN: "valid"}
+    assert results_db.read_verdicts(path) == {RUN: "valid"}
     assert [*query(path, "SELECT * FROM runs_of_schema_5")[0]] == ["old", "violated"]
     assert len(query(path, "SELECT * FROM mine")) == 2
 
@@ -224,7 +224,7 @@ def test_importing_again_removes_obsolete_rows(path: Path) -> None:
     assert query(path, "SELECT * FROM conflicts_vanished")
     results_db.import_run(path, RUN, sample.leader_crash())
     assert query(path, "SELECT * FROM conflicts_vanished") == []
-    assert results_db.verdicts(path) == {RUN: "valid"}
+    assert results_db.read_verdicts(path) == {RUN: "valid"}
 
 
 def test_concurrent_imports_are_all_kept(path: Path) -> None:
@@ -245,7 +245,7 @@ def test_concurrent_imports_are_all_kept(path: Path) -> None:
     for thread in threads:
         thread.join()
     assert failures == []
-    assert sorted(results_db.verdicts(path)) == [f"run-{number}" for number in range(6)]
+    assert sorted(results_db.read_verdicts(path)) == [f"run-{number}" for number in range(6)]
 
 
 def test_an_import_that_fails_leaves_the_old_rows(
@@ -272,7 +272,7 @@ def test_a_file_that_is_not_a_database_is_rejected_in_one_line(path: Path) -> No
     path.write_bytes(b"not a database, and longer than a page header would be" * 50)
     with pytest.raises(ConfigError, match=r"results\.db: .*not a database"):
         results_db.import_run(path, RUN, sample.nothing_measured())
-    assert results_db.verdicts(path) == {}
+    assert results_db.read_verdicts(path) == {}
 
 
 def test_a_corrupt_file_is_renamed_and_replaced(path: Path) -> None:
@@ -282,7 +282,7 @@ def test_a_corrupt_file_is_renamed_and_replaced(path: Path) -> None:
     data = path.read_bytes()
     path.write_bytes(data[:4096] + b"\xff" * (len(data) - 4096))
     results_db.import_run(path, RUN, sample.leader_crash())
-    assert list(results_db.verdicts(path)) == [RUN]
+    assert list(results_db.read_verdicts(path)) == [RUN]
     assert path.with_name("results.db.damaged").stat().st_size == len(data)
 
 

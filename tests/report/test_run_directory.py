@@ -188,4 +188,4 @@ def test_a_failed_database_import_still_writes_the_report(
 def test_an_unusable_output_directory_is_rejected_before_the_run(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with pytest.raises(NotADirectoryError, match=str(tmp_path / "file" / "runs")):
-        run_directory.want_room(tmp_path / "file" / "runs")
+        run_directory.require_disk_space(tmp_path / "file" / "runs")

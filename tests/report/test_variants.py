@@ -11,10 +11,10 @@ from click.testing import CliRunner
 from rich.console import Console
 
 from replication.analysis.findings import Verdict
-from replication.analysis.metrics.lookup import written
+from replication.analysis.metrics.lookup import format_metric
 from replication.cli import main
 from replication.history import MachineReport
-from replication.plan.metrics import MEASURES
+from replication.plan.metrics import METRICS
 from replication.protocol import Family
 from replication.report import variants
 from replication.report.model import Cell
@@ -30,7 +30,7 @@ def test_every_variant_has_a_column_and_the_shared_side_one(varied: Family) -> N
         sample(), name="demo:two", sides={varied.value: sample().sides[varied]}, answer="So it is."
     )
     shared = next(family.value for family in Family if family is not varied)
-    heads = list(variants.columns([first, second]))
+    heads = list(variants.comparison_columns([first, second]))
     assert [head.partition(",")[0] for head in heads] == ["one", "two", shared]
     text = variants.markdown_table([first, second])
     assert f"| {' | '.join(heads)} |" in text
@@ -46,7 +46,7 @@ def test_several_systems_are_answered_in_one_sentence() -> None:
         runs.append(run)
     del runs[1].sides["leaderless"]  # it ran once for both
     headline = "No writes for 347 ms with redis, for 347 ms with etcd, for 9.00 ms with Dynamo"
-    ((name, phrase),) = variants.answers(runs)
+    ((name, phrase),) = variants.variant_headlines(runs)
     assert (name, phrase.startswith(headline)) == ("", True), phrase
 
 
@@ -66,7 +66,7 @@ def test_csv_has_a_row_for_each_side_and_no_formula() -> None:
     assert [row["scenario"] for row in rows] == [name for name in names for _ in Family]
     assert [row["side"] for row in rows[:2]] == [*Family]
     assert float(rows[0]["write-outage"]) == pytest.approx(347, abs=1)
-    assert {*rows[0]} >= {measure.name for measure in MEASURES}
+    assert {*rows[0]} >= {measure.name for measure in METRICS}
 
 
 def test_the_overview_chart_can_be_exported_as_svg(tmp_path: Path) -> None:
@@ -114,7 +114,7 @@ def test_too_many_variants_have_one_answer() -> None:
 
 def test_the_metrics_of_the_scenario_come_first() -> None:
     runs = [replace(sample(), name=f"demo:{name}", measures=["cpu"]) for name in ("one", "two")]
-    labels = [row.label for row in variants.table(runs)]
+    labels = [row.label for row in variants.comparison_rows(runs)]
     assert labels[0] == "CPU time of all nodes per operation sent"
     assert "Stale reads" in labels
     assert "Split votes" not in labels
@@ -123,7 +123,7 @@ def test_the_metrics_of_the_scenario_come_first() -> None:
 def test_columns_whose_machine_was_too_busy_are_marked() -> None:
     runs = [replace(sample(), name=f"demo:{name}") for name in ("one", "two")]
     runs[1].sides["leader"].machine = MachineReport(driver_waited_share=0.9)
-    row = variants.table(runs)[0]
+    row = variants.comparison_rows(runs)[0]
     assert (row.label, [*row.cells.values()]) == ("Machine too busy", [Cell("1 of 1 run")])
 
 
@@ -131,17 +131,17 @@ def test_a_variant_that_did_not_pass_is_named_with_its_reason() -> None:
     runs = [replace(sample(), name=f"demo:{name}", expectations=[]) for name in ("one", "two")]
     for run in runs:
         run.verdict = Verdict.VALID
-    assert variants.conclusion(runs) == ""
+    assert variants.summarize_verdicts(runs) == ""
     runs[1].verdict = runs[1].sides["leaderless"].verdict = Verdict.UNKNOWN
     for finding in runs[1].sides["leaderless"].findings.values():
         finding.promised = False
-    headline = variants.conclusion(runs)
+    headline = variants.summarize_verdicts(runs)
     assert headline.startswith("Inconclusive: two: ")
     assert "makes no guarantees that can be checked" in headline
 
 
 def test_a_metric_is_formatted_with_its_unit() -> None:
-    assert written("availability.writes.longest_outage_ns", 312_000_000) == "312 ms"
-    assert written("handoffs.0.during.p90_ms", 228.384) == "228 ms"
-    assert written("handoffs.0.refused_count", 223) == "223"
-    assert written("snapshots.0.bytes", 1_250_800) == "1.19 MiB"
+    assert format_metric("availability.writes.longest_outage_ns", 312_000_000) == "312 ms"
+    assert format_metric("handoffs.0.during.p90_ms", 228.384) == "228 ms"
+    assert format_metric("handoffs.0.refused_count", 223) == "223"
+    assert format_metric("snapshots.0.bytes", 1_250_800) == "1.19 MiB"

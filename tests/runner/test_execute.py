@@ -12,17 +12,23 @@ from typing import Any
 
 import pytest
 
-from replication.analysis.metrics.staleness import pbs
-from replication.analysis.verdicts import acknowledged_by_fault, inconclusive
+from replication.analysis.metrics.staleness import analyse_pbs
+from replication.analysis.verdicts import acknowledged_by_fault, inconclusive_reasons
 from replication.analysis.view import View
-from replication.cluster.timers import Timers
+from replication.cluster.timers import TimerfdClock
 from replication.history import History, Outcome, Phase
 from replication.history.files import read_history
 from replication.protocol import Family
 from replication.runner.execute import Progress, Stage
-from replication.runner.faults import Links
+from replication.runner.faults import LinkRuleSet
 from replication.system import Evidence
-from tests.support.harness.short_runs import assert_nothing_left, execute, execute_both, pids, plan
+from tests.support.harness.short_runs import (
+    assert_no_process_left,
+    execute,
+    execute_both,
+    pids,
+    short_plan,
+)
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.processes
@@ -42,10 +48,10 @@ def by_phase(history: History) -> dict[Phase, Counter[Outcome]]:
 @pytest.mark.long
 def test_both_sides_get_the_same_operations_and_the_same_faults(tmp_path: Path) -> None:
     reports: list[Progress] = []
-    the_plan = plan({"kind": "kill", "target": "leader", "at": "400ms", "for": "500ms"})
+    the_plan = short_plan({"kind": "kill", "target": "leader", "at": "400ms", "for": "500ms"})
     histories = asyncio.run(execute_both(the_plan, tmp_path, reports.append))
     leader, leaderless = histories[Family.LEADER], histories[Family.LEADERLESS]
-    assert_nothing_left(tmp_path)
+    assert_no_process_left(tmp_path)
     for history in (leader, leaderless):
         assert history.problems == []
         assert not history.interrupted
@@ -96,7 +102,7 @@ def test_both_sides_get_the_same_operations_and_the_same_faults(tmp_path: Path) 
 @pytest.mark.long
 def test_a_run_with_partial_quorums_measures_the_delay_of_each_leg(tmp_path: Path) -> None:
     # Probes are sent on a timer; this is long enough even with a tenth of a CPU.
-    the_plan = plan(duration="2s", dynamo={"r": 1, "w": 1})
+    the_plan = short_plan(duration="2s", dynamo={"r": 1, "w": 1})
     history = asyncio.run(execute(the_plan, Family.LEADERLESS, tmp_path)).history
     assert history.problems == []
     assert list(history.delays) == LEGS
@@ -106,7 +112,7 @@ def test_a_run_with_partial_quorums_measures_the_delay_of_each_leg(tmp_path: Pat
         0 <= delay_ns <= lasted_ns for found in history.delays.values() for delay_ns in found
     )
     assert all(min(found) > 0 for found in history.delays.values())
-    result = pbs(View(history))
+    result = analyse_pbs(View(history))
     assert result is not None
     assert result.drawn_from == {leg: len(found) for leg, found in history.delays.items()}
     assert not result.note
@@ -127,8 +133,8 @@ def test_a_partition_leaves_evidence_on_both_kinds_of_links(tmp_path: Path) -> N
         "at": "300ms",
         "for": "800ms",
     }
-    side = asyncio.run(execute(plan(partition), Family.LEADER, tmp_path))
-    assert_nothing_left(tmp_path)
+    side = asyncio.run(execute(short_plan(partition), Family.LEADER, tmp_path))
+    assert_no_process_left(tmp_path)
     history = side.history
     assert history.problems == []
     (fault,) = history.faults
@@ -150,7 +156,7 @@ def test_a_partition_leaves_evidence_on_both_kinds_of_links(tmp_path: Path) -> N
         and (operation.complete_ns or 0) < fault.healed_ns
     ]
     assert not [operation for operation in during if operation.client in clients]
-    assert side.resolved[1].nodes == tuple(fault.nodes)
+    assert side.resolved_faults[1].nodes == tuple(fault.nodes)
 
 
 @pytest.mark.long
@@ -158,25 +164,25 @@ def test_a_fault_begins_when_it_is_in_effect_on_every_node(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Four nodes are slowly partitioned into halves: neither half can acknowledge anything."""
-    apply = Links._apply
+    apply = LinkRuleSet._apply
 
-    async def slowly(self: Links) -> list[Evidence]:
+    async def slowly(self: LinkRuleSet) -> list[Evidence]:
         await asyncio.sleep(0.2)
         return await apply(self)
 
-    monkeypatch.setattr(Links, "_apply", slowly)
+    monkeypatch.setattr(LinkRuleSet, "_apply", slowly)
     halves = {"kind": "partition", "shape": "halves", "at": "300ms", "for": "800ms"}
-    side = asyncio.run(execute(plan(halves, cluster={"nodes": 4}), Family.LEADER, tmp_path))
+    side = asyncio.run(execute(short_plan(halves, cluster={"nodes": 4}), Family.LEADER, tmp_path))
     view = View(side.history)
     assert acknowledged_by_fault(view) == {1: 0}
-    assert not inconclusive(view), "the outage is evidence of the fault"
+    assert not inconclusive_reasons(view), "the outage is evidence of the fault"
 
 
 @pytest.mark.long
 def test_a_fault_that_affects_no_message_is_not_effective(tmp_path: Path) -> None:
     """The loss rate is so low that no message is dropped."""
     loss = {"kind": "loss", "loss": 1e-9, "target": "n1", "at": "200ms", "for": "300ms"}
-    side = asyncio.run(execute(plan(loss, duration="700ms"), Family.LEADER, tmp_path))
+    side = asyncio.run(execute(short_plan(loss, duration="700ms"), Family.LEADER, tmp_path))
     (fault,) = side.history.faults
     assert fault.injected_ns is not None
     assert not fault.effective
@@ -185,10 +191,12 @@ def test_a_fault_that_affects_no_message_is_not_effective(tmp_path: Path) -> Non
 
 
 def test_an_unexpected_node_exit_fails_the_run(tmp_path: Path) -> None:
-    long = plan(duration="2m")
+    long = short_plan(duration="2m")
 
     async def work() -> History:
-        running = asyncio.create_task(execute(long, Family.LEADER, tmp_path, tell=on_progress))
+        running = asyncio.create_task(
+            execute(long, Family.LEADER, tmp_path, on_progress=on_progress)
+        )
         await loading.wait()
         # The follower's store is fine; it is killed from outside.
         os.kill(pids(tmp_path, "n2")[0], signal.SIGKILL)
@@ -201,7 +209,7 @@ def test_an_unexpected_node_exit_fails_the_run(tmp_path: Path) -> None:
 
     loading = asyncio.Event()
     history = asyncio.run(work())
-    assert_nothing_left(tmp_path)
+    assert_no_process_left(tmp_path)
     (problem,) = history.problems
     assert "node n2 exited with signal 9" in problem
     assert by_phase(history)[Phase.WARMUP][Outcome.OK] > 10, "what was recorded is kept"
@@ -219,9 +227,9 @@ def test_members_join_and_leave_and_a_wiped_node_restarts_empty(tmp_path: Path) 
         {"kind": "leave", "target": "n4", "at": "1400ms"},
     ]
     cluster = {"nodes": 3, "spares": 2, "leaderless": "tests.support.harness.echo_core:backend"}
-    the_plan = plan(*faults, cluster=cluster, mix={"get": 0.5, "put": 0.5})
+    the_plan = short_plan(*faults, cluster=cluster, mix={"get": 0.5, "put": 0.5})
     history = asyncio.run(execute(the_plan, Family.LEADERLESS, tmp_path)).history
-    assert_nothing_left(tmp_path)
+    assert_no_process_left(tmp_path)
     assert history.problems == []
     joined, wiped, killed, replaced, left = history.faults
     for fault in (joined, wiped, replaced, left):
@@ -245,13 +253,14 @@ RUNNER = """
 import asyncio, sys
 from pathlib import Path
 sys.path.insert(0, {root!r})
-from tests.support.harness.short_runs import execute_both, plan
+from tests.support.harness.short_runs import execute_both, short_plan
 
 def on_progress(progress):
     print(progress.stage, progress.ok, flush=True)
 
 fault = dict({fault!r}, at="100ms")
-histories = asyncio.run(execute_both(plan(fault, duration="30s"), Path({folder!r}), on_progress))
+plan = short_plan(fault, duration="30s")
+histories = asyncio.run(execute_both(plan, Path({folder!r}), on_progress))
 print(*histories, *(history.interrupted for history in histories.values()))
 """
 
@@ -282,7 +291,7 @@ def test_ctrl_c_heals_stops_and_keeps_what_was_recorded(
     output, errors = runner.communicate(timeout=60)
     assert runner.returncode == 0, errors
     assert output.splitlines()[-1] == "leader True", "the other side is not started"
-    assert_nothing_left(tmp_path)
+    assert_no_process_left(tmp_path)
     history = read_history(tmp_path / "leader")
     assert history.interrupted
     assert len(history.operations) > 40
@@ -296,13 +305,13 @@ def test_the_garbage_is_collected_before_the_start_of_the_load_is_fixed(
 ) -> None:
     """A collection takes a second in a large process, which would delay the first operations."""
     order: list[str] = []
-    soon_ns = Timers.soon_ns
+    soon_ns = TimerfdClock.earliest_start_ns
 
-    def fixed(self: Timers) -> int:
+    def fixed(self: TimerfdClock) -> int:
         order.append("start")
         return soon_ns(self)
 
     monkeypatch.setattr(gc, "collect", lambda: order.append("collect"))
-    monkeypatch.setattr(Timers, soon_ns.__name__, fixed)
-    asyncio.run(execute(plan(duration="300ms"), Family.LEADERLESS, tmp_path))
+    monkeypatch.setattr(TimerfdClock, soon_ns.__name__, fixed)
+    asyncio.run(execute(short_plan(duration="300ms"), Family.LEADERLESS, tmp_path))
     assert order[:2] == ["collect", "start"]

@@ -8,8 +8,8 @@ import pytest
 
 from replication.cluster.launcher import Cluster
 from replication.protocol import Family
-from tests.support.harness.short_runs import assert_nothing_left, execute, plan
-from tests.support.harness.slow_shutdown import LET_GO
+from tests.support.harness.short_runs import assert_no_process_left, execute, short_plan
+from tests.support.harness.slow_shutdown import EXIT_SIGNAL
 
 pytestmark = pytest.mark.processes
 
@@ -24,8 +24,8 @@ def test_every_link_fault_counts_the_affected_messages(tmp_path: Path) -> None:
         {"kind": "bandwidth", "target": "all", "bandwidth": "200KB/s", **window},
         {"kind": "loss", "target": "c1,c2", "loss": 0.3, **window},
     ]
-    history = asyncio.run(execute(plan(*faults), Family.LEADER, tmp_path)).history
-    assert_nothing_left(tmp_path)
+    history = asyncio.run(execute(short_plan(*faults), Family.LEADER, tmp_path)).history
+    assert_no_process_left(tmp_path)
     assert history.problems == []
     verbs = ("delayed", "duplicated", "reordered", "throttled", "dropped")
     for found, verb in zip(history.faults, verbs, strict=True):
@@ -47,8 +47,10 @@ def test_clock_and_disk_faults_are_injected_and_healed(tmp_path: Path) -> None:
         {"kind": "disk", "effect": "full", "target": "n3", **window},
     ]
     echo = {"nodes": 3, "leaderless": "tests.support.harness.echo_core:backend"}
-    history = asyncio.run(execute(plan(*faults, cluster=echo), Family.LEADERLESS, tmp_path)).history
-    assert_nothing_left(tmp_path)
+    history = asyncio.run(
+        execute(short_plan(*faults, cluster=echo), Family.LEADERLESS, tmp_path)
+    ).history
+    assert_no_process_left(tmp_path)
     assert history.problems == []
     for found in history.faults:
         assert found.effective, found
@@ -58,8 +60,8 @@ def test_clock_and_disk_faults_are_injected_and_healed(tmp_path: Path) -> None:
     assert "ahead" in drift[-1] or "behind" in drift[-1]
     assert "syncs of n1 took 5ms longer" in slow[0]
     assert "syncs of n2 were blocked" in stall[0]
-    assert "n3 exited with code 71 (twice) (a disk write failed)" in full[0]
-    assert "n3 restarted as pid (twice)" in full[1]
+    assert "n3 exited with code 71 (a disk write failed)" in full[0]
+    assert "n3 restarted as pid" in full[1]
 
 
 @pytest.mark.long
@@ -71,33 +73,37 @@ def test_a_node_that_is_still_exiting_when_its_full_disk_heals_is_restarted(
     wait = Cluster.wait_for_failure
 
     async def let_go(self: Cluster, node: str) -> None:
-        os.kill(self.pids()[node], LET_GO)
+        os.kill(self.pids()[node], EXIT_SIGNAL)
         await wait(self, node)
 
     monkeypatch.setattr(Cluster, "wait_for_failure", let_go)
     full = {"kind": "disk", "effect": "full", "target": "n3", "at": "200ms", "for": "1s"}
     cluster = {"nodes": 3, "leaderless": f"tests.support.harness.slow_shutdown:{kind}"}
-    history = asyncio.run(execute(plan(full, cluster=cluster), Family.LEADERLESS, tmp_path)).history
-    assert_nothing_left(tmp_path)
+    history = asyncio.run(
+        execute(short_plan(full, cluster=cluster), Family.LEADERLESS, tmp_path)
+    ).history
+    assert_no_process_left(tmp_path)
     assert history.problems == []
     ended, back = history.faults[0].evidence
-    assert "n3 exited with code 71 (twice)" in ended
-    assert "n3 restarted as pid (twice)" in back
+    assert "n3 exited with code 71" in ended
+    assert "n3 restarted as pid" in back
 
 
 @pytest.mark.long
 def test_power_loss_discards_unsynced_writes(tmp_path: Path) -> None:
     lose = {"kind": "disk", "effect": "lose-unsynced", "target": "n1", "at": "700ms", "for": "1ms"}
     cluster = {"nodes": 3, "leaderless": "tests.support.harness.echo_core:backend", "sync": "off"}
-    history = asyncio.run(execute(plan(lose, cluster=cluster), Family.LEADERLESS, tmp_path)).history
-    assert_nothing_left(tmp_path)
+    history = asyncio.run(
+        execute(short_plan(lose, cluster=cluster), Family.LEADERLESS, tmp_path)
+    ).history
+    assert_no_process_left(tmp_path)
     assert history.problems == []
     (lost,) = history.faults
     assert lost.effective, lost
     assert "n1 lost " in lost.evidence[0]
     assert "n1 lost 0 bytes" not in lost.evidence[0]
     assert "signal 9" in lost.evidence[1]
-    assert "serves again" in lost.evidence[2]
+    assert "restarted as pid" in lost.evidence[2]
     starts = [event for event in history.events if event.name == "node_started"]
     recovered = [event.fields["recovered_records"] for event in starts if event.node == "n1"]
     assert recovered == [0, 0]

@@ -9,7 +9,7 @@ import pytest
 
 from replication.analysis.analyse import analyse, judge
 from replication.analysis.findings import Verdict
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.metrics.replication_lag import replication_lag
 from replication.analysis.records.data import ReplicationLag
 from replication.history import History, LagSamples, Operation, OperationKind, Outcome, Phase
@@ -17,8 +17,8 @@ from replication.node.progress import KeyProgress, LogProgress, decode_reports, 
 from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.report.rows import short
-from replication.runner.lag import lag_samples
+from replication.report.rows import headline_rows
+from replication.runner.lag import replication_lag_samples
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs
 
@@ -126,7 +126,9 @@ def test_lost_writes_are_censored_and_shown_as_a_lower_bound() -> None:
     ]
     assert len(history.replication_lag.censored_ns) == sum(map(len, dropped)) > 0
     side = analyse(history)
-    assert short({"leader": [side]}, ["replication-lag-max"])[0].cells["leader"].text[0] == "≥"
+    assert (
+        headline_rows({"leader": [side]}, ["replication-lag-max"])[0].cells["leader"].text[0] == "≥"
+    )
     limit = Expectation("expect[1]", Family.LEADER, measure="replication-lag-max", below=60_000)
     results = judge([limit, replace(limit, below=100)], {"leader": side})
     assert [result.verdict for result in results] == [Verdict.UNKNOWN, Verdict.VIOLATED]
@@ -139,8 +141,10 @@ def test_measuring_changes_nothing_and_unmeasured_lag_is_not_zero(backend: str) 
     unmeasured = simulated(backend, {}, kill, seconds=1, closely=False)
     assert (measured.operations, measured.events) == (unmeasured.operations, unmeasured.events)
     side = analyse(unmeasured)
-    assert measure(side, "replication-lag-max") is None
-    assert short({"a": [side]}, ["replication-lag-max"])[0].cells["a"].text == "not observable"
+    assert metric_value(side, "replication-lag-max") is None
+    assert (
+        headline_rows({"a": [side]}, ["replication-lag-max"])[0].cells["a"].text == "not observable"
+    )
 
 
 def test_censored_writes_count_in_the_percentiles() -> None:
@@ -159,9 +163,9 @@ def test_a_removed_replica_counts_until_its_removal() -> None:
         (50, "n1", [LogProgress(("n1",), 1, 8)]),
     ]
     writes = [write(term=1, log_index=7)]
-    assert lag_samples(writes, reports[:1], 100) == LagSamples([], [90])
-    assert lag_samples(writes, reports, 100) == LagSamples([40], [])
-    assert lag_samples(writes, reports, 30) == LagSamples([], [20])
+    assert replication_lag_samples(writes, reports[:1], 100) == LagSamples([], [90])
+    assert replication_lag_samples(writes, reports, 100) == LagSamples([40], [])
+    assert replication_lag_samples(writes, reports, 30) == LagSamples([], [20])
 
 
 def test_a_concurrent_version_is_no_successor_unless_it_wins_by_timestamp() -> None:
@@ -169,7 +173,9 @@ def test_a_concurrent_version_is_no_successor_unless_it_wins_by_timestamp() -> N
         replicas = ("n1", "n2")
         own = KeyProgress(replicas, "k", {"a": 1}, {}, own_ns, None)
         other = KeyProgress(replicas, "k", {"a": 2}, {"a": (1, 2)}, other_ns, None)
-        return lag_samples([write(dot="a:1")], [(5, "n1", [own]), (30, "n2", [other])], 100)
+        return replication_lag_samples(
+            [write(dot="a:1")], [(5, "n1", [own]), (30, "n2", [other])], 100
+        )
 
     assert samples(0, 0) == samples(2, 1) == LagSamples([], [90])
     assert samples(1, 2) == LagSamples([20], [])
@@ -185,7 +191,9 @@ def test_a_line_torn_by_a_crash_is_skipped() -> None:
 @pytest.mark.long
 def test_real_processes_report_lag_across_a_crash(tmp_path: Path) -> None:
     kill = {"kind": "kill", "at": "400ms", "for": "500ms", "target": "follower"}
-    for history in asyncio.run(short_runs.execute_both(short_runs.plan(kill), tmp_path)).values():
+    for history in asyncio.run(
+        short_runs.execute_both(short_runs.short_plan(kill), tmp_path)
+    ).values():
         samples, (fault,) = history.replication_lag, history.faults
         assert fault.injected_ns is not None
         # The first write that was invoked after the crash waited at least until the restart.

@@ -7,14 +7,14 @@ from random import Random
 
 import pytest
 
-from replication.client.session import Attempt, Session, Sink
+from replication.client.session import Attempt, AttemptSink, Session
 from replication.cluster.links import ClientLinks
-from replication.cluster.timers import Timers
+from replication.cluster.timers import TimerfdClock
 from replication.errors import NotLeader, OperationError
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import LinkRule, PlannedClient, PlannedOperation, Route
 from replication.protocol import MILLISECOND_NS, Family, StorageResponse
-from replication.runner.load import Driver, Window
+from replication.runner.load import LoadDriver, LoadWindow
 from replication.v1 import storage_pb2
 
 NODES = ("n1", "n2")
@@ -31,13 +31,13 @@ class InstantTarget:
         self.connected = True
         self.contacted: list[str] = []
 
-    def submit(self, attempt: Attempt, sink: Sink) -> bool:
+    def submit(self, attempt: Attempt, sink: AttemptSink) -> bool:
         if not self.connected:
             return False
         self.contacted.append(attempt.node)
         answer = self.answer(attempt)
         if answer is not None:
-            asyncio.get_running_loop().call_soon(sink.answered, attempt, answer)
+            asyncio.get_running_loop().call_soon(sink.on_result, attempt, answer)
         return True
 
 
@@ -52,12 +52,12 @@ def drive(
     duration_ns: int = 100 * MILLISECOND_NS,
     rules: tuple[LinkRule, ...] = (),
     think_ns: int = 0,
-) -> Driver:
-    async def work() -> Driver:
-        timers = Timers()
+) -> LoadDriver:
+    async def work() -> LoadDriver:
+        timers = TimerfdClock()
         links = ClientLinks(target, timers, Random(1))
         links.set_rules(rules)
-        driver = Driver(links)
+        driver = LoadDriver(links)
         sessions = [
             Session(
                 PlannedClient(name, "n1", Route.PINNED, think_ns),
@@ -68,7 +68,7 @@ def drive(
             for name in dues_ns
         ]
         start_ns = timers.now_ns()
-        window = Window(start_ns, start_ns + duration_ns, Phase.LOAD)
+        window = LoadWindow(start_ns, start_ns + duration_ns, Phase.LOAD)
         try:
             async with asyncio.timeout(60):
                 await driver.run(
@@ -85,7 +85,7 @@ def drive(
     return asyncio.run(work())
 
 
-def affected_counts(driver: Driver, effect: str) -> dict[tuple[str, str], int]:
+def affected_counts(driver: LoadDriver, effect: str) -> dict[tuple[str, str], int]:
     """Return how many messages were dropped or delayed, by link."""
     assert isinstance(driver.target, ClientLinks)
     return {link: getattr(gate, effect) for link, gate in driver.target.gates.items()}
@@ -93,7 +93,7 @@ def affected_counts(driver: Driver, effect: str) -> dict[tuple[str, str], int]:
 
 def test_timers_fire_in_order_and_never_early() -> None:
     async def work() -> list[tuple[int, int]]:
-        timers = Timers()
+        timers = TimerfdClock()
         start_ns = timers.now_ns()
         fired: list[tuple[int, int]] = []
 
@@ -116,7 +116,7 @@ def test_timers_fire_in_order_and_never_early() -> None:
 def test_a_failing_call_does_not_stop_the_timer() -> None:
     async def work() -> None:
         asyncio.get_running_loop().set_exception_handler(lambda *_: None)
-        timers = Timers()
+        timers = TimerfdClock()
         now_ns = timers.now_ns()
         timers.at(now_ns, lambda: int("no number"))
         async with asyncio.timeout(60):
@@ -138,7 +138,9 @@ def test_latency_counts_from_the_intended_start_while_the_client_is_stalled() ->
     # It was due 100 ms after the first one, which took 200 ms to time out.
     assert late.complete_ns - late.intended_ns >= TIMEOUT_NS - 100 * MILLISECOND_NS
     assert late.invoke_ns >= operations[0].intended_ns + TIMEOUT_NS
-    assert len(driver.lags_ns) == 0 or max(driver.lags_ns) < TIMEOUT_NS, "a stall is not send lag"
+    assert len(driver.send_lags_ns) == 0 or max(driver.send_lags_ns) < TIMEOUT_NS, (
+        "a stall is not send lag"
+    )
 
 
 def test_operations_that_a_busy_client_never_sent_are_counted() -> None:
@@ -224,10 +226,10 @@ def test_an_internal_error_ends_the_load_and_is_raised() -> None:
 
 def test_a_cancelled_load_records_the_operations_in_flight() -> None:
     async def work() -> list[Operation]:
-        timers = Timers()
-        driver = Driver(ClientLinks(InstantTarget(lambda _: None), timers, Random(1)))
+        timers = TimerfdClock()
+        driver = LoadDriver(ClientLinks(InstantTarget(lambda _: None), timers, Random(1)))
         one = Session(PlannedClient("c1", "n1", Route.FOLLOW), Family.LEADER, NODES, 10**10)
-        window = Window(timers.now_ns(), timers.now_ns() + 10**10, Phase.LOAD)
+        window = LoadWindow(timers.now_ns(), timers.now_ns() + 10**10, Phase.LOAD)
         load = asyncio.create_task(driver.run([(one, planned("c1", [0, 1]))], window))
         await asyncio.sleep(0.05)
         load.cancel()
@@ -241,9 +243,9 @@ def test_a_cancelled_load_records_the_operations_in_flight() -> None:
 
 
 def test_warm_up_is_determined_by_the_intended_start() -> None:
-    window = Window(1000, 9000, Phase.LOAD, measure_start_ns=2000)
+    window = LoadWindow(1000, 9000, Phase.LOAD, measure_start_ns=2000)
     assert [window.phase_at(intended_ns) for intended_ns in (1999, 2000)] == [
         Phase.WARMUP,
         Phase.LOAD,
     ]
-    assert Window(0, None, Phase.FINAL).phase_at(0) is Phase.FINAL
+    assert LoadWindow(0, None, Phase.FINAL).phase_at(0) is Phase.FINAL

@@ -7,11 +7,11 @@ from typing import cast
 import pytest
 
 from replication.api import load_scenario
-from replication.cluster.timers import Timers
+from replication.cluster.timers import TimerfdClock
 from replication.history import FaultRecord
 from replication.protocol import Family, NodeId
 from replication.runner import nemesis as nemesis_module
-from replication.runner.nemesis import Links, Nemesis
+from replication.runner.nemesis import LinkRuleSet, Nemesis
 from replication.system import System
 from replication.v1 import control_pb2, event_pb2
 
@@ -20,7 +20,7 @@ class SlowCluster:
     """A cluster that answers status requests in ``answer_s``; n2 is leader after ``from_s``."""
 
     def __init__(self, answer_s: float, from_s: float) -> None:
-        self.clock = Timers()
+        self.clock = TimerfdClock()
         self._answer_s = answer_s
         self._from_s = from_s
 
@@ -61,7 +61,7 @@ def test_the_nemesis_waits_for_a_late_leader(
     async def resolve() -> tuple[list[str] | None, str | None]:
         system = SlowCluster(answer_s, from_s)
         nemesis = Nemesis(
-            plan, Family.LEADER, True, cast(System, system), cast(Links, None), earlier={}
+            plan, Family.LEADER, True, cast(System, system), cast(LinkRuleSet, None), earlier={}
         )
         (fault,) = plan.faults
         record = FaultRecord(1, "kill", "kill the leader", 0, None, None)

@@ -13,7 +13,7 @@ from replication.history import History, Outcome, Phase
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
-from tests.support.scenarios import problems
+from tests.support.scenarios import validation_errors
 
 READ_ONLY = "mix = { get = 1 }"
 
@@ -141,8 +141,8 @@ def test_processes_keep_preloaded_data_while_a_region_is_stopped(tmp_path: Path)
 
 
 def test_too_much_data_is_refused_by_validation() -> None:
-    assert problems(scenario("", keys=10_000)) == []
-    (keys,) = problems(scenario("", keys=10_001))
+    assert validation_errors(scenario("", keys=10_000)) == []
+    (keys,) = validation_errors(scenario("", keys=10_001))
     assert keys.startswith("workload.preload: 10,001 keys are too many to preload, the limit is")
-    (size,) = problems(scenario("value_bytes = 20_000", keys=10_000))
+    (size,) = validation_errors(scenario("value_bytes = 20_000", keys=10_000))
     assert size.startswith("workload.preload: 200.0 MB is too much to preload")

@@ -10,12 +10,17 @@ from typing import Any
 
 import pytest
 
-from replication.cluster.control import ControlFailed
+from replication.cluster.control import ControlCallFailed
 from replication.cluster.links import LinkFaults
-from replication.cluster.processes import Ledger, measure_fdatasync, read_events, read_probes
+from replication.cluster.processes import (
+    NodeCounters,
+    measure_fdatasync,
+    read_events,
+    read_latency_probes,
+)
 from replication.plan.model import LinkRule
-from replication.runner.convergence import replica_contents, sample, settle
-from replication.runner.faults import Course, Links
+from replication.runner.convergence import compare_replicas, replica_contents, wait_for_convergence
+from replication.runner.faults import FaultHandler, LinkRuleSet
 from replication.runner.operator import Operator
 from replication.system import Evidence, Link
 from replication.v1 import control_pb2, event_pb2, peer_pb2, storage_pb2
@@ -35,14 +40,16 @@ class FakeSystem:
         self.rules = rules
         return self.evidence
 
-    async def struck(self, verb: str, links: list[Link]) -> dict[Link, int]:
+    async def affected_message_counts(self, verb: str, links: list[Link]) -> dict[Link, int]:
         return {link: self.counts[verb, *link] for link in links}
 
 
-async def inject(links: Links, number: int, *rules: LinkRule) -> tuple[Course, list[Evidence]]:
+async def inject(
+    links: LinkRuleSet, number: int, *rules: LinkRule
+) -> tuple[FaultHandler, list[Evidence]]:
     """Inject a link fault; return its handler and the list that collects its evidence."""
     evidence: list[Evidence] = []
-    course = links.strike(number, rules, lambda *seen: evidence.extend(seen))
+    course = links.inject(number, rules, lambda *seen: evidence.extend(seen))
     await anext(course)
     return course, evidence
 
@@ -53,7 +60,7 @@ def test_healing_one_fault_leaves_the_others_active() -> None:
 
     async def work() -> list[Evidence]:
         system: Any = FakeSystem()
-        links = Links(system, ["c1"])
+        links = LinkRuleSet(system, ["c1"])
         first, cut_off = await inject(links, 1, *cut)
         second, delayed = await inject(links, 2, *slow)
         assert system.rules == [*cut, *slow]
@@ -79,7 +86,7 @@ def test_a_fault_that_affected_no_message_is_not_effective() -> None:
     async def work() -> list[Evidence]:
         system: Any = FakeSystem()
         system.counts["dropped", "n1", "n2"] = 100  # by an earlier fault
-        course, evidence = await inject(Links(system, []), 1, LinkRule("n1", "n2", loss=1.0))
+        course, evidence = await inject(LinkRuleSet(system, []), 1, LinkRule("n1", "n2", loss=1.0))
         await anext(course, None)
         return evidence
 
@@ -93,7 +100,7 @@ class FakeControl:
         self.faults: dict[str, list[event_pb2.LinkFault]] = {node: [] for node in NODES}
         self.calls: list[str] = []
 
-    async def ask(self, node: str, request: control_pb2.SetLinkFaultsRequest) -> None:
+    async def call(self, node: str, request: control_pb2.SetLinkFaultsRequest) -> None:
         self.calls.append(node)
         self.faults[node] = list(request.faults)
 
@@ -103,7 +110,7 @@ class FakeCluster:
 
     def __init__(self) -> None:
         self.control = FakeControl()
-        self.spec = SimpleNamespace(everybody=NODES)
+        self.spec = SimpleNamespace(all_nodes=NODES)
         self.down: set[str] = set()
 
     def is_up(self, node: str) -> bool:
@@ -142,17 +149,17 @@ def test_nodes_that_were_down_get_the_current_link_faults() -> None:
         await links.set_rules([LinkRule("n1", "n2", loss=1.0)])
         assert faults_on(cluster, "n1") == set()
         cluster.down = set()
-        await links.renew("n1", started=False)
+        await links.resend_to_node("n1", started=False)
         assert faults_on(cluster, "n1") == {("n2", False, 1.0)}
         calls = len(cluster.control.calls)
-        await links.renew("n1", started=False)
+        await links.resend_to_node("n1", started=False)
         assert len(cluster.control.calls) == calls, "it knows already"
-        await links.renew("n1", started=True)
+        await links.resend_to_node("n1", started=True)
         assert len(cluster.control.calls) == calls + 1, "a new process knows nothing"
         cluster.down = {"n1"}  # paused while the fault is healed
         await links.set_rules([])
         cluster.down = set()
-        await links.renew("n1", started=False)
+        await links.resend_to_node("n1", started=False)
         assert faults_on(cluster, "n1") == set()
 
     asyncio.run(work())
@@ -170,7 +177,7 @@ def key_contents(key: str, owners: str, *sequences: int) -> control_pb2.KeyConte
 
 
 def test_replicas_are_equal_when_all_owners_hold_the_same_writes() -> None:
-    equal = sample(
+    equal = compare_replicas(
         {
             "n1": [key_contents("a", "n1 n2", 1, 2), key_contents("b", "n2 n3", 9)],
             "n2": [key_contents("a", "n1 n2", 2, 1), key_contents("b", "n2 n3", 3)],
@@ -179,9 +186,9 @@ def test_replicas_are_equal_when_all_owners_hold_the_same_writes() -> None:
         5,
     )
     assert (equal.time_ns, equal.keys, equal.differing) == (5, 2, []), "n1 does not own b"
-    missing = sample({"n1": [key_contents("a", "n1 n2", 1)], "n2": [], "n3": []}, 5)
+    missing = compare_replicas({"n1": [key_contents("a", "n1 n2", 1)], "n2": [], "n3": []}, 5)
     assert missing.differing == ["a"]
-    silent = sample({"n1": [key_contents("a", "n1 n2", 1)], "n2": None, "n3": []}, 5)
+    silent = compare_replicas({"n1": [key_contents("a", "n1 n2", 1)], "n2": None, "n3": []}, 5)
     assert (silent.differing, silent.unreachable) == (["a"], ["n2"])
 
 
@@ -190,12 +197,12 @@ def test_replicas_differ_while_a_fallback_node_has_an_undelivered_write() -> Non
     hinted = key_contents("a", "n1 n2", 2)
     hinted.stand_in = True
     owners = {"n1": [key_contents("a", "n1 n2", 1)], "n2": [key_contents("a", "n1 n2", 1)]}
-    assert sample({**owners, "n3": [hinted]}, 5).differing == ["a"]
-    assert sample({**owners, "n3": [hinted]}, 5, absent_differ=False).differing == []
+    assert compare_replicas({**owners, "n3": [hinted]}, 5).differing == ["a"]
+    assert compare_replicas({**owners, "n3": [hinted]}, 5, absent_differ=False).differing == []
     delivered = {"n1": [key_contents("a", "n1 n2", 1, 2)], "n2": [key_contents("a", "n1 n2", 2, 1)]}
-    assert sample({**delivered, "n3": [hinted]}, 5).differing == []
+    assert compare_replicas({**delivered, "n3": [hinted]}, 5).differing == []
     owned_and_hinted = {**owners, "n2": [key_contents("a", "n1 n2", 1), hinted]}
-    assert sample(owned_and_hinted, 5).differing == ["a"], (
+    assert compare_replicas(owned_and_hinted, 5).differing == ["a"], (
         "n2 became an owner after it stored the hint"
     )
     assert [replica.owner for replica in replica_contents({"n2": owned_and_hinted["n2"]})] == [
@@ -226,7 +233,7 @@ class ScriptedCluster:
     def is_up(self, _: object) -> bool:
         return True
 
-    async def missing(self, _: object) -> str:
+    async def unavailability_reason(self, _: object) -> str:
         return "" if self.now >= self.serving_at else "no leader"
 
     async def contents(self, node: str) -> list[control_pb2.KeyContents]:
@@ -240,8 +247,8 @@ def settled_after(system: Any, limit_ns: int, left: Sequence[str] = ()) -> list[
     """Return how many keys differed in each sample."""
     samples: list[Any] = []
     operator = Operator(system, ["n1", "n2"], {})
-    operator.ran += left
-    asyncio.run(settle(system, operator, 1_000, limit_ns, samples))
+    operator.all_time_members += left
+    asyncio.run(wait_for_convergence(system, operator, 1_000, limit_ns, samples))
     return [len(comparison.differing) for comparison in samples]
 
 
@@ -270,7 +277,7 @@ def test_the_time_to_settle_begins_when_the_cluster_serves() -> None:
 
 
 def test_counters_are_summed_across_restarts_of_a_node() -> None:
-    ledger = Ledger()
+    ledger = NodeCounters()
 
     def seen(pid: int, count: int) -> dict[str, control_pb2.StatusResponse]:
         link = control_pb2.LinkStatus(peer="n2", messages_sent=count, outbound_dropped=1)
@@ -278,9 +285,9 @@ def test_counters_are_summed_across_restarts_of_a_node() -> None:
         status = control_pb2.NodeStatus(counters={"reads": count})
         return {"n1": control_pb2.StatusResponse(status=status, host=host)}
 
-    ledger.note(seen(10, 3))
-    ledger.note(seen(10, 5))
-    ledger.note(seen(11, 2))
+    ledger.record(seen(10, 3))
+    ledger.record(seen(10, 5))
+    ledger.record(seen(11, 2))
     assert ledger.counters()["n1"]["reads"] == 7
     assert ledger.counters()["n1"]["host.syncs"] == 7
     assert ledger.cpu_seconds() == {"n1": 1.0}
@@ -303,13 +310,13 @@ def test_events_of_all_nodes_are_put_on_the_clock_of_the_run(tmp_path: Path) -> 
 def test_probes_are_read_from_the_nodes_that_answer() -> None:
     probe = peer_pb2.Probe(taken_ns=7)
 
-    async def ask(node: str, _request: Any) -> control_pb2.ListProbesResponse:
+    async def call(node: str, _request: Any) -> control_pb2.ListProbesResponse:
         if node != "n1":
-            raise ControlFailed(node, "ListProbes", _Refused())
+            raise ControlCallFailed(node, "ListProbes", _Refused())
         return control_pb2.ListProbesResponse(probes=[probe])
 
-    control: Any = SimpleNamespace(ask=ask)
-    assert asyncio.run(read_probes(control, NODES)) == [probe]
+    control: Any = SimpleNamespace(call=call)
+    assert asyncio.run(read_latency_probes(control, NODES)) == [probe]
 
 
 def test_the_disk_is_measured_and_left_clean(tmp_path: Path) -> None:
@@ -322,10 +329,10 @@ def test_a_node_that_refuses_a_link_fault_raises_an_error() -> None:
     cluster = FakeCluster()
 
     async def refuse(node: str, _request: Any) -> None:
-        raise ControlFailed(node, "SetLinkFaults", _Refused())
+        raise ControlCallFailed(node, "SetLinkFaults", _Refused())
 
-    cluster.control.ask = refuse  # type: ignore[method-assign]
-    with pytest.raises(ControlFailed, match="SetLinkFaults call to n1 failed"):
+    cluster.control.call = refuse  # type: ignore[method-assign]
+    with pytest.raises(ControlCallFailed, match="SetLinkFaults call to n1 failed"):
         asyncio.run(link_faults(cluster).set_rules([LinkRule("n1", "n2", loss=1.0)]))
 
 

@@ -11,8 +11,8 @@ from replication.analysis.metrics.lookup import measure_problem
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.plan.describe import describe
-from replication.plan.load import FOLDERS, find_scenario, list_scenarios, load_scenario
-from replication.plan.metrics import measure_words
+from replication.plan.load import SCENARIO_FOLDERS, find_scenario, list_scenarios, load_scenario
+from replication.plan.metrics import metric_label
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
@@ -96,7 +96,7 @@ def test_each_scenario_is_valid_and_expects_only_known_checks_and_metrics(name: 
 def test_every_expected_metric_has_a_label(name: str) -> None:
     expected = tomllib.loads(find_scenario(name).read_text())["expect"]
     measures = [table["measure"] for table in expected if "measure" in table]
-    assert not [metric for metric in measures if measure_words(metric) == metric]
+    assert not [metric for metric in measures if metric_label(metric) == metric]
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -171,5 +171,5 @@ def test_an_error_in_a_variant_names_the_variant(tmp_path: Path) -> None:
 def test_a_wheel_installs_the_scenarios_where_the_loader_finds_them() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())
     included = project["tool"]["hatch"]["build"]["targets"]["wheel"]["force-include"]
-    assert ROOT / included["scenarios"] == FOLDERS[0]
-    assert ROOT / "scenarios" in FOLDERS
+    assert ROOT / included["scenarios"] == SCENARIO_FOLDERS[0]
+    assert ROOT / "scenarios" in SCENARIO_FOLDERS

@@ -6,8 +6,8 @@ remedy, and at most 100 requests/s.
 
 import pytest
 
-from replication.analysis.metrics.control import effects, headline_metrics
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.control import affected_metrics, headline_metrics
+from replication.analysis.metrics.lookup import metric_value
 from replication.plan.load import load_scenario
 from replication.report import variants
 from tests.support.harness.shipped_runs import WITH_FAULTS, simulate
@@ -41,7 +41,7 @@ def test_the_headline_survives_its_control_run(name):
     rate = getattr(getattr(scenario.plan.workload, "arrival", None), "rate_per_s", 0)
     slower = [f"rate={RATE_MAX}/s"] if rate > RATE_MAX and name not in NEED_THEIR_RATE else []
     run, control = simulate(source, slower, control=True)
-    [(_, headline), _] = variants.answers([run, control])
+    [(_, headline), _] = variants.variant_headlines([run, control])
     assert run.answer
     assert not set("[]{}") & set(headline)
 
@@ -51,14 +51,14 @@ def test_the_headline_survives_its_control_run(name):
         without = control.sides[family]
         assert side.faults
         assert not without.faults
-        assert not measure(without, "write-outage"), control.answer
-        assert not measure(without, "read-outage"), control.answer
-        changed = effects(metrics, side, without)
+        assert not metric_value(without, "write-outage"), control.answer
+        assert not metric_value(without, "read-outage"), control.answer
+        changed = affected_metrics(metrics, side, without)
         affected |= bool(changed)
         for metric in metrics:
-            value = measure(side, metric.path)
+            value = metric_value(side, metric.path)
             if metric not in changed and value is not None:
                 assert "The fault had no effect on" in headline
-                is_damage = metric.counts_harm and value > 0
+                is_damage = metric.counts_anomalies and value > 0
                 assert not is_damage or name in ANOMALIES_WITHOUT_FAULTS, control.answer
     assert affected != (name in NO_EFFECT), headline

@@ -7,9 +7,12 @@ variants with more seeds, use ``tests/support/harness/scenario_seeds.py``.
 import pytest
 
 from replication import api
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.lookup import metric_value
 from replication.plan.scenario import make_plan
-from tests.support.harness.scenario_seeds import leaderless, scenario
+from tests.support.harness.scenario_seeds import (
+    leaderless_expectation_results,
+    load_checked_scenario,
+)
 
 ANOMALIES = (
     "clock-skew-lww:lww",
@@ -41,7 +44,7 @@ REMEDIES = (
 @pytest.mark.long
 @pytest.mark.parametrize("name", [*ANOMALIES, *REMEDIES])
 def test_the_variant_meets_its_expectations(name: str) -> None:
-    results = leaderless(name, seed=3)
+    results = leaderless_expectation_results(name, seed=3)
     assert results
     for result in results:
         assert result.verdict == "valid", f"{result.words}: {result.observed}"
@@ -50,9 +53,9 @@ def test_the_variant_meets_its_expectations(name: str) -> None:
 @pytest.mark.parametrize("name", [name for name in ANOMALIES if ":" in name])
 def test_each_variant_has_its_own_expectations(name: str) -> None:
     base, _, weak = name.partition(":")
-    variants = scenario(base).variants
+    variants = load_checked_scenario(base).variants
     assert weak in variants
-    plans = [make_plan(scenario(f"{base}:{variant}"), 1) for variant in variants]
+    plans = [make_plan(load_checked_scenario(f"{base}:{variant}"), 1) for variant in variants]
     assert all(
         any(expectation.side != "leader" for expectation in plan.expectations) for plan in plans
     )
@@ -62,10 +65,12 @@ def test_each_variant_has_its_own_expectations(name: str) -> None:
 @pytest.mark.long
 def test_the_quorum_table_shows_what_w_and_r_cost() -> None:
     def latencies(variant: str) -> tuple[float | None, float | None]:
-        wanted = api.Virtual(scenario(f"quorum-table:{variant}"), 5, ["leaderless"], load_only=True)
+        wanted = api.SimulationRequest(
+            load_checked_scenario(f"quorum-table:{variant}"), 5, ["leaderless"], load_only=True
+        )
         [run] = api.simulate_each([wanted], runs=None, workers=1)
         side = run.sides["leaderless"]
-        return measure(side, "fault1-write-p50"), measure(side, "fault1-read-p50")
+        return metric_value(side, "fault1-write-p50"), metric_value(side, "fault1-read-p50")
 
     (w1, r3), (w2, r2), (w3, r1) = map(latencies, ("n3-w1-r3", "n3-w2-r2", "n3-w3-r1"))
     assert w1 < w2 < w3

@@ -8,7 +8,11 @@ import pytest
 
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from tests.support.harness.scenario_seeds import leader, measured, scenario
+from tests.support.harness.scenario_seeds import (
+    leader_expectation_results,
+    load_checked_scenario,
+    simulated_metric,
+)
 
 SCENARIOS = (
     "old-leader-returns",
@@ -23,10 +27,11 @@ SCENARIOS = (
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "name", [f"{base}:{variant}" for base in SCENARIOS for variant in scenario(base).variants]
+    "name",
+    [f"{base}:{variant}" for base in SCENARIOS for variant in load_checked_scenario(base).variants],
 )
 def test_the_variant_meets_its_expectations(name: str) -> None:
-    results = leader(name, seed=3)
+    results = leader_expectation_results(name, seed=3)
     assert results
     for result in results:
         assert result.verdict == "valid", f"{result.words}: {result.observed}"
@@ -36,14 +41,14 @@ def test_the_variant_meets_its_expectations(name: str) -> None:
 @pytest.mark.parametrize("seed", [1, 8])
 def test_a_follower_that_received_a_snapshot_needs_no_second_one(seed: int) -> None:
     """With these seeds the leader finishes its next snapshot before the follower catches up."""
-    found = measured("lagging-follower:compacted", seed, Family.LEADER, "snapshots.count")
+    found = simulated_metric("lagging-follower:compacted", seed, Family.LEADER, "snapshots.count")
     assert found == 1
 
 
 @pytest.mark.parametrize("base", SCENARIOS)
 def test_each_variant_has_its_own_expectations(base: str) -> None:
-    variants = scenario(base).variants
-    plans = [make_plan(scenario(f"{base}:{variant}"), 1) for variant in variants]
+    variants = load_checked_scenario(base).variants
+    plans = [make_plan(load_checked_scenario(f"{base}:{variant}"), 1) for variant in variants]
     sides = [
         [expectation for expectation in plan.expectations if expectation.side == "leader"]
         for plan in plans

@@ -7,7 +7,7 @@ import pytest
 
 from replication.analysis.analyse import analyse, known_checks
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.metrics.lookup import measure, measure_problem
+from replication.analysis.metrics.lookup import measure_problem, metric_value
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
@@ -61,8 +61,8 @@ def test_swim_does_not_declare_a_node_with_a_lossy_network_dead() -> None:
     path = "conflicts.repairs.taken_for_dead"
     silence = side_of("false-suspicion", "leaderless.dynamo.detector=silence")
     swim = side_of("false-suspicion", "leaderless.dynamo.detector=swim")
-    assert (measure(silence, path) or 0) > 0
-    assert measure(swim, path) == 0
+    assert (metric_value(silence, path) or 0) > 0
+    assert metric_value(swim, path) == 0
 
 
 @pytest.mark.long

@@ -6,10 +6,10 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import Verdict
-from replication.fuzz.seeds import judge
+from replication.fuzz.seeds import find_failure
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import Simulated, simulate
+from replication.simulation.execute import SimulationResult, simulate
 
 RETRIED: dict[str, Any] = {
     "title": "Answers are lost",
@@ -48,7 +48,7 @@ LEASED: dict[str, Any] = {
 }
 
 
-def simulated(tables: dict[str, Any], **settings: object) -> Simulated:
+def simulated(tables: dict[str, Any], **settings: object) -> SimulationResult:
     raft = {**tables, "leader": {"raft": settings}}
     result = simulate(read_scenario(raft, "raft", "raft").plan, Family.LEADER)
     assert result.broken is None, result.broken
@@ -71,7 +71,7 @@ def test_a_retried_write_takes_effect_once_with_sessions_and_twice_without() -> 
     assert "writes took effect twice" in twice["durability"].summary
     assert not twice["linearizability"].promised
     assert not twice["durability"].promised
-    assert judge(without) is None
+    assert find_failure(without) is None
     assert "may take effect twice" in without.history.promises.sentence
 
 

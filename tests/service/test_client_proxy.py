@@ -18,13 +18,13 @@ import uvloop
 from leader.etcd import Etcd
 from replication.backends.registry import installed_backends, load_backend
 from replication.engines import system
-from replication.engines.sandbox.addresses import Street, take
+from replication.engines.sandbox.addresses import AddressBlock, reserve_address_block
 from replication.engines.sandbox.relay import Listener, bind_socket, reset_connection, send_data
 from replication.service import control, launcher
 from replication.service.client_proxy import ClientProxy, KillTrigger
 from replication.service.messages import LEADER
 from replication.service.timeline import ClientConnection, Timeline
-from replication.system import not_serving
+from replication.system import not_serving_reason
 from replication.v1 import control_pb2, event_pb2
 
 SECOND_NS = 1_000_000_000
@@ -204,7 +204,7 @@ def test_a_trigger_kills_the_node_after_the_request_and_drops_the_response() -> 
     """The text may arrive in two chunks, and requests to a follower do not match."""
 
     async def scenario(nodes: ProxiedNodes) -> None:
-        nodes.proxy.arm(KillTrigger(b"COMMIT", LEADER, nodes.kill))
+        nodes.proxy.set_kill_trigger(KillTrigger(b"COMMIT", LEADER, nodes.kill))
         async with nodes.client("n2") as other, nodes.client(LEADER) as client:
             assert await other.ask("commit") == "n2"
             assert await client.ask("begin") == "n1"
@@ -225,13 +225,13 @@ def test_a_trigger_that_matched_but_did_not_fire_is_reported() -> None:
 
     async def scenario(nodes: ProxiedNodes) -> None:
         trigger = KillTrigger(b"WAIT", LEADER, nodes.kill)
-        nodes.proxy.arm(trigger)
+        nodes.proxy.set_kill_trigger(trigger)
         async with nodes.client(LEADER) as client:
             client.writer.write(b"wait")  # for the rest of the line
             await client.writer.drain()
             while nodes.proxy._matched is None:  # noqa: ASYNC110 (until it has matched)
                 await asyncio.sleep(0)
-            assert nodes.proxy.disarm() is trigger
+            assert nodes.proxy.remove_kill_trigger() is trigger
             assert await client.ask("ing") == "n1"
         assert nodes.is_running("n1")
 
@@ -350,23 +350,23 @@ def test_the_timeline_reports_what_expires_while_clients_are_partitioned() -> No
 
 def test_each_cluster_gets_its_own_address_block_and_free_ports() -> None:
     port = 6543  # no database uses it, so the clusters of other tests do not interfere
-    first, claim = take([port])
+    first, claim = reserve_address_block([port])
     with claim:
-        second, other = take([port])
+        second, other = reserve_address_block([port])
         with other, socket.socket() as published:
             assert second.number != first.number
-            published.bind(("0.0.0.0", port + first.shift))
+            published.bind(("0.0.0.0", port + first.port_offset))
             published.listen()
-            third, last = take([port])
+            third, last = reserve_address_block([port])
             last.close()
-            assert third.shift != first.shift
-    again, claim = take([port])
+            assert third.port_offset != first.port_offset
+    again, claim = reserve_address_block([port])
     claim.close()
     assert again.number <= first.number
 
 
 def test_an_address_contains_the_block_number() -> None:
-    block = Street(3, 10_000)
+    block = AddressBlock(3, 10_000)
     assert block.address(2) == "127.77.3.2"
 
 
@@ -417,7 +417,7 @@ def test_the_pid_of_an_exited_daemon_is_never_signalled(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its PID may have been reused. The PID of our own child is safe until it is reaped."""
-    monkeypatch.setattr(launcher, "namespaces", lambda: True)
+    monkeypatch.setattr(launcher, "supports_namespaces", lambda: True)
     started = os.posix_spawn("/bin/sh", ["sh", "-c", "sleep 60 & wait"], os.environ)
     cluster = launcher.DaemonHandle(tmp_path, Etcd, {}, [], started)
     while cluster.pid == started:
@@ -434,7 +434,9 @@ def test_every_database_times_out_before_the_launcher_does() -> None:
     for name in installed_backends():
         engine = load_backend(name).engine
         if engine is not None:
-            assert system.PATIENCE * engine.package.start_s < launcher.START_TIMEOUT_S, name
+            assert (
+                system.START_TIMEOUT_FACTOR * engine.package.start_s < launcher.START_TIMEOUT_S
+            ), name
 
 
 def test_a_cluster_with_two_leaders_is_not_serving() -> None:
@@ -448,13 +450,13 @@ def test_a_cluster_with_two_leaders_is_not_serving() -> None:
         "n2": status(event_pb2.ROLE_LEADER, 2, "n2"),
         "n3": status(event_pb2.ROLE_FOLLOWER, 2, "n2"),
     }
-    assert not_serving(statuses, statuses) == (
+    assert not_serving_reason(statuses, statuses) == (
         "the nodes disagree on the leader: some follow n1 and others n2"
     )
     statuses["n1"] = status(event_pb2.ROLE_FOLLOWER, 2, "n2")
-    assert not not_serving(statuses, statuses)
+    assert not not_serving_reason(statuses, statuses)
     several = {node: status(event_pb2.ROLE_LEADER, 0, node) for node in statuses}
-    assert not not_serving(several, several), "with multi-leader, each node follows itself"
+    assert not not_serving_reason(several, several), "with multi-leader, each node follows itself"
 
 
 def test_sending_on_a_closed_connection_raises_connection_error_with_uvloop() -> None:

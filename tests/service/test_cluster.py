@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 
 import pytest
 
-from replication.engines.sandbox.addresses import Street
+from replication.engines.sandbox.addresses import AddressBlock
 from replication.errors import ConfigError
 from replication.plan.model import BackendChoice
 from replication.service import database_deployment
@@ -62,10 +62,10 @@ def run_with_fake_database(
     scenario: Callable[[SendRequest], Awaitable[None]],
     backend: str = "etcd",
 ) -> None:
-    monkeypatch.setattr(database_deployment, "Databases", FakeDatabases)
+    monkeypatch.setattr(database_deployment, "DatabaseCluster", FakeDatabases)
 
     async def run() -> None:
-        config = DaemonConfig(backend, ["n1", "n2", "n3"], str(folder), 0, {}, Street())
+        config = DaemonConfig(backend, ["n1", "n2", "n3"], str(folder), 0, {}, AddressBlock())
         cluster = ManagedCluster(config, database_deployment.DatabaseDeployment(config))
         await cluster.start()
         await scenario(

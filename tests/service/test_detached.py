@@ -14,7 +14,7 @@ import pytest
 from replication.backends.registry import load_backend
 from replication.client.grpc_client import UnaryClient
 from replication.client.session import Session
-from replication.cluster.control import Control
+from replication.cluster.control import ControlClient
 from replication.cluster.launcher import ClusterSpec
 from replication.cluster.process import process_state
 from replication.errors import ConfigError
@@ -25,7 +25,7 @@ from replication.service.control import SOCKET_FILE
 from replication.service.detached import (
     query_statuses,
     run_fault_action,
-    start_protocol,
+    start_protocol_cluster,
     stop_cluster,
 )
 from replication.service.state import (
@@ -76,7 +76,7 @@ def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
     tmp_path: Path,
 ) -> None:
     folder = tmp_path / "up" / "mine"
-    first = start_protocol("mine", spec(folder))
+    first = start_protocol_cluster("mine", spec(folder))
     try:
         assert first.is_alive
         assert (folder / STATE_FILE).stat().st_mode & 0o777 == 0o600
@@ -87,7 +87,7 @@ def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
         put = PlannedOperation("me", 1, None, OperationKind.PUT, "k", value="kept")
         assert isinstance(perform(first, put), storage_pb2.PutResponse)
         with pytest.raises(ConfigError, match="mine is already up"):
-            start_protocol("mine", spec(folder))
+            start_protocol_cluster("mine", spec(folder))
     finally:
         assert stop_cluster(first)
     assert all_exit(first)
@@ -95,7 +95,7 @@ def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
     assert not (folder / SOCKET_FILE).exists()
     assert not stop_cluster(first), "it is already down"
 
-    again = start_protocol("mine", spec(folder))
+    again = start_protocol_cluster("mine", spec(folder))
     try:
         get = PlannedOperation("me", 2, None, OperationKind.GET, "k")
         response = perform(again, get)
@@ -113,7 +113,7 @@ def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
 
 
 async def _serving_nodes(state: ClusterState) -> list[str]:
-    control = Control(state.endpoints, state.secret)
+    control = ControlClient(state.endpoints, state.secret)
     try:
         found = await control.statuses(state.endpoints)
         return sorted(node for node, answer in found.items() if answer.status.serving)
@@ -127,7 +127,7 @@ def test_a_cluster_that_cannot_start_reports_the_reason(tmp_path: Path) -> None:
         (tmp_path / node).mkdir(parents=True)
         (tmp_path / node / "store.log").write_bytes(b"this was never a store, whatever it is")
     with pytest.raises(NodeFailed, match="DATA_LOSS"):
-        start_protocol("broken", spec(tmp_path))
+        start_protocol_cluster("broken", spec(tmp_path))
     assert read_state(tmp_path) is None
 
 
@@ -138,7 +138,7 @@ def test_data_of_another_kind_of_cluster_is_not_touched(tmp_path: Path) -> None:
         f'"backend": {{"name": "raft", "path": "{RAFT}", "settings": {{}}}}}}'
     )
     with pytest.raises(ConfigError, match="1-node raft cluster"):
-        start_protocol("x", five)
+        start_protocol_cluster("x", five)
 
 
 def test_a_process_that_reuses_the_pid_is_not_the_daemon(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from replication.plan.hardware import ProcessorSettings, SimulationSettings
 from replication.plan.model import FaultKind, PartitionShape, Route
 from replication.protocol import Family
 from replication.runner.execute import Progress, Stage
-from replication.simulation.execute import Simulated, simulate
+from replication.simulation.execute import SimulationResult, simulate
 from tests.support.history_digests import fault
 from tests.support.paths import ROOT
 from tests.support.plans import make_plan
@@ -23,7 +23,7 @@ from tests.support.plans import make_plan
 MS = 1_000_000
 
 
-def simulate_sides(plan_arguments: dict[str, object]) -> dict[Family, Simulated]:
+def simulate_sides(plan_arguments: dict[str, object]) -> dict[Family, SimulationResult]:
     plan = make_plan(**plan_arguments)  # type: ignore[arg-type]
     leader = simulate(plan, Family.LEADER)
     return {

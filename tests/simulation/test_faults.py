@@ -13,16 +13,16 @@ from replication.plan.model import (
     PartitionShape,
     PlannedFault,
 )
-from replication.plan.workload import DrawnWorkload, Keys, OpenArrival
+from replication.plan.workload import GeneratedWorkload, KeySpace, OpenArrival
 from replication.protocol import Family
-from replication.simulation.execute import Simulated, simulate
+from replication.simulation.execute import SimulationResult, simulate
 from tests.support.history_digests import fault
 from tests.support.plans import MILLISECOND_NS, make_plan
 
 ECHO = "tests.support.harness.echo_core:backend"
-READS_AND_WRITES = DrawnWorkload(
+READS_AND_WRITES = GeneratedWorkload(
     mix=((OperationKind.GET, 0.5), (OperationKind.PUT, 0.5)),
-    keys=Keys(20),
+    keys=KeySpace(20),
     arrival=OpenArrival(200),
     clients=4,
     value_bytes=16,
@@ -42,7 +42,7 @@ def run(
     family: Family = Family.LEADERLESS,
     spares: int = 0,
     leaderless: str = ECHO,
-) -> Simulated:
+) -> SimulationResult:
     plan = make_plan(seconds=1.5, faults=faults, leaderless=leaderless, workload=READS_AND_WRITES)
     names = tuple(f"n{6 + number}" for number in range(spares))
     simulated = simulate(replace(plan, spares=names), family)
@@ -51,7 +51,7 @@ def run(
     return simulated
 
 
-def record(simulated: Simulated, number: int = 1) -> FaultRecord:
+def record(simulated: SimulationResult, number: int = 1) -> FaultRecord:
     return next(
         fault_record for fault_record in simulated.history.faults if fault_record.number == number
     )

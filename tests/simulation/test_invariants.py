@@ -10,7 +10,7 @@ from leader.raft import RaftSettings
 from leader.raft.invariants import RaftInvariants
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.invariants import DynamoInvariants
-from replication.fuzz.seeds import swarm
+from replication.fuzz.seeds import run_seeds
 from replication.protocol import Family
 from replication.simulation.invariants import find_invariants
 from replication.v1 import storage_pb2
@@ -50,7 +50,7 @@ def scenario(backend: str) -> dict[str, Any]:
 def test_a_planted_bug_violates_its_invariant(name: str, checks: tuple[str, ...]) -> None:
     backend = f"tests.support.faulty.planted_{name}"
     family = Family.LEADER if "raft" in name else Family.LEADERLESS
-    results = swarm(scenario(backend), name, product(range(1, 300), [family]))
+    results = run_seeds(scenario(backend), name, product(range(1, 300), [family]))
     failed = next(result for result in results if result.failure)
     assert failed.failure is not None
     assert failed.failure.in_flight

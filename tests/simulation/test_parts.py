@@ -9,8 +9,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from replication.node.clock import ClockFault, FaultyClock
-from replication.plan.hardware import Constant, Delay, DiskSettings, Exponential, Lognormal, Uniform
-from replication.plan.regions import region_called, regions, round_trips, unknown_pairs
+from replication.plan.hardware import (
+    ConstantDelay,
+    Delay,
+    DiskSettings,
+    ExponentialDelay,
+    LognormalDelay,
+    UniformDelay,
+)
+from replication.plan.regions import (
+    builtin_regions,
+    find_region,
+    merge_round_trips,
+    region_pairs_without_round_trip,
+)
 from replication.protocol import Erase, Persist, Put
 from replication.simulation.disk import Disk
 from replication.simulation.loop import Timeline
@@ -22,9 +34,9 @@ def test_simultaneous_actions_run_in_insertion_order() -> None:
     timeline = Timeline()
     done: list[str] = []
     for name in "abc":
-        timeline.at(5, done.append, name)
-    timeline.at(4, done.append, "first")
-    timeline.at(5, lambda _: timeline.at(5, done.append, "added meanwhile"))
+        timeline.schedule_at(5, done.append, name)
+    timeline.schedule_at(4, done.append, "first")
+    timeline.schedule_at(5, lambda _: timeline.schedule_at(5, done.append, "added meanwhile"))
     timeline.run(5)
     assert done == ["first", "a", "b", "c", "added meanwhile"]
     assert timeline.now_ns == 5
@@ -33,19 +45,19 @@ def test_simultaneous_actions_run_in_insertion_order() -> None:
 def test_an_action_does_not_run_before_its_time() -> None:
     timeline = Timeline()
     done: list[str] = []
-    timeline.at(10, done.append, "late")
+    timeline.schedule_at(10, done.append, "late")
     timeline.run(9)
     assert done == []
-    assert timeline.next_ns() == 10
+    assert timeline.next_action_ns() == 10
 
 
 @pytest.mark.parametrize(
     ("delay", "median_ns", "p99_ns"),
     [
-        (Constant(7 * MS), 7 * MS, 7 * MS),
-        (Uniform(2 * MS, 4 * MS), 3 * MS, 3.98 * MS),
-        (Exponential(1 * MS, 1 * MS), 1.693 * MS, 5.605 * MS),
-        (Lognormal(1 * MS, 0.5), 1 * MS, 3.2 * MS),
+        (ConstantDelay(7 * MS), 7 * MS, 7 * MS),
+        (UniformDelay(2 * MS, 4 * MS), 3 * MS, 3.98 * MS),
+        (ExponentialDelay(1 * MS, 1 * MS), 1.693 * MS, 5.605 * MS),
+        (LognormalDelay(1 * MS, 0.5), 1 * MS, 3.2 * MS),
     ],
 )
 def test_delays_follow_their_distribution(delay: Delay, median_ns: float, p99_ns: float) -> None:
@@ -63,11 +75,11 @@ def test_delays_follow_their_distribution(delay: Delay, median_ns: float, p99_ns
 )
 def test_a_clock_predicts_when_it_reaches_a_reading(ppm: int, start_ns: int, ahead_ns: int) -> None:
     clock = FaultyClock()
-    clock.set(start_ns, ClockFault(drift_ppm=ppm))
-    wanted_ns = clock.local_ns(start_ns) + ahead_ns
-    when_ns = clock.when(wanted_ns)
-    assert clock.local_ns(when_ns) >= wanted_ns
-    assert when_ns == start_ns or clock.local_ns(when_ns - 1) < wanted_ns
+    clock.set_fault(start_ns, ClockFault(drift_ppm=ppm))
+    wanted_ns = clock.monotonic_ns_at(start_ns) + ahead_ns
+    when_ns = clock.true_time_of(wanted_ns)
+    assert clock.monotonic_ns_at(when_ns) >= wanted_ns
+    assert when_ns == start_ns or clock.monotonic_ns_at(when_ns - 1) < wanted_ns
 
 
 @given(changes=st.lists(st.tuples(st.integers(0, 10**9), st.integers(-500, 500)), max_size=8))
@@ -76,10 +88,10 @@ def test_monotonic_time_never_goes_back(changes: list[tuple[int, int]]) -> None:
     true_ns, last_ns = 0, 0
     for elapsed_ns, ppm in changes:
         true_ns += elapsed_ns
-        assert clock.local_ns(true_ns) >= last_ns
-        last_ns = clock.local_ns(true_ns)
-        clock.set(true_ns, ClockFault(drift_ppm=ppm))
-        assert clock.local_ns(true_ns) == last_ns
+        assert clock.monotonic_ns_at(true_ns) >= last_ns
+        last_ns = clock.monotonic_ns_at(true_ns)
+        clock.set_fault(true_ns, ClockFault(drift_ppm=ppm))
+        assert clock.monotonic_ns_at(true_ns) == last_ns
 
 
 PLACES = {  # degrees north and east
@@ -110,26 +122,26 @@ def least_round_trip_ns(one: str, other: str) -> float:
 
 
 def test_every_pair_of_regions_has_a_physically_possible_round_trip() -> None:
-    known = round_trips({})
-    assert list(unknown_pairs(regions(), known)) == []
-    assert regions() == sorted(PLACES)
+    known = merge_round_trips({})
+    assert list(region_pairs_without_round_trip(builtin_regions(), known)) == []
+    assert builtin_regions() == sorted(PLACES)
     for one, other in known:
         assert known[one, other] == known[other, one] > least_round_trip_ns(one, other)
 
 
 def test_a_region_is_found_by_its_city_and_by_cloud_provider_names() -> None:
     called = ("Frankfurt", "eu-central-1", "europe-west3", "Germany West Central", "eu_central")
-    assert {region_called(name) for name in called} == {"eu-central"}
-    assert region_called("sao paulo") == region_called("São Paulo") == "sa-east"
-    assert region_called("Atlantis") is None
+    assert {find_region(name) for name in called} == {"eu-central"}
+    assert find_region("sao paulo") == find_region("São Paulo") == "sa-east"
+    assert find_region("Atlantis") is None
 
 
 def test_a_scenario_may_define_its_own_round_trips() -> None:
     own = {"paris": {"tokyo": 220 * MS}, "us-east": {"us-west": 60 * MS}}
-    known = round_trips(own)
+    known = merge_round_trips(own)
     assert known["tokyo", "paris"] == 220 * MS
     assert known["us-west", "us-east"] == 60 * MS
-    assert list(unknown_pairs(("paris", "tokyo", "us-east"), known)) == [
+    assert list(region_pairs_without_round_trip(("paris", "tokyo", "us-east"), known)) == [
         ("paris", "us-east"),
         ("tokyo", "us-east"),
     ]
@@ -151,6 +163,6 @@ def test_erasing_a_range_includes_its_start_and_excludes_its_end() -> None:
 
 
 def test_a_slow_disk_adds_its_delay_to_a_sync() -> None:
-    disk = Disk(DiskSettings(commit=Constant(1 * MS)), Random(1))
+    disk = Disk(DiskSettings(commit=ConstantDelay(1 * MS)), Random(1))
     disk.slow_ns = 20 * MS
     assert disk.begin_sync([Persist([])]) == 21 * MS

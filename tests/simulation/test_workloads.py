@@ -8,11 +8,11 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import Verdict
-from replication.client.requests import elements, number
+from replication.client.requests import parse_counter, split_elements
 from replication.fuzz.seeds import run_seed
 from replication.history import History, Operation, OperationKind, Outcome, Phase
 from replication.plan.model import Update
-from replication.plan.workload import ClosedArrival, DrawnWorkload, Keys
+from replication.plan.workload import ClosedArrival, GeneratedWorkload, KeySpace
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from replication.values.versions import Versions
@@ -26,7 +26,7 @@ EVERY_10_MS = ClosedArrival(10 * MILLISECOND_NS)
 
 def run(family: Family, update: Update, kind: OperationKind, **settings: object) -> History:
     """Return the history of four clients that update the same key in a closed loop."""
-    workload = DrawnWorkload(MOSTLY_UPDATES, Keys(1), EVERY_10_MS, 4, 16, update=update)
+    workload = GeneratedWorkload(MOSTLY_UPDATES, KeySpace(1), EVERY_10_MS, 4, 16, update=update)
     plan = make_plan(
         seconds=0.4,
         clients=4,
@@ -55,7 +55,7 @@ def final_reads(history: History) -> list[Operation]:
 
 def final_elements(history: History) -> set[str]:
     values = [seen.value or "" for read in final_reads(history) for seen in read.seen]
-    return {element for value in values for element in elements(value)}
+    return {element for value in values for element in split_elements(value)}
 
 
 @pytest.mark.parametrize("update", [Update.ADD, Update.APPEND])
@@ -90,7 +90,8 @@ def test_a_counter_stored_as_siblings_loses_concurrent_increments() -> None:
     ):
         history = run(family, Update.COUNT, kind)
         shown = [
-            max(number(seen.value or "") for seen in read.seen) for read in final_reads(history)
+            max(parse_counter(seen.value or "") for seen in read.seen)
+            for read in final_reads(history)
         ]
         counts[family] = (sum(shown), len(writes(history)))
     final, acknowledged = counts[Family.LEADER]
@@ -101,7 +102,7 @@ def test_a_counter_stored_as_siblings_loses_concurrent_increments() -> None:
 
 @pytest.mark.parametrize("update", [Update.COUNT, Update.ADD])
 def test_merged_updates_are_all_kept_and_need_no_read(update: Update) -> None:
-    workload = DrawnWorkload(MOSTLY_UPDATES, Keys(1), EVERY_10_MS, 4, 16, update=update)
+    workload = GeneratedWorkload(MOSTLY_UPDATES, KeySpace(1), EVERY_10_MS, 4, 16, update=update)
     plan = make_plan(seconds=0.4, clients=4, workload=workload, settle_seconds=0.3)
     plan = replace(plan, updates_applied=(Family.LEADERLESS,))
     history = simulate(plan, Family.LEADERLESS).history
@@ -144,7 +145,7 @@ def test_a_mix_with_compare_and_set_is_linearizable() -> None:
     mix = tuple(
         (kind, share) for kind, share in zip(OperationKind, (0.4, 0.2, 0.1, 0.3), strict=True)
     )
-    workload = DrawnWorkload(mix, Keys(2), ClosedArrival(10 * MILLISECOND_NS), 4, 8, True)
+    workload = GeneratedWorkload(mix, KeySpace(2), ClosedArrival(10 * MILLISECOND_NS), 4, 8, True)
     plan = make_plan(seconds=0.4, clients=4, workload=workload, settle_seconds=0.3)
     history = simulate(plan, Family.LEADER).history
     tried = [

@@ -9,14 +9,14 @@ from replication.errors import Indefinite, InvalidRequest, OperationError, Overl
 from replication.node.clock import ClockFault
 from replication.plan.hardware import (
     ClockSettings,
-    Constant,
+    ConstantDelay,
     DiskSettings,
     NetworkSettings,
     ProcessorSettings,
     SimulationSettings,
 )
 from replication.plan.model import LinkRule
-from replication.plan.regions import distances, round_trips
+from replication.plan.regions import merge_round_trips, region_delay_rules
 from replication.protocol import RequestBody
 from replication.simulation.invariants import Result
 from replication.simulation.node import WALL_START_NS
@@ -30,8 +30,8 @@ MS = 1_000_000
 
 # Round figures, so that times can be computed by hand.
 EXACT = SimulationSettings(
-    network=NetworkSettings(within=Constant(100 * US), clients=Constant(200 * US)),
-    disk=DiskSettings(commit=Constant(1 * MS)),
+    network=NetworkSettings(within=ConstantDelay(100 * US), clients=ConstantDelay(200 * US)),
+    disk=DiskSettings(commit=ConstantDelay(1 * MS)),
     processor=ProcessorSettings(
         turn_ns=10 * US, message_ns=1 * US, request_ns=5 * US, reconnect_ns=0
     ),
@@ -112,7 +112,7 @@ def test_effects_that_wait_for_a_sync_are_lost_in_a_crash() -> None:
     run(world, 5 * MS)
     [(_, result)] = client.answers
     assert isinstance(result, Indefinite)
-    assert not core(world, "n2").heard
+    assert not core(world, "n2").received
 
 
 @pytest.mark.parametrize("seed", range(6))
@@ -125,7 +125,7 @@ def test_a_kill_during_a_sync_leaves_all_or_nothing_of_a_commit(seed: int) -> No
     run(world, 700 * US)
     lost = world.nodes["n1"].kill()
     world.nodes["n1"].start()
-    found = core(world, "n1").found
+    found = core(world, "n1").recovered
     assert found[b"a"] == b"v"  # it was synced
     assert (b"b" in found) == (lost == 0)
 
@@ -141,7 +141,7 @@ def test_a_commit_in_flight_may_survive_a_crash_or_be_lost() -> None:
 
 
 def test_without_sync_a_kill_loses_nothing_and_a_power_loss_may() -> None:
-    settings = replace(EXACT, disk=DiskSettings(commit=Constant(1 * MS), sync=False))
+    settings = replace(EXACT, disk=DiskSettings(commit=ConstantDelay(1 * MS), sync=False))
     kept = set()
     for seed in range(12):
         for power_loss in (False, True):
@@ -152,7 +152,7 @@ def test_without_sync_a_kill_loses_nothing_and_a_power_loss_may() -> None:
             assert len(client.answers) == 1  # it did not wait for the disk
             world.nodes["n1"].kill(lose_unsynced=power_loss)
             world.nodes["n1"].start()
-            kept.add((power_loss, b"a" in core(world, "n1").found))
+            kept.add((power_loss, b"a" in core(world, "n1").recovered))
     assert kept == {(False, True), (True, True), (True, False)}
 
 
@@ -167,7 +167,7 @@ def test_a_full_disk_ends_the_process_without_an_acknowledgement() -> None:
     assert isinstance(result, Indefinite)
     world.nodes["n1"].disk.full = False
     world.nodes["n1"].start()
-    assert core(world, "n1").found == {}
+    assert core(world, "n1").recovered == {}
 
 
 def test_a_wiped_disk_is_empty() -> None:
@@ -177,7 +177,7 @@ def test_a_wiped_disk_is_empty() -> None:
     world.nodes["n1"].kill()
     assert world.nodes["n1"].wipe() == 1
     world.nodes["n1"].start()
-    assert core(world, "n1").found == {}
+    assert core(world, "n1").recovered == {}
 
 
 def test_a_turn_takes_everything_that_has_arrived_and_flushes_once() -> None:
@@ -282,15 +282,15 @@ def test_a_one_way_partition_drops_messages_in_one_direction() -> None:
     world.network.set_rules([rule])
     client.send(put("a"))
     run(world, 10 * MS)
-    assert core(world, "n2").heard == []
-    assert world.network.struck("dropped", [("n1", "n2")]) == {("n1", "n2"): 1}
+    assert core(world, "n2").received == []
+    assert world.network.affected_message_counts("dropped", [("n1", "n2")]) == {("n1", "n2"): 1}
     Client(world, "n2").send(put("b"))  # n2 notifies n1: the other direction
     run(world, 10 * MS)
-    assert len(core(world, "n1").heard) == 1
+    assert len(core(world, "n1").received) == 1
     world.network.set_rules([])
     client.send(put("c"))
     run(world, 10 * MS)
-    assert len(core(world, "n2").heard) == 1
+    assert len(core(world, "n2").received) == 1
 
 
 def test_an_isolated_client_gets_no_response() -> None:
@@ -300,7 +300,7 @@ def test_an_isolated_client_gets_no_response() -> None:
     client.send(put("a"))
     run(world, 100 * MS)
     assert client.answers == []
-    assert len(core(world, "n2").heard) == 1  # the node executed the write anyway
+    assert len(core(world, "n2").received) == 1  # the node executed the write anyway
 
 
 def test_delayed_messages_are_late_by_the_delay_and_counted() -> None:
@@ -312,7 +312,7 @@ def test_delayed_messages_are_late_by_the_delay_and_counted() -> None:
     run(world, 200 * MS)
     [received_ns] = [when for method, when in core(world, "n2").calls if method == "receive"]
     assert received_ns - begun_ns == 50 * MS + PUT_TO_PEER_NS
-    assert world.network.struck("delayed", [("n1", "n2")]) == {("n1", "n2"): 1}
+    assert world.network.affected_message_counts("delayed", [("n1", "n2")]) == {("n1", "n2"): 1}
 
 
 def test_latency_does_not_limit_bandwidth() -> None:
@@ -323,7 +323,7 @@ def test_latency_does_not_limit_bandwidth() -> None:
         client.send(put(f"k{number}", number))
         run(world, 10 * MS)
     run(world, 510 * MS)
-    assert len(core(world, "n2").heard) == 10
+    assert len(core(world, "n2").received) == 10
 
 
 def test_a_link_keeps_message_order_unless_reordering_is_set() -> None:
@@ -333,7 +333,7 @@ def test_a_link_keeps_message_order_unless_reordering_is_set() -> None:
             Client(world).send(put(f"k{number:02}", number))
             run(world, 2 * MS)
         run(world, 100 * MS)
-        return [message.reason for _, message in core(world, "n2").heard]  # type: ignore[attr-defined]
+        return [message.reason for _, message in core(world, "n2").received]  # type: ignore[attr-defined]
 
     steady = received_keys(EXACT.network)
     assert steady == sorted(steady)
@@ -350,7 +350,7 @@ def test_messages_are_lost_and_duplicated_at_the_configured_rates() -> None:
         Client(world).send(put(f"k{number}", number))
         run(world, 2 * MS)
     run(world, 100 * MS)
-    received = [message.reason for _, message in core(world, "n2").heard]  # type: ignore[attr-defined]
+    received = [message.reason for _, message in core(world, "n2").received]  # type: ignore[attr-defined]
     assert 350 < len(set(received)) < 450
     assert 0.2 < len(received) / len(set(received)) - 1 < 0.4
     assert world.network.totals().dropped == 500 - len(set(received))
@@ -361,12 +361,12 @@ def test_earlier_messages_are_replayed_to_a_restarted_node() -> None:
     for number in range(1, 11):
         Client(world).send(put(f"k{number}", number))
         run(world, 2 * MS)
-    before = [message for _, message in core(world, "n2").heard]
+    before = [message for _, message in core(world, "n2").received]
     assert len(before) == 10
     world.nodes["n2"].kill()
     world.launch("n2", lambda: None)
     run(world, 1_000 * MS)
-    again = [message for _, message in core(world, "n2").heard]
+    again = [message for _, message in core(world, "n2").received]
     assert again != before
     assert sorted(map(str, again)) == sorted(map(str, before))
 
@@ -382,14 +382,14 @@ def test_a_bandwidth_limit_delays_a_message_by_its_size() -> None:
 
 
 def test_one_frame_is_outstanding_and_the_next_carries_what_queued_up() -> None:
-    far = replace(EXACT.network, within=Constant(50 * MS))
+    far = replace(EXACT.network, within=ConstantDelay(50 * MS))
     world = make_world(replace(EXACT, network=far))
     client = Client(world)
     for number in range(1, 9):
         client.send(put(f"k{number}", number))
         run(world, 5 * MS)
     run(world, 500 * MS)
-    assert len(core(world, "n2").heard) == 8
+    assert len(core(world, "n2").received) == 8
     assert world.network.totals().frames == 2
 
 
@@ -397,14 +397,14 @@ def test_a_core_is_woken_by_its_local_clock() -> None:
     world = make_world()
     node = world.nodes["n1"]
     node.set_clock(ClockFault(drift_ppm=100_000))  # 10 % fast
-    now_local_ns = node.clock.local_ns(world.now_ns)
+    now_local_ns = node.clock.monotonic_ns_at(world.now_ns)
     core(world, "n1").alarm_ns = now_local_ns + 110 * MS
     node.set_clock(ClockFault(drift_ppm=100_000))
     begun_ns = world.now_ns
     run(world, 200 * MS)
     [(_, woken_ns)] = [call for call in core(world, "n1").calls if call[0] == "wake"]
     assert woken_ns == now_local_ns + 110 * MS
-    assert node.clock.when(woken_ns) - begun_ns == 100 * MS
+    assert node.clock.true_time_of(woken_ns) - begun_ns == 100 * MS
 
 
 def test_a_jump_moves_the_wall_clock_and_nothing_else() -> None:
@@ -441,13 +441,13 @@ def test_a_clean_stop_answers_what_is_in_flight_and_keeps_everything() -> None:
     assert stopped == [True]
     assert not world.nodes["n1"].alive
     world.nodes["n1"].start()
-    assert core(world, "n1").found == {b"a": b"v"}
+    assert core(world, "n1").recovered == {b"a": b"v"}
 
 
 def test_regions_are_as_far_apart_as_the_table_says() -> None:
     world = make_world()
-    known = round_trips({})
-    world.network.set_rules(distances(("eu-west", "us-east"), world.spec.nodes, {}, known))
+    known = merge_round_trips({})
+    world.network.set_rules(region_delay_rules(("eu-west", "us-east"), world.spec.nodes, {}, known))
     Client(world).send(put("a"))
     begun_ns = world.now_ns
     run(world, 1_000 * MS)

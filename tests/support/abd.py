@@ -34,7 +34,7 @@ from replication.protocol import (
     Saved,
     Send,
     StorageResponse,
-    begin_life,
+    begin_lifetime,
 )
 from replication.v1 import control_pb2, event_pb2
 from replication.v1 import storage_pb2 as storage
@@ -68,7 +68,7 @@ class AbdCore:
         self.pending: dict[int, PendingOperation] = {}
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        lifetime = begin_life(saved, now.wall_ns)
+        lifetime = begin_lifetime(saved, now.wall_ns)
         self.numbers = lifetime.numbers  # unique across restarts, so old answers are ignored
         for key, value in saved.scan(SPACE):
             self.versions[key.decode()] = storage.Version.FromString(value)

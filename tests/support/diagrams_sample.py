@@ -7,16 +7,16 @@ from replication.analysis.records.data import (
     ConcurrentPair,
     ConflictingKey,
     PairedWrite,
-    Pbs,
+    PbsReport,
     VisibilityBin,
 )
 from replication.analysis.records.diagrams import (
-    FailoverPicture,
+    FailoverDiagram,
     NodeMark,
     OperationMark,
-    SpaceTime,
+    SpaceTimeDiagram,
 )
-from replication.analysis.records.service import FailoverPrediction, SplitBrain, StandbyNote
+from replication.analysis.records.service import FailoverPrediction, SplitBrain, StandbyEvent
 from tests.support import findings_sample as sample
 from tests.support.findings_sample import FAULT_AT, MS
 
@@ -52,7 +52,7 @@ def leader_crash(words: str = "put k7 by n1") -> RunFindings:
     side = run.sides["leader"]
     failover = side.failovers[0]
     asked_ns = FAULT_AT + 171 * MS
-    failover.picture = FailoverPicture(
+    failover.picture = FailoverDiagram(
         FAULT_AT - 50 * MS,
         FAULT_AT + 800 * MS,
         asked_ns,
@@ -78,7 +78,7 @@ def leader_crash(words: str = "put k7 by n1") -> RunFindings:
         335 * MS, 270 * MS, 435 * MS, 354 * MS, 4, 300 * MS, 600 * MS, 50 * MS, 2, 9 * MS, 25 * MS
     )
     failover.pre_votes = 1
-    side.standbys = [StandbyNote("n1", FAULT_AT, f"finds n2 {words}")]
+    side.standbys = [StandbyEvent("n1", FAULT_AT, f"finds n2 {words}")]
     side.split_brains = [
         SplitBrain("n3", 3, "n1", 4, FAULT_AT, FAULT_AT + 100 * MS, 12, 30, 2, ["c1:7", "c2:9"])
     ]
@@ -101,7 +101,7 @@ def conflicting_key(value: str = "v1") -> RunFindings:
     report.open_sets = [(FAULT_AT, 0), (FAULT_AT + 50 * MS, 3)]
     report.repairs = {"hints_stored": 5, "hints_delivered": 4, "hints_expired": 1}
     report.vanished_count, report.vanished_by_cause = 2, {"clock skew": 2}
-    report.space_time = SpaceTime(
+    report.space_time = SpaceTimeDiagram(
         "k7",
         FAULT_AT + 90 * MS,
         "c1 made a stale read here",
@@ -120,7 +120,7 @@ def conflicting_key(value: str = "v1") -> RunFindings:
 def partial_quorums() -> RunFindings:
     """Return the split writers with reads of one replica, measured and predicted."""
     run = sample.split_writers()
-    run.sides["leaderless"].pbs = Pbs(
+    run.sides["leaderless"].pbs = PbsReport(
         3,
         1,
         1,

@@ -15,10 +15,10 @@ from replication.analysis.findings import (
 )
 from replication.analysis.records.data import (
     Conflict,
-    ConflictLedger,
+    ConflictReport,
     ConvergenceReport,
+    LostConflictWrite,
     Staleness,
-    VanishedWrite,
 )
 from replication.analysis.records.service import (
     Availability,
@@ -97,7 +97,7 @@ def kill_record(words: str) -> FaultRecord:
     )
 
 
-def crash_of_a_leader(rng: Random, at_ns: int, kind: str) -> tuple[str, float]:
+def respond_during_leader_crash(rng: Random, at_ns: int, kind: str) -> tuple[str, float]:
     """Block all requests until the new leader is elected, then serve the backlog."""
     base = rng.lognormvariate(0.9 if kind == "get" else 1.35, 0.35)
     back_ns = FAULT_AT + 347 * MS
@@ -110,7 +110,7 @@ def crash_of_a_leader(rng: Random, at_ns: int, kind: str) -> tuple[str, float]:
     return "ok", base * (1.6 if at_ns < back_ns + 300 * MS and at_ns >= FAULT_AT else 1)
 
 
-def crash_of_a_replica(rng: Random, at_ns: int, kind: str) -> tuple[str, float]:
+def respond_during_replica_crash(rng: Random, at_ns: int, kind: str) -> tuple[str, float]:
     """A fifth of the operations goes to the dead coordinator until its peers suspect it."""
     base = rng.lognormvariate(0.6 if kind == "get" else 0.95, 0.45)
     if FAULT_AT <= at_ns < FAULT_AT + 90 * MS and rng.random() < 0.35:
@@ -146,7 +146,7 @@ def side(
         "writes": percentiles(writes),
         "availability": groups,
         "failovers": [],
-        "conflicts": ConflictLedger(),
+        "conflicts": ConflictReport(),
         "convergence": ConvergenceReport(HEALED_AT, HEALED_AT + 212 * MS, 212 * MS, 200, 31),
         "faults": faults,
         "roles": [],
@@ -197,7 +197,7 @@ def finding(check: str, title: str, summary: str, **changes: object) -> Finding:
     return Finding(check=check, title=title, summary=summary, **{**fields, **changes})  # type: ignore[arg-type]
 
 
-def good_findings(*, linearizable: Finding | None = None) -> dict[str, Finding]:
+def passing_findings(*, linearizable: Finding | None = None) -> dict[str, Finding]:
     result = [
         linearizable
         or finding("linearizability", "Linearizable", "One order explains all 3,740 operations."),
@@ -302,20 +302,20 @@ def leader_crash() -> RunFindings:
     """Return a passing run with 4,080 operations per side and the leader killed at 4 s."""
     leader = side(
         "leader",
-        points(7, crash_of_a_leader),
+        points(7, respond_during_leader_crash),
         [kill_record("kill the leader (n3)")],
-        findings=good_findings(),
+        findings=passing_findings(),
         failovers=[crash_failover(leader=True)],
         roles=leader_roles(),
     )
     leaderless = side(
         "leaderless",
-        points(7, crash_of_a_replica),
+        points(7, respond_during_replica_crash),
         [kill_record("kill n3")],
-        findings=good_findings(linearizable=stale_read()),
+        findings=passing_findings(linearizable=stale_read()),
         failovers=[crash_failover(leader=False)],
         roles=replica_roles(),
-        conflicts=ConflictLedger(
+        conflicts=ConflictReport(
             concurrent_writes=14,
             sibling_sets=6,
             sibling_count_max=2,
@@ -383,7 +383,7 @@ def partition_record() -> FaultRecord:
 
 
 def minority_refused(rng: Random, at_ns: int, kind: str) -> tuple[str, float]:
-    outcome, latency_ms = crash_of_a_leader(rng, at_ns, kind)
+    outcome, latency_ms = respond_during_leader_crash(rng, at_ns, kind)
     if FAULT_AT <= at_ns < HEALED_AT and rng.random() < 0.4:
         return ("fail", 500.0) if kind == "get" else ("unknown", 500 + rng.random())
     return outcome, latency_ms
@@ -393,7 +393,7 @@ def both_sides_serve(rng: Random, at_ns: int, kind: str) -> tuple[str, float]:
     return "ok", rng.lognormvariate(0.3 if kind == "get" else 0.7, 0.4)
 
 
-def with_groups(found: SideFindings, left: float, right: float) -> SideFindings:
+def add_partition_groups(found: SideFindings, left: float, right: float) -> SideFindings:
     for part, ok_share in (("minority", left), ("majority", right)):
         name = f"writes of the {part} during fault 1"
         ok = round(900 * ok_share)
@@ -414,7 +414,7 @@ def split_writers(versions: str = "dvv") -> RunFindings:
         "leader",
         points(11, minority_refused),
         [partition_record()],
-        findings=good_findings(),
+        findings=passing_findings(),
         failovers=[replace(crash_failover(leader=True), words=partition_record().words)],
         roles=[
             RolePeriod("n3", 0, FAULT_AT + 310 * MS, "leader", 3),
@@ -427,7 +427,7 @@ def split_writers(versions: str = "dvv") -> RunFindings:
         "leaderless",
         points(11, both_sides_serve),
         [partition_record()],
-        findings=good_findings(linearizable=stale_read()),
+        findings=passing_findings(linearizable=stale_read()),
         failovers=[],
         roles=[RolePeriod(node, 0, SETTLE_END, "replica") for node in NODES],
         conflicts=split_conflicts(loses),
@@ -442,8 +442,8 @@ def split_writers(versions: str = "dvv") -> RunFindings:
         "Writers on both sides of a partition",
         "Who may go on writing when the network splits, and what becomes of what they wrote?",
         {
-            "leader": with_groups(leader, 0.0, 0.962),
-            "leaderless": with_groups(leaderless, 1.0, 0.99995),
+            "leader": add_partition_groups(leader, 0.0, 0.962),
+            "leaderless": add_partition_groups(leaderless, 1.0, 0.99995),
         },
         [
             ("leader", "durability is valid", Verdict.VALID, "valid"),
@@ -458,7 +458,7 @@ def split_writers(versions: str = "dvv") -> RunFindings:
     )
 
 
-def split_conflicts(loses: bool) -> ConflictLedger:
+def split_conflicts(loses: bool) -> ConflictReport:
     conflicts = [
         Conflict(
             key=f"k{number}",
@@ -488,7 +488,7 @@ def split_conflicts(loses: bool) -> ConflictLedger:
         for number in range(1, 7)
     ]
     vanished = [
-        VanishedWrite(
+        LostConflictWrite(
             write_id=f"c1:{400 + number}",
             key=f"k{number}",
             value=f"left-{number}",
@@ -499,7 +499,7 @@ def split_conflicts(loses: bool) -> ConflictLedger:
         )
         for number in range(1, 7)
     ]
-    return ConflictLedger(
+    return ConflictReport(
         concurrent_writes=76,
         sibling_sets=38,
         siblings_at_end=0 if loses else 38,
@@ -568,7 +568,7 @@ def nothing_measured() -> RunFindings:
     """A run that was interrupted before its first operation."""
     empty = side(
         "leader",
-        points(7, crash_of_a_leader),
+        points(7, respond_during_leader_crash),
         [],
         reads=Percentiles(),
         writes=Percentiles(),

@@ -189,7 +189,7 @@ class Script:
         time_ns = self.history.heal_ns + round(ms_after_heal * MS)
         self.history.samples.append(ContentsSample(time_ns, keys, list(differing)))
 
-    def held(self, node: str, key: str, *write_ids: str) -> None:
+    def final_contents(self, node: str, key: str, *write_ids: str) -> None:
         """Record the final contents of a replica."""
         self.history.contents.append(ReplicaContents(node, key, True, seen(*write_ids)))
 
@@ -222,7 +222,7 @@ def valid_register(
         if kind is GET:
             read = script.read(client, key, start, end, outcome=OK if outcome is OK else FAIL)
             if read.outcome is OK:
-                actions.append((moment, read.index, lambda r=read: _act_read(r, stored)))
+                actions.append((moment, read.index, lambda r=read: _apply_read(r, stored)))
             continue
         expected = values[rng.choice(list(values))] if kind is SWAP else None
         write_id = script.write(client, key, start, end, kind, outcome=outcome, expected=expected)
@@ -236,10 +236,10 @@ def valid_register(
             moment = rng.uniform(start, end + 200)  # an unknown write may act long after
             if rng.random() < 0.5:
                 continue
-        actions.append((moment, write.index, lambda w=write: _act_write(w, stored, values)))
+        actions.append((moment, write.index, lambda w=write: _apply_write(w, stored, values)))
     for _, _, act in sorted(actions, key=lambda action: action[:2]):
         act()
-    _finish(script, stored)
+    _finish_run(script, stored)
     return history
 
 
@@ -256,12 +256,12 @@ def _intervals(rng: Random, operations: int, clients: int) -> list[tuple[int, in
     return sorted(found)
 
 
-def _act_read(read: Operation, stored: dict[str, str | None]) -> None:
+def _apply_read(read: Operation, stored: dict[str, str | None]) -> None:
     write_id = stored.get(read.key)
     read.seen = [] if write_id is None else seen(write_id)
 
 
-def _act_write(
+def _apply_write(
     write: Operation, stored: dict[str, str | None], values: dict[str | None, str | None]
 ) -> None:
     if write.kind is SWAP and values[stored.get(write.key)] != write.expected:
@@ -271,7 +271,7 @@ def _act_write(
     stored[write.key] = write.write_id
 
 
-def _finish(script: Script, stored: dict[str, str | None]) -> None:
+def _finish_run(script: Script, stored: dict[str, str | None]) -> None:
     """Add the end of a run: a fault with operations in it, final reads, converged replicas."""
     history = script.history
     last = max(op.complete_ns or 0 for op in history.operations)
@@ -284,7 +284,7 @@ def _finish(script: Script, stored: dict[str, str | None]) -> None:
         versions = () if write_id is None else (write_id,)
         script.final(key, *versions)
         for node in NODES[:3]:
-            script.held(node, key, *versions)
+            script.final_contents(node, key, *versions)
     script.sample(0, len(keys), *keys[:1])
     script.sample(100, len(keys))
 
@@ -319,7 +319,7 @@ def valid_leaderless(rng: Random, *, operations: int = 60, clients: int = 5) -> 
             versions = [_event_version(sibling) for sibling in stored[key]]
             script.event(end, "n1", "siblings_created", key=key, versions=versions)
     script.history.operations.sort(key=lambda op: op.invoke_ns)
-    _finish(script, {})
+    _finish_run(script, {})
     for operation in script.history.operations:
         if operation.phase is Phase.FINAL:
             operation.seen = seen(*stored.get(operation.key, ()))
@@ -352,7 +352,7 @@ def random_register(
         kind = SWAP if rng.random() < swaps else DELETE if rng.random() < 0.2 else PUT
         write_id = script.write(client, key, start, ended, kind, outcome=outcome)
         if kind is SWAP:
-            _expect_something(rng, script.history, written.get(key, []))
+            _choose_expected_value(rng, script.history, written.get(key, []))
         written.setdefault(key, []).append(write_id)
     for read in reads:
         choices: list[str | None] = [None, *written.get(read.key, ())]
@@ -371,7 +371,7 @@ def random_register(
     return script.history
 
 
-def _expect_something(rng: Random, history: History, written: list[str]) -> None:
+def _choose_expected_value(rng: Random, history: History, written: list[str]) -> None:
     """Give the last operation an expected value, often one of two; sometimes refuse it."""
     swap = history.operations[-1]
     swap.value = rng.choice(("a", "b", swap.value))
@@ -384,7 +384,7 @@ def _expect_something(rng: Random, history: History, written: list[str]) -> None
 # The brute-force oracle.
 
 
-def brute_force(operations: Iterable[Operation]) -> bool:
+def is_linearizable_by_brute_force(operations: Iterable[Operation]) -> bool:
     """Return whether a history is linearizable, by trying every order.
 
     A compare-and-set that failed was refused: the key held something else then.
@@ -393,10 +393,10 @@ def brute_force(operations: Iterable[Operation]) -> bool:
     for op in operations:
         if op.outcome is OK or op.kind is not GET:
             by_key.setdefault(op.key, []).append(op)
-    return all(_some_order(op, None) for op in by_key.values())
+    return all(_has_valid_order(op, None) for op in by_key.values())
 
 
-def _some_order(remaining: list[Operation], current: Operation | None) -> bool:
+def _has_valid_order(remaining: list[Operation], current: Operation | None) -> bool:
     if all(op.outcome is UNKNOWN for op in remaining):
         return True
     for index, op in enumerate(remaining):
@@ -416,6 +416,6 @@ def _some_order(remaining: list[Operation], current: Operation | None) -> bool:
         else:
             fits = True
         changes = op.kind is not GET and op.outcome is not FAIL
-        if fits and _some_order(rest, op if changes else current):
+        if fits and _has_valid_order(rest, op if changes else current):
             return True
     return False

@@ -6,7 +6,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from replication.history.files import write_history
-from replication.plan.hardware import ClockSettings, Lognormal, NetworkSettings, SimulationSettings
+from replication.plan.hardware import (
+    ClockSettings,
+    LognormalDelay,
+    NetworkSettings,
+    SimulationSettings,
+)
 from replication.plan.model import FaultKind, PartitionShape, PlannedFault
 from replication.protocol import Family
 from replication.simulation.execute import simulate
@@ -15,7 +20,7 @@ from tests.support.plans import MILLISECOND_NS, make_plan
 # Every source of randomness is in use.
 ROUGH = SimulationSettings(
     network=NetworkSettings(
-        within=Lognormal(200_000, 0.5), loss=0.01, duplicate=0.01, reorder=0.02
+        within=LognormalDelay(200_000, 0.5), loss=0.01, duplicate=0.01, reorder=0.02
     ),
     clock=ClockSettings(offset_ns_max=10 * MILLISECOND_NS, drift_ppm_max=100),
 )

@@ -32,16 +32,16 @@ from replication import api
 from replication.analysis import findings
 from replication.analysis.checks import CHECKS
 from replication.analysis.headline import template
-from replication.backends.models import models
+from replication.backends.models import load_models
 from replication.backends.registry import LIKE, installed_backends, load_backend
-from replication.batch.sweeps import CONTROL
+from replication.batch.sweeps import CONTROL_OVERRIDE
 from replication.cli import GROUPS, main
 from replication.engines.engine import Host
 from replication.formats.columns import ROLES
 from replication.fuzz import campaign
 from replication.host import store
 from replication.plan.fault_kinds import FaultKind
-from replication.plan.metrics import MEASURES, Better, Unit
+from replication.plan.metrics import METRICS, PreferredDirection, Unit
 from replication.protocol import Backend, Family
 from replication.report import results_db
 from replication.service import state as cluster_state
@@ -52,19 +52,19 @@ PART = re.compile(r"(<!-- (generated|measured): ([\w-]+) -->\n).*?(<!-- end -->)
 
 SHARED_BY = 3  # an option with the same text in so many commands is explained once
 ROWS = {
-    "availability": "group of operations: reads, writes, those of each side of a partition",
+    "availability": "group of operations (reads, writes, or one side of a partition)",
     "conflicts_appeared": "write that took effect but was not acknowledged",
     "conflicts_conflicts": "set of siblings, and how it was resolved",
     "conflicts_pairs": "pair of concurrent writes",
     "conflicts_vanished": "acknowledged write that was overwritten without being read, and why",
-    "conflicts_worst_keys": "key with the most conflicts, ten at most",
+    "conflicts_worst_keys": "key among the ten with the most conflicts",
     "expectations": "`[[expect]]` of the scenario, and whether it was met",
-    "failovers": "fault that affected a leader, or could have",
+    "failovers": "fault that affected or could have affected a leader",
     "failovers_by_side": "side of a partition during a failover",
-    "failovers_steps": "step of a failover: detected, elected, first acknowledged write ...",
-    "faults": "fault, with its evidence",
-    "findings": "check, with verdict and coverage",
-    "findings_witnesses": "violation with its operations, at most five per check",
+    "failovers_steps": "failover step, such as detection, election or the first acknowledged write",
+    "faults": "injected fault, with the evidence that it took effect",
+    "findings": "check, with its verdict and coverage",
+    "findings_witnesses": "violation (at most five per check), with the operations involved",
     "gossip_spreads": "update that was spread by gossip",
     "handoffs": "recovered node for which other nodes had stored hints",
     "ladder_rungs": "consistency level, and whether it held",
@@ -77,9 +77,9 @@ ROWS = {
     "sides": "side of a run",
     "snapshots": "snapshot that brought a follower up to date",
     "split_brains": "period in which two leaders acknowledged writes",
-    "staleness_worst": "stale read, the ten oldest",
-    "standbys": "report of a primary on its standbys",
-    "windows": "period (before, during, after) of a fault, and group of clients",
+    "staleness_worst": "read among the ten stalest",
+    "standbys": "standby status that a primary reported",
+    "windows": "client group and time window (before, during or after a fault)",
     "comparison": "side, with the main metrics as columns",
     "conflict_report": "side, with the metrics of conflicts and data loss",
     "failover_report": "side, with the failover metrics",
@@ -177,20 +177,26 @@ def check_rows() -> Iterator[str]:
 
 
 def fault_rows() -> Iterator[str]:
-    return table(("`kind`", "what happens"), ([f"`{kind}`", kind.form.about] for kind in FaultKind))
+    return table(
+        ("`kind`", "what happens"), ([f"`{kind}`", kind.spec.description] for kind in FaultKind)
+    )
 
 
 UNITS = {Unit.COUNT: "", Unit.NUMBER: "", Unit.RATE: "/s", Unit.SHARE: "fraction"}
-BETTER = {Better.LESS: "less", Better.MORE: "more", Better.NEITHER: ""}
+BETTER = {
+    PreferredDirection.LESS: "lower",
+    PreferredDirection.MORE: "higher",
+    PreferredDirection.NEITHER: "",
+}
 
 
 def metric_rows() -> Iterator[str]:
-    for subject, found in groupby(MEASURES, key=lambda metric: metric.subject):
+    for subject, found in groupby(METRICS, key=lambda metric: metric.subject):
         yield f"\n**{subject}**\n"
         rows = (
             [
                 f"`{metric.name}`",
-                metric.label + (" °" if metric.inside else ""),
+                metric.label + (" °" if metric.builtin_only else ""),
                 UNITS.get(metric.unit, metric.unit),
                 BETTER[metric.better],
             ]
@@ -253,19 +259,26 @@ def schema_rows() -> Iterator[str]:
 
 def model_rows() -> Iterator[str]:
     def row(name: str) -> list[str]:
-        model = models()[name]
+        model = load_models()[name]
         backend = load_backend(model.backend)
         leads = backend.family is Family.LEADER
         option = f"`--{backend.family} {LIKE}{name}`"
-        return [option, model.system, backend.title, model.outage_words if leads else "no leader"]
+        return [
+            option,
+            model.system,
+            backend.title,
+            model.outage_description if leads else "no leader",
+        ]
 
-    return table(("option", "modelled on", "built on", "outage after a crash"), map(row, models()))
+    return table(
+        ("option", "modelled on", "built on", "outage after a crash"), map(row, load_models())
+    )
 
 
 # The output of a run.
 
 
-def small_run(runs: Path) -> Path:
+def simulate_small_run(runs: Path) -> Path:
     """Simulate a short run below ``runs`` and return its folder."""
     found = api.simulate(api.load_scenario("leader-crash", SMALL_RUN), runs=runs)
     assert found.folder is not None
@@ -276,7 +289,7 @@ def small_run(runs: Path) -> Path:
 def results_columns() -> dict[tuple[str, str], list[str]]:
     """Return the columns of each view and table of results.db, by kind and name."""
     with TemporaryDirectory() as runs:
-        small_run(Path(runs))
+        simulate_small_run(Path(runs))
         with closing(sqlite3.connect(Path(runs) / "results.db")) as database:
             query = "SELECT type, name FROM sqlite_master WHERE type IN ('table', 'view')"
             return {
@@ -387,10 +400,17 @@ def answers() -> Iterator[str]:
     for name in QUESTIONS:
         scenario = api.load_scenario(name)
         for source in [f"{name}:{variant}" for variant in scenario.variants] or [name]:
-            overrides = [[], [CONTROL]] if scenario.plan.faults else [[]]
-            wanted = [api.Virtual(api.load_scenario(source, changes), 1) for changes in overrides]
+            overrides = [[], [CONTROL_OVERRIDE]] if scenario.plan.faults else [[]]
+            wanted = [
+                api.SimulationRequest(api.load_scenario(source, changes), 1)
+                for changes in overrides
+            ]
             run, *controls = api.simulate_each(wanted, runs=None)
-            control = controls[0].answer.removeprefix(template.CONTROL) if controls else "no fault"
+            control = (
+                controls[0].answer.removeprefix(template.CONTROL_RUN_PREFIX)
+                if controls
+                else "no fault"
+            )
             rows.append((f"`{source}`", run.answer, control.strip()))
     return table(("scenario", "headline", "control run, without the faults"), rows)
 
@@ -421,7 +441,7 @@ MEASURED: dict[str, Callable[[], Iterable[str]]] = {
 }
 
 
-def renewed(text: str, *, measure: bool = False) -> str:
+def regenerate(text: str, *, measure: bool = False) -> str:
     """Return a page with all its generated parts brought up to date."""
 
     def part(match: re.Match[str]) -> str:
@@ -446,4 +466,4 @@ if __name__ == "__main__":
     rewrite(ROOT / "scenarios/README.md", reference.stdout)
     for page in sorted(DOCS.glob("*.md")):
         before = page.read_text(encoding="utf-8")
-        rewrite(page, renewed(before, measure="--measure" in sys.argv[1:]))
+        rewrite(page, regenerate(before, measure="--measure" in sys.argv[1:]))

@@ -12,7 +12,13 @@ from replication.plan.model import (
     Timing,
 )
 from replication.plan.plan import Plan
-from replication.plan.workload import ClosedArrival, DrawnWorkload, Keys, OpenArrival, Workload
+from replication.plan.workload import (
+    ClosedArrival,
+    GeneratedWorkload,
+    KeySpace,
+    OpenArrival,
+    Workload,
+)
 from replication.protocol import Family
 
 SECOND_NS = 1_000_000_000
@@ -38,13 +44,13 @@ def make_plan(
 ) -> Plan:
     """Return a plan; ``rate_per_s=None`` makes the clients a closed loop."""
     names = tuple(f"n{number + 1}" for number in range(nodes))
-    workload = workload or DrawnWorkload(
+    workload = workload or GeneratedWorkload(
         mix=(
             (OperationKind.GET, 0.5),
             (OperationKind.PUT, 0.45),
             (OperationKind.DELETE, 0.05),
         ),
-        keys=Keys(keys),
+        keys=KeySpace(keys),
         arrival=ClosedArrival() if rate_per_s is None else OpenArrival(rate_per_s),
         clients=clients,
         value_bytes=16,

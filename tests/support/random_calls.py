@@ -3,7 +3,7 @@
 from random import Random
 from typing import Any
 
-from replication.analysis.linearizability.models import UNREAD
+from replication.analysis.linearizability.models import NO_RESULT
 from replication.analysis.objects.calls import Call
 from replication.history import Outcome
 
@@ -17,7 +17,7 @@ def cas_history(rng: Random, operations: int, clients: int, unknown: float) -> l
         start = free[client] + rng.randrange(1, 4)
         end = start + rng.randrange(1, 60)
         free[client] = end
-        calls.append(Call(f"p{client}", "", None, UNREAD, None, start, end, Outcome.OK, number))
+        calls.append(Call(f"p{client}", "", None, NO_RESULT, None, start, end, Outcome.OK, number))
     current: Any = None
     for call in sorted(calls, key=lambda op: rng.uniform(op.invoke_ns, op.complete_ns or 0)):
         call.name = rng.choice(("read", "write", "cas"))

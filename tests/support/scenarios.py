@@ -5,7 +5,7 @@ import tomllib
 from replication.errors import ConfigError
 from replication.plan.scenario import read_scenario
 
-SOUND = """
+VALID_SCENARIO = """
 title = "Sound"
 question = "Is anything wrong with it?"
 [run]
@@ -22,7 +22,7 @@ def measure_problem(path: str) -> str | None:
     return None if path.startswith("known.") else f'"{path}" is not a metric'
 
 
-def problems(text: str) -> list[str]:
+def validation_errors(text: str) -> list[str]:
     """Return the validation errors of a scenario, without the file name."""
     lines: tuple[str, ...] = ()
     try:

@@ -9,9 +9,14 @@ from replication.analysis.checks import linearizability
 from replication.analysis.findings import Witness
 from replication.analysis.view import View
 from replication.history import History
-from replication.lab.diagnosis import ANOTHER_KEY, LACKED, REFUSED, proved
-from replication.trace.focus import focuses, witnessed
-from replication.trace.selection import Focus
+from replication.lab.diagnosis import (
+    MISSING_WRITE_HINT,
+    REFUSED_WRITE_HINT,
+    WRONG_KEY_HINT,
+    hint_from_witness,
+)
+from replication.trace.focus import candidate_focuses, focus_on_witness
+from replication.trace.selection import TraceFocus
 from tests.support.histories import FAIL, SWAP, UNKNOWN, Script
 
 
@@ -52,11 +57,15 @@ def first_witness(history: History) -> Witness:
 @pytest.mark.parametrize(
     ("scenario", "headline", "hint"),
     [
-        (uncommitted_write_read, "c4 read the old ⟦c1:1⟧ after ⟦c2:1⟧ was read", LACKED),
+        (
+            uncommitted_write_read,
+            "c4 read the old ⟦c1:1⟧ after ⟦c2:1⟧ was read",
+            MISSING_WRITE_HINT,
+        ),
         (stale_leader_read, "c3 read the old ⟦c1:1⟧ after ⟦c2:1⟧ was acknowledged", ""),
         (acknowledged_write_lost, "⟦c1:1⟧ was acknowledged and is lost", ""),
-        (other_key_returned, "c2 read ⟦c1:1⟧ of k, which was written to other", ANOTHER_KEY),
-        (failed_write_read, "c2 read ⟦c1:1⟧, whose write had failed", REFUSED),
+        (other_key_returned, "c2 read ⟦c1:1⟧ of k, which was written to other", WRONG_KEY_HINT),
+        (failed_write_read, "c2 read ⟦c1:1⟧, whose write had failed", REFUSED_WRITE_HINT),
     ],
 )
 def test_the_headline_and_hint_match_the_witness(
@@ -65,8 +74,8 @@ def test_the_headline_and_hint_match_the_witness(
     script = Script()
     scenario(script)
     witness = first_witness(script.history)
-    assert witnessed(script.history, witness).headline == headline
-    assert proved(script.history, witness) == hint
+    assert focus_on_witness(script.history, witness).headline == headline
+    assert hint_from_witness(script.history, witness) == hint
 
 
 def test_a_correct_read_is_not_blamed_for_a_concurrent_violation() -> None:
@@ -79,12 +88,14 @@ def test_a_correct_read_is_not_blamed_for_a_concurrent_violation() -> None:
     headline = "c3 read at 0.015 s and found a total balance of 991"
     for operations in ([read.index], [0, 1, read.index]):
         witness = Witness(f"{headline}. It was 1,000.", "k", operations, read.invoke_ns)
-        assert witnessed(script.history, witness).headline == headline
+        assert focus_on_witness(script.history, witness).headline == headline
 
 
-def focuses_of(script: Script) -> list[Focus]:
+def focuses_of(script: Script) -> list[TraceFocus]:
     """Return the focuses for a history that missed a bound on its write success rate."""
-    return focuses(analyse(script.history), script.history, "write-success", "too low", [])
+    return candidate_focuses(
+        analyse(script.history), script.history, "write-success", "too low", []
+    )
 
 
 @pytest.mark.parametrize("leader", ["", "n2"])

@@ -8,8 +8,8 @@ from leader.raft import RaftCore
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from replication.simulation.recording import Recorder
-from replication.trace.replay import retell
-from replication.trace.selection import Focus
+from replication.trace.replay import replay_and_trace
+from replication.trace.selection import TraceFocus
 from tests.support.plans import make_plan
 
 FOREVER_NS = 1 << 60
@@ -29,8 +29,10 @@ def test_the_fallback_focus_is_traced_unless_a_core_fails(
 
     if core_fails:
         monkeypatch.setattr(RaftCore, "receive", raise_error)
-    fallback = Focus("no leader", "", [], FOREVER_NS, unserved=True)
-    result = retell(run, [Focus("raised", "", [], FOREVER_NS, failed=True, fallback=fallback)])
+    fallback = TraceFocus("no leader", "", [], FOREVER_NS, unserved=True)
+    result = replay_and_trace(
+        run, [TraceFocus("raised", "", [], FOREVER_NS, failed=True, fallback=fallback)]
+    )
     assert result is not None
     _, trace = result
     assert trace.headline == ("raised" if core_fails else "no leader")

@@ -11,12 +11,12 @@ from replication import api
 from replication.cli import main
 from replication.history.steps import Arrow, Row, Trace
 from replication.lab.catalogue import Task
-from replication.lab.checker import check, read_source
-from replication.lab.explanation import explained, write_page
-from replication.lab.failure_time import moment_of
-from replication.report.page import traced
+from replication.lab.checker import check_lab, read_source
+from replication.lab.explanation import explain_failure, write_failure_report
+from replication.lab.failure_time import find_failure_point
+from replication.report.page import render_trace_page
 from replication.report.run_directory import read_trace
-from tests.lab.test_course import Mistake, edited, mistakes, solution
+from tests.lab.test_course import KnownBug, apply_edits, known_bugs, read_solution
 
 ODD = [  # a student's class that prints HTML
     (
@@ -27,21 +27,21 @@ ODD = [  # a student's class that prints HTML
 ]
 
 
-def planted_bug(name: str) -> Mistake:
-    return next(candidate for candidate in mistakes() if str(candidate) == name)
+def planted_bug(name: str) -> KnownBug:
+    return next(candidate for candidate in known_bugs() if str(candidate) == name)
 
 
-def run_failing(bug: Mistake, folder: Path, *edits: tuple[str, str]) -> tuple[Trace | None, str]:
+def run_failing(bug: KnownBug, folder: Path, *edits: tuple[str, str]) -> tuple[Trace | None, str]:
     """Run a lab with a planted bug; return the trace and the report."""
-    (folder / bug.lab.file).write_text(edited(solution(bug.lab), [*bug.edits, *edits]))
-    result = check(bug.lab, Task(bug.lab.name, "ada"), folder, only=bug.part)[bug.part - 1]
-    miss, trace = explained(bug.lab, result, read_source(folder / bug.lab.file)[0])
+    (folder / bug.lab.file).write_text(apply_edits(read_solution(bug.lab), [*bug.edits, *edits]))
+    result = check_lab(bug.lab, Task(bug.lab.name, "ada"), folder, only=bug.part)[bug.part - 1]
+    miss, trace = explain_failure(bug.lab, result, read_source(folder / bug.lab.file)[0])
     if trace is not None and miss.history is not None:
-        result.miss = miss
-        moment = moment_of(bug.lab, result)
+        result.failure = miss
+        moment = find_failure_point(bug.lab, result)
         assert moment is not None
         assert moment.at_ns == trace.rows[-1].at_ns - trace.origin_ns
-    page = write_page(folder / "runs", bug.part, miss, trace)
+    page = write_failure_report(folder / "runs", bug.part, miss, trace)
     return trace, "" if page is None else page.read_text()
 
 
@@ -67,7 +67,7 @@ def test_text_from_students_is_escaped() -> None:
     arrows = [Arrow("n2", "n1", evil, None, 0), Arrow("n1", "n2", evil, 0, None, "lost")]
     kinds = {"c1:1": "missed"}
     trace = Trace(evil, evil, [evil], "k", [], ["n1", "n2"], [row], arrows, [], kinds, title=evil)
-    page = traced(trace)
+    page = render_trace_page(trace)
     assert "<script>alert" not in page
     assert page.count("<script>") == page.count("</script>") == 1
     assert '<b class="version missed">A</b>' in page
@@ -98,11 +98,11 @@ KINDS = {  # the headline, and how the last step ends
     "05-quorums-one_dict_for_all": ("Quorum.values belongs to no replica", "⟧"),
     "07-siblings-the_clock_decides": ("overwrote it", "drops ⟦c6:12⟧"),
     "07-siblings-drops_the_context": ("as siblings", "⟧ ⟦c5:2⟧"),
-    "08-repair-nobody_stands_in": ("was not served", "not answered in time"),
+    "08-repair-no_fallback_node": ("was not served", "not answered in time"),
     "08-repair-hints_in_memory": ("and has forgotten it", "300 ms pass"),
-    "09-gossip-nobody_compares": ("At the end n1 and n3 lack", "lacks ⟦c2:20⟧"),
+    "09-gossip-no_anti_entropy": ("At the end n1 and n3 lack", "lacks ⟦c2:20⟧"),
     "09-gossip-always_the_same_peers": ("read the old", "⟧"),
-    "09-gossip-tells_everybody": ("messages between nodes", "receives Rumour from n5"),
+    "09-gossip-broadcasts_rumours": ("messages between nodes", "receives Rumour from n5"),
     "09-gossip-forgets_deletes": ("was acknowledged and is lost", "⟧"),
 }
 

@@ -4,7 +4,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from replication.v1 import versions_pb2
-from replication.values.versions import NOTHING, VersionVector, fill_vector, vector_of
+from replication.values.versions import (
+    EMPTY_VECTOR,
+    VersionVector,
+    copy_vector_to_message,
+    vector_from_message,
+)
 from tests.support.oracles.causal_histories import dots_of, vector_of_dots
 
 Dots = frozenset[tuple[str, int]]
@@ -53,7 +58,7 @@ def test_join_returns_the_operand_that_includes_the_other(one: Dots, two: Dots) 
 @given(DOTS, st.integers(1, 3))
 def test_limiting_holes_drops_the_oldest_dots_and_adds_none(dots: Dots, holes_max: int) -> None:
     vector = vector_of_dots(dots)
-    kept = vector.forgetting(holes_max)
+    kept = vector.limit_holes(holes_max)
     assert set(dots_of(kept)) <= dots
     assert is_canonical(kept)
     assert kept.tops == vector.tops
@@ -67,9 +72,9 @@ def test_limiting_holes_drops_the_oldest_dots_and_adds_none(dots: Dots, holes_ma
 def test_vector_round_trips_through_protobuf(dots: Dots) -> None:
     vector = vector_of_dots(dots)
     message = versions_pb2.VersionVector()
-    fill_vector(message, vector)
+    copy_vector_to_message(message, vector)
     parsed = versions_pb2.VersionVector.FromString(message.SerializeToString())
-    assert vector_of(parsed) == vector
+    assert vector_from_message(parsed) == vector
 
 
 def test_malformed_holes_are_refused() -> None:
@@ -77,13 +82,13 @@ def test_malformed_holes_are_refused() -> None:
         message = versions_pb2.VersionVector()
         message.entries.add(actor="a", top=top, holes=holes)
         try:
-            vector_of(message)
+            vector_from_message(message)
         except ValueError:
             continue
         raise AssertionError(f"holes {holes} below {top} were accepted")
 
 
 def test_empty_vector_covers_nothing() -> None:
-    assert not NOTHING.covers("a", 1)
-    assert NOTHING.top("a") == 0
-    assert NOTHING.join(NOTHING) is NOTHING
+    assert not EMPTY_VECTOR.covers("a", 1)
+    assert EMPTY_VECTOR.max_counter("a") == 0
+    assert EMPTY_VECTOR.join(EMPTY_VECTOR) is EMPTY_VECTOR

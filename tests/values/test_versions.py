@@ -11,21 +11,21 @@ from replication.v1 import storage_pb2
 from replication.values.versions import (
     CONTEXT_HOLES_MAX,
     COUNTER_MAX,
-    EMPTY,
-    NOTHING,
+    EMPTY_SIBLINGS,
+    EMPTY_VECTOR,
     Siblings,
     Version,
     Versions,
     VersionVector,
-    change_events,
     decode,
     decode_context,
     encode,
     encode_context,
-    single_write,
-    versioning,
+    make_versioning,
+    sibling_change_events,
+    siblings_from_single_write,
 )
-from tests.support.harness.dynamo_cluster import name_of
+from tests.support.harness.dynamo_cluster import write_name
 
 REPLICAS = ("p", "q", "r")
 
@@ -34,10 +34,10 @@ class KeyModel:
     """One key with three replicas and three clients, tracked both by vectors and by plain sets."""
 
     def __init__(self, kind: Versions) -> None:
-        self.rules = versioning(kind)
-        self.states = dict.fromkeys(REPLICAS, EMPTY)
+        self.rules = make_versioning(kind)
+        self.states = dict.fromkeys(REPLICAS, EMPTY_SIBLINGS)
         self.known: dict[str, frozenset[str]] = dict.fromkeys(REPLICAS, frozenset())
-        self.context = dict.fromkeys("abc", NOTHING)
+        self.context = dict.fromkeys("abc", EMPTY_VECTOR)
         self.read: dict[str, frozenset[str]] = dict.fromkeys("abc", frozenset())
         self.history: dict[str, frozenset[str]] = {}
 
@@ -47,10 +47,10 @@ class KeyModel:
         name = f"{client}{len(self.history) + 1}"
         version = Version(
             write_id=storage_pb2.WriteId(client_id=client, sequence=len(self.history) + 1),
-            dot=storage_pb2.Dot(actor=replica, counter=stored.vector.top(replica) + 1),
+            dot=storage_pb2.Dot(actor=replica, counter=stored.vector.max_counter(replica) + 1),
             timestamp_ns=timestamp_ns,
         )
-        write, seen = self.rules.accept(stored, version, self.context[client])
+        write, seen = self.rules.accept_write(stored, version, self.context[client])
         self.history[name] = self.read[client] | {name}
         self.states[replica] = self.rules.merge(stored, write)
         self.known[replica] |= self.history[name]
@@ -67,7 +67,7 @@ class KeyModel:
         self.known[target] |= self.known[source]
 
     def siblings(self, replica: str) -> set[str]:
-        return {name_of(version) for version in self.states[replica].versions.values()}
+        return {write_name(version) for version in self.states[replica].versions.values()}
 
     def concurrent(self, replica: str) -> set[str]:
         """Return the replica's known writes that no other one supersedes, using only sets."""
@@ -145,9 +145,9 @@ def test_reading_before_writing_avoids_siblings_with_plain_version_vectors() -> 
 
 
 def test_hybrid_clock_is_never_behind_a_timestamp_it_has_seen() -> None:
-    rules = versioning(Versions.HLC)
+    rules = make_versioning(Versions.HLC)
     version = Version(dot=storage_pb2.Dot(actor="q", counter=1), timestamp_ns=500)
-    rules.merge(EMPTY, single_write(version, NOTHING))
+    rules.merge(EMPTY_SIBLINGS, siblings_from_single_write(version, EMPTY_VECTOR))
     assert rules.timestamp_ns(10, 0) == 501
     assert rules.timestamp_ns(10, 900) == 901
     assert rules.timestamp_ns(5_000, 0) == 5_000
@@ -164,8 +164,8 @@ def test_merge_is_commutative_associative_and_idempotent(
     key = apply_actions(actions, kind)
     merge = key.rules.merge
     p, q, r = (key.states[replica] for replica in REPLICAS)
-    assert merge(p, q).same(merge(q, p))
-    assert merge(merge(p, q), r).same(merge(p, merge(q, r)))
+    assert merge(p, q).is_equivalent(merge(q, p))
+    assert merge(merge(p, q), r).is_equivalent(merge(p, merge(q, r)))
     assert merge(p, p) is p
     both = merge(p, q)
     assert merge(both, q) is both
@@ -187,7 +187,7 @@ def test_siblings_round_trip_through_encoding(
     actions: list[tuple[str, str, str, str, int]], kind: Versions
 ) -> None:
     for stored in apply_actions(actions, kind).states.values():
-        assert decode(encode(stored)).same(stored)
+        assert decode(encode(stored)).is_equivalent(stored)
 
 
 @given(ACTIONS, st.sampled_from("abc"), st.sampled_from(REPLICAS))
@@ -218,7 +218,7 @@ def test_two_interleaving_clients_never_make_more_than_two_siblings() -> None:
 def test_blind_writes_all_become_siblings() -> None:
     key = KeyModel(Versions.DVV)
     for _ in range(10):
-        key.context["a"] = NOTHING
+        key.context["a"] = EMPTY_VECTOR
         key.read["a"] = frozenset()
         key.write("a", "p")
     assert len(key.states["p"].versions) == 10
@@ -249,16 +249,16 @@ def test_dropped_version_is_reported_only_if_the_winner_had_not_seen_it() -> Non
     key.write("a", "p", timestamp_ns=1)
     first = key.states["p"]
     key.write("a", "p", timestamp_ns=2)  # has read its own write
-    assert list(change_events("k", first, key.states["p"])) == []
+    assert list(sibling_change_events("k", first, key.states["p"])) == []
     second = key.states["p"]
     key.write("b", "p", timestamp_ns=3)  # has read nothing
-    (event,) = change_events("k", second, key.states["p"])
-    assert name_of(event.version_dropped.dropped) == "a2"
-    assert name_of(event.version_dropped.winner) == "b3"
+    (event,) = sibling_change_events("k", second, key.states["p"])
+    assert write_name(event.version_dropped.dropped) == "a2"
+    assert write_name(event.version_dropped.winner) == "b3"
 
 
 def test_timestamps_of_a_node_grow_while_its_clock_steps_back() -> None:
-    rules = versioning(Versions.LWW)
+    rules = make_versioning(Versions.LWW)
     assert [rules.timestamp_ns(wall, 0) for wall in (10, 5, 5, 20)] == [10, 11, 12, 20]
 
 
@@ -275,11 +275,13 @@ def test_dots_of_last_write_wins_are_never_reused() -> None:
 
 def test_write_with_two_dots_is_shown_once() -> None:
     write_id = storage_pb2.WriteId(client_id="a", sequence=1)
-    siblings: Siblings = EMPTY
+    siblings: Siblings = EMPTY_SIBLINGS
     for actor in ("q", "p"):
         version = Version(write_id=write_id, dot=storage_pb2.Dot(actor=actor, counter=1))
-        siblings = versioning(Versions.DVV).merge(siblings, single_write(version, NOTHING))
-    (shown,) = siblings.distinct()
+        siblings = make_versioning(Versions.DVV).merge(
+            siblings, siblings_from_single_write(version, EMPTY_VECTOR)
+        )
+    (shown,) = siblings.distinct_versions()
     assert shown.dot.actor == "p"
     assert siblings.seen.tops == {"p": 1, "q": 1}
 

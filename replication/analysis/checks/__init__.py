@@ -2,7 +2,7 @@
 
 From weakest to strongest: convergence, the four session guarantees, causal, sequential,
 linearizable. Each model implies the weaker ones about reads (Viotti and Vukolic 2016, figure 1),
-and ``keep_ladder`` ensures that no check passes where a weaker one fails.
+and ``enforce_hierarchy`` ensures that no check passes where a weaker one fails.
 
 Each kind of check has a module, which ends with its ``Check``: name, title, a description of its
 violations, and its source.
@@ -24,7 +24,13 @@ from replication.analysis.checks import (
     sessions,
     transactions,
 )
-from replication.analysis.findings import Finding, Ladder, Rung, Verdict, combine
+from replication.analysis.findings import (
+    ConsistencyLevelResult,
+    ConsistencyLevels,
+    Finding,
+    Verdict,
+    worst_verdict,
+)
 from replication.analysis.verdicts import Check
 
 CHECKS: tuple[Check, ...] = (
@@ -43,7 +49,7 @@ CHECKS: tuple[Check, ...] = (
     transactions.CHECK,
 )
 
-_RUNGS = (
+_CONSISTENCY_MODELS = (
     ("convergence", "Convergent", (convergence.CHECK,)),
     ("sessions", "Session guarantees", sessions.CHECKS),
     ("causal", "Causal", (causal.CHECK,)),
@@ -52,15 +58,15 @@ _RUNGS = (
 )
 
 
-def keep_ladder(findings: Mapping[str, Finding]) -> None:
-    """Turn a pass into UNKNOWN where a weaker check found a violation.
+def enforce_hierarchy(findings: Mapping[str, Finding]) -> None:
+    """Downgrade a VALID finding to UNKNOWN if a weaker consistency model was violated.
 
     The linearizability and sequential checks accept any valid order of register operations. The
     weaker checks also know how the store chooses between two values: by its total order, by causal
     context, or by timestamps.
     """
     broken: Finding | None = None
-    for _, _, checks in _RUNGS[1:]:
+    for _, _, checks in _CONSISTENCY_MODELS[1:]:
         results = [findings[check.name] for check in checks if check.name in findings]
         for finding in results:
             if broken is not None and finding.verdict is Verdict.VALID:
@@ -73,13 +79,17 @@ def keep_ladder(findings: Mapping[str, Finding]) -> None:
         broken = next((result for result in results if result.verdict is Verdict.VIOLATED), broken)
 
 
-def ladder(findings: Mapping[str, Finding]) -> Ladder:
-    """Return the verdict of each model, weakest first, the strongest valid and first violated."""
-    result = Ladder()
-    for name, title, checks in _RUNGS:
+def consistency_hierarchy(findings: Mapping[str, Finding]) -> ConsistencyLevels:
+    """Summarise which consistency models the findings show to hold.
+
+    The result lists the verdict of each model, weakest first. It also names the strongest model
+    that held and the weakest model that was violated.
+    """
+    result = ConsistencyLevels()
+    for name, title, checks in _CONSISTENCY_MODELS:
         verdicts = [findings[check.name].verdict for check in checks if check.name in findings]
         if verdicts:
-            result.rungs.append(Rung(name, title, combine(verdicts)))
+            result.rungs.append(ConsistencyLevelResult(name, title, worst_verdict(verdicts)))
     valid = [rung.title for rung in result.rungs if rung.verdict is Verdict.VALID]
     violated = [rung.title for rung in result.rungs if rung.verdict is Verdict.VIOLATED]
     result.strongest = valid[-1] if valid else None

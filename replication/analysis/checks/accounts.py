@@ -7,90 +7,112 @@ keys must satisfy it; the first read that does not is the witness.
 from collections.abc import Callable, Sequence
 
 from replication.analysis import phrases
-from replication.analysis.checks.transactions import holds, transactions
+from replication.analysis.checks.transactions import group_transactions, guarantees_level
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.phrases import plural
+from replication.analysis.phrases import pluralize
 from replication.analysis.transactions.isolation import Level
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
 from replication.analysis.view import View
 from replication.history import Operation, Outcome, SeenVersion
 from replication.plan.pairs import is_on_call
-from replication.plan.transfers import BALANCE, balance
+from replication.plan.transfers import OPENING_BALANCE, account_balance
 
 
-def looks(view: View, keys: int) -> list[list[Operation]]:
-    """Return the successful reads of each transaction that read exactly ``keys`` keys."""
+def transaction_read_groups(view: View, key_count: int) -> list[list[Operation]]:
+    """Return the successful reads of each transaction, as one list per transaction.
+
+    Only transactions with exactly ``key_count`` successful reads are included.
+    """
     reads = [
         [
             operation
             for operation in transaction
             if not operation.kind.is_write and operation.outcome is Outcome.OK
         ]
-        for transaction in view.once(transactions)
+        for transaction in view.cached(group_transactions)
     ]
-    return [group for group in reads if len(group) == keys]
+    return [group for group in reads if len(group) == key_count]
 
 
-def live(versions: Sequence[SeenVersion]) -> list[str]:
-    """Return the values of the versions that are not tombstones; an application uses the first."""
+def live_values(versions: Sequence[SeenVersion]) -> list[str]:
+    """Return the values of ``versions``, skipping tombstones.
+
+    If there are several values (siblings), the workload's application uses the first one.
+    """
     return [version.value or "" for version in versions if not version.tombstone]
 
 
-def at_end(view: View) -> dict[str, list[str] | None]:
-    """Return the final values of each key, None for a key that could not be read."""
+def final_values_by_key(view: View) -> dict[str, list[str] | None]:
+    """Return the values that each key holds at the end of the run.
+
+    A key that could not be read at the end maps to None.
+    """
     # Replicas report the write id of a version, not its value.
     finals = {key: view.final_versions(key) for key in view.by_key}
     return {
-        key: None if versions is None else [write.value or "" for write in view.sources(versions)]
+        key: None
+        if versions is None
+        else [write.value or "" for write in view.source_writes(versions)]
         for key, versions in finals.items()
     }
 
 
-def _finding(
+def _invariant_finding(
     view: View,
     check: Check,
     summary: str,
-    judged: int,
-    wrong: Sequence[tuple[Operation, str]],
+    checked_count: int,
+    violations: Sequence[tuple[Operation, str]],
 ) -> Finding:
-    """Return the finding; ``wrong`` has each violating transaction's first read and its result."""
+    """Build the finding for the check of an application invariant.
+
+    ``violations`` has one pair per transaction that saw the invariant broken: the transaction's
+    first read, and a description of what it found.
+    """
     witnesses = [
         Witness(
-            f"{read.client} read at {phrases.moment(view, read.invoke_ns)} and found {text}.",
+            f"{read.client} read at {phrases.format_time(view, read.invoke_ns)} and found {text}.",
             read.key,
             [read.index],
             read.invoke_ns,
         )
-        for read, text in wrong[:WITNESSES_MAX]
+        for read, text in violations[:WITNESSES_MAX]
     ]
     return Finding(
         check.name,
         check.title,
-        Verdict.VIOLATED if wrong else Verdict.VALID,
+        Verdict.VIOLATED if violations else Verdict.VALID,
         summary,
-        coverage(view, reads=True, judged=judged),
+        coverage(view, reads=True, checked=checked_count),
         witnesses,
-        len(wrong),
-        holds(view, Level.SNAPSHOT_ISOLATION if check is not ON_CALL else Level.SERIALIZABLE),
-        {"wrong": len(wrong)},
+        len(violations),
+        guarantees_level(
+            view, Level.SNAPSHOT_ISOLATION if check is not ON_CALL else Level.SERIALIZABLE
+        ),
+        {"wrong": len(violations)},
     )
 
 
-def _money(view: View) -> Finding:
-    expected = len(view.by_key) * BALANCE
-    snapshots = looks(view, len(view.by_key))
-    sums = [(reads[0], sum(balance(live(read.seen)) for read in reads)) for reads in snapshots]
+def _check_total_balance(view: View) -> Finding:
+    expected = len(view.by_key) * OPENING_BALANCE
+    snapshots = transaction_read_groups(view, len(view.by_key))
+    sums = [
+        (reads[0], sum(account_balance(live_values(read.seen)) for read in reads))
+        for reads in snapshots
+    ]
     wrong = [(read, f"a total balance of {total:,}") for read, total in sums if total != expected]
-    summary = f"{len(wrong):,} of {plural(len(sums), 'read')} found a total other than {expected:,}"
-    finding = _finding(view, MONEY, summary, len(sums), wrong)
+    summary = (
+        f"{len(wrong):,} of {pluralize(len(sums), 'read')} found a total other than {expected:,}"
+    )
+    finding = _invariant_finding(view, MONEY, summary, len(sums), wrong)
     finding.counts = {"wrong_sums": len(wrong)}
-    accounts = at_end(view).values()
+    accounts = final_values_by_key(view).values()
     if any(values is None for values in accounts):
         finding.reason = "some accounts could not be read at the end"
         finding.coverage.notes.append(finding.reason)
         finding.verdict = Verdict.VIOLATED if wrong else Verdict.UNKNOWN
         return finding
-    left = finding.counts["left"] = sum(balance(values or ()) for values in accounts)
+    left = finding.counts["left"] = sum(account_balance(values or ()) for values in accounts)
     finding.summary = f"the final total is {left:,} of {expected:,}; {summary}"
     if left != expected:
         finding.verdict = Verdict.VIOLATED
@@ -98,18 +120,18 @@ def _money(view: View) -> Finding:
     return finding
 
 
-def _orders(view: View) -> Finding:
-    pairs = looks(view, 2)
-    halves = [pair[0] for pair in pairs if not _is_whole(view, pair)]
+def _check_complete_orders(view: View) -> Finding:
+    pairs = transaction_read_groups(view, 2)
+    halves = [pair[0] for pair in pairs if not _is_complete_order(view, pair)]
     wrong = [
         (read, "an order with missing items, or with another order's items") for read in halves
     ]
-    summary = f"{len(wrong):,} of {plural(len(pairs), 'read')} found an incomplete order"
-    return _finding(view, ORDERS, summary, len(pairs), wrong)
+    summary = f"{len(wrong):,} of {pluralize(len(pairs), 'read')} found an incomplete order"
+    return _invariant_finding(view, ORDERS, summary, len(pairs), wrong)
 
 
-def _is_whole(view: View, pair: Sequence[Operation]) -> bool:
-    """Return whether both reads returned writes of the same transaction."""
+def _is_complete_order(view: View, pair: Sequence[Operation]) -> bool:
+    """Return whether the two reads in ``pair`` returned writes of the same transaction."""
     writers = {
         view.writes[version.write_id].transaction if version.write_id in view.writes else None
         for read in pair
@@ -118,18 +140,18 @@ def _is_whole(view: View, pair: Sequence[Operation]) -> bool:
     return len(writers) == 1
 
 
-def _on_call(view: View) -> Finding:
-    pairs = looks(view, 2)
+def _check_doctor_on_call(view: View) -> Finding:
+    pairs = transaction_read_groups(view, 2)
     wrong = [
         (pair[0], f"neither {pair[0].key} nor {pair[1].key} on call")
         for pair in pairs
-        if not any(is_on_call(live(read.seen)) for read in pair)
+        if not any(is_on_call(live_values(read.seen)) for read in pair)
     ]
-    summary = f"{len(wrong):,} of {plural(len(pairs), 'read')} found no doctor on call"
-    return _finding(view, ON_CALL, summary, len(pairs), wrong)
+    summary = f"{len(wrong):,} of {pluralize(len(pairs), 'read')} found no doctor on call"
+    return _invariant_finding(view, ON_CALL, summary, len(pairs), wrong)
 
 
-def _of(kind: str) -> Callable[[View], bool]:
+def _applies_to_workload(kind: str) -> Callable[[View], bool]:
     return lambda view: view.history.workload == kind
 
 
@@ -138,23 +160,23 @@ MONEY = Check(
     "Total balance preserved",
     "reads of all accounts whose total differs from the initial total",
     "Jepsen's bank workload (jepsen.tests.bank)",
-    _money,
-    _of("transfers"),
+    _check_total_balance,
+    _applies_to_workload("transfers"),
 )
 ORDERS = Check(
     "orders",
     "Orders complete",
     "orders with missing items, or with another order's items",
     "read atomicity: Bailis et al., RAMP (SIGMOD 2014)",
-    _orders,
-    _of("orders"),
+    _check_complete_orders,
+    _applies_to_workload("orders"),
 )
 ON_CALL = Check(
     "on-call",
     "Doctor on call",
     "two doctors who both went off call, each after reading that the other was on call",
     "write skew: Berenson et al., A Critique of ANSI SQL Isolation Levels (SIGMOD 1995), A5B",
-    _on_call,
-    _of("on-call"),
+    _check_doctor_on_call,
+    _applies_to_workload("on-call"),
 )
 CHECKS = (MONEY, ORDERS, ON_CALL)

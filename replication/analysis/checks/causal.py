@@ -33,11 +33,11 @@ from numpy.typing import NDArray
 
 from replication.analysis import phrases
 from replication.analysis.checks.lineage import Lineage
-from replication.analysis.checks.newest import Frontier, Newest
-from replication.analysis.checks.sessions import PROMISED
+from replication.analysis.checks.newest import NewestWriteIndex, WriteFrontier
+from replication.analysis.checks.sessions import IS_GUARANTEED
 from replication.analysis.findings import Finding, Verdict, Witness
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
-from replication.analysis.view import View, begun, end_ns
+from replication.analysis.view import View, by_invocation, end_ns
 from replication.history import Operation, OperationKind, Outcome
 
 _PATH_MAX = 8
@@ -45,31 +45,39 @@ CELLS_MAX = 24_000_000  # operations times chains: 96 MB
 
 
 @dataclass(slots=True)
-class Order:
-    """Operations as nodes of a dependency graph; ``close`` computes the causal past of each."""
+class CausalGraph:
+    """The graph of causal dependencies between operations.
+
+    A node is an index into ``operations``. A chain is a sequence of one client's operations that do
+    not overlap in time. ``compute_closure`` computes each node's causal past as a vector clock with
+    one entry per chain.
+    """
 
     operations: list[Operation]
     chain: list[int]  # of each node; -1: a write that was not acknowledged, in no chain
     position: list[int]  # in its chain, from 1
-    chains: int
-    before: list[list[int]]  # direct predecessors of each
+    chain_count: int
+    predecessors: list[list[int]]  # direct predecessors of each
     writer: dict[str, int] = field(default_factory=dict)  # write id -> node
     # For each write outside the chains, its first read in each chain.
     readers: dict[int, dict[int, int]] = field(default_factory=dict)
     past: NDArray[np.int32] = field(default_factory=lambda: np.zeros((0, 0), dtype=np.int32))
 
     @property
-    def too_large(self) -> bool:
+    def is_too_large(self) -> bool:
         """Whether the vector clocks of all operations need more memory than a check may use."""
-        return len(self.operations) * self.chains > CELLS_MAX
+        return len(self.operations) * self.chain_count > CELLS_MAX
 
-    def close(self) -> list[int] | None:
-        """Compute every causal past. Return the nodes of a cycle if there is one, else None."""
-        self.past = np.zeros((len(self.operations), self.chains), dtype=np.int32)
+    def compute_closure(self) -> list[int] | None:
+        """Compute the causal past of every operation and store it in ``past``.
+
+        Returns None on success. If the dependencies form a cycle, returns the nodes of that cycle.
+        """
+        self.past = np.zeros((len(self.operations), self.chain_count), dtype=np.int32)
         try:
-            for node in TopologicalSorter(dict(enumerate(self.before))).static_order():
+            for node in TopologicalSorter(dict(enumerate(self.predecessors))).static_order():
                 past = self.past[node]
-                for parent in self.before[node]:
+                for parent in self.predecessors[node]:
                     np.maximum(past, self.past[parent], out=past)
                     if self.chain[parent] >= 0 and past[self.chain[parent]] < self.position[parent]:
                         past[self.chain[parent]] = self.position[parent]
@@ -86,14 +94,14 @@ class Order:
             return any(read == other or self.precedes(read, other) for read in reads)
         return bool(self.past[other, chain] >= self.position[one])
 
-    def path(self, start: int, end: int) -> list[int]:
-        """Return nodes from ``start`` to ``end``, each a direct predecessor of the next."""
+    def dependency_path(self, start: int, end: int) -> list[int]:
+        """Return a dependency path from node ``start`` to node ``end``, including both."""
         successor: dict[int, int] = {end: -1}
         queue = [end]
         for node in queue:
             if node == start:
                 break
-            for parent in self.before[node]:
+            for parent in self.predecessors[node]:
                 on_path = parent == start or self.precedes(start, parent)
                 if on_path and parent not in successor:
                     successor[parent] = node
@@ -104,66 +112,76 @@ class Order:
         return path
 
 
-class Writes:
-    """The writes of each key, indexed by the position at which each chain first sees them."""
+class CausalWriteIndex:
+    """An index for finding the writes of a key that are in an operation's causal past.
 
-    def __init__(self, order: Order) -> None:
+    Writes are grouped by key and by chain (a sequence of one client's non-overlapping operations).
+    """
+
+    def __init__(self, order: CausalGraph) -> None:
         self._order = order
-        self._of_key: dict[str, dict[int, tuple[list[int], list[int]]]] = defaultdict(dict)
+        self._by_key: dict[str, dict[int, tuple[list[int], list[int]]]] = defaultdict(dict)
 
     def add(self, write: int, at: int) -> None:
-        """Add a write that is visible in the chain of node ``at`` from that node on."""
+        """Record that ``write`` is visible to node ``at`` and to the later nodes of its chain."""
         key, chain = self._order.operations[write].key, self._order.chain[at]
-        positions, nodes = self._of_key[key].setdefault(chain, ([], []))
+        positions, nodes = self._by_key[key].setdefault(chain, ([], []))
         positions.append(self._order.position[at])
         nodes.append(write)
 
-    def known(self, node: int) -> Iterator[int]:
-        """Yield from each chain the last write of the node's key in the node's causal past."""
+    def latest_visible_writes(self, node: int) -> Iterator[int]:
+        """Yield the latest writes to the key of ``node`` that are in its causal past.
+
+        At most one write is yielded per chain (a sequence of one client's operations).
+        """
         past = self._order.past[node]
-        for chain, (positions, nodes) in self._of_key[self._order.operations[node].key].items():
+        for chain, (positions, nodes) in self._by_key[self._order.operations[node].key].items():
             amount = bisect_right(positions, int(past[chain]))
             if amount:
                 yield nodes[amount - 1]
 
-    def chains(self, key: str) -> Iterator[list[int]]:
-        for _, nodes in self._of_key[key].values():
+    def writes_by_chain(self, key: str) -> Iterator[list[int]]:
+        for _, nodes in self._by_key[key].values():
             yield nodes
 
 
-def _client(operation: Operation) -> Hashable:
+def _client_session(operation: Operation) -> Hashable:
     return operation.client
 
 
 def causal_order(
     operations: Iterable[Operation],
-    session_of: Callable[[Operation], Hashable] = _client,
+    session_of: Callable[[Operation], Hashable] = _client_session,
     *,
-    refusals: bool = False,
-) -> Order:
-    """Return the graph of session order and reads-from edges, before its transitive closure.
+    order_failed_operations: bool = False,
+) -> CausalGraph:
+    """Build the causal graph of ``operations`` from session order and reads-from edges.
 
-    ``refusals``: failed operations are rejections, and are ordered like successful ones.
+    ``session_of`` returns the session of an operation. With ``order_failed_operations``, failed
+    operations count as rejections by the store and are ordered like successful ones. The transitive
+    closure is not computed yet.
     """
-    by_start = sorted(operations, key=begun)
-    order = Order(by_start, [-1] * len(by_start), [0] * len(by_start), 0, [[] for _ in by_start])
+    by_start = sorted(operations, key=by_invocation)
+    order = CausalGraph(
+        by_start, [-1] * len(by_start), [0] * len(by_start), 0, [[] for _ in by_start]
+    )
     chains_of: dict[Hashable, list[int]] = defaultdict(list)  # by session
     last: list[int] = []  # of each chain
     for node, operation in enumerate(by_start):
         if operation.kind is not OperationKind.GET and operation.write_id is not None:
             order.writer.setdefault(operation.write_id, node)
         own_chains = chains_of[session_of(operation)]
-        ended = [chain for chain in own_chains if _ended(by_start[last[chain]], operation)]
-        order.before[node] = [last[chain] for chain in ended]
+        ended = [chain for chain in own_chains if _ended_before(by_start[last[chain]], operation)]
+        order.predecessors[node] = [last[chain] for chain in ended]
         # If the last operation of a chain overlaps, the earlier ones still came first.
-        order.before[node] += [
+        order.predecessors[node] += [
             earlier
             for chain in own_chains
             if chain not in ended
-            and (earlier := _last_ended(order, last[chain], operation)) is not None
+            and (earlier := _last_node_ended_before(order, last[chain], operation)) is not None
         ]
         if operation.outcome is not Outcome.OK and not (
-            refusals and operation.outcome is Outcome.FAIL
+            order_failed_operations and operation.outcome is Outcome.FAIL
         ):
             continue
         if ended:
@@ -174,43 +192,46 @@ def causal_order(
             own_chains.append(chain)
             last.append(node)
         order.chain[node], order.position[node] = chain, position
-    order.chains = len(last)
+    order.chain_count = len(last)
     for node, operation in enumerate(by_start):
         for version in operation.seen:
             source = order.writer.get(version.write_id)
             if source is not None:
-                order.before[node].append(source)
+                order.predecessors[node].append(source)
                 if order.chain[source] < 0:
                     order.readers.setdefault(source, {}).setdefault(order.chain[node], node)
     return order
 
 
-def _ended(one: Operation, other: Operation) -> bool:
+def _ended_before(one: Operation, other: Operation) -> bool:
     return end_ns(one) < other.invoke_ns
 
 
-def _last_ended(order: Order, node: int, each: Operation) -> int | None:
-    """Return the last node up to ``node`` in its chain that ended before ``each`` began."""
+def _last_node_ended_before(order: CausalGraph, node: int, operation: Operation) -> int | None:
+    """Return the latest node of a chain that ended before ``operation`` began, or None.
+
+    The search starts at ``node`` and walks backwards along its chain of one client's operations.
+    """
     chain = order.chain[node]
     current: int | None = node
-    while current is not None and not _ended(order.operations[current], each):
+    while current is not None and not _ended_before(order.operations[current], operation):
         current = next(
-            (other for other in order.before[current] if order.chain[other] == chain), None
+            (other for other in order.predecessors[current] if order.chain[other] == chain), None
         )
     return current
 
 
-def look(view: View) -> Finding:
-    """Return whether every read saw the writes that it depends on.
+def check_causal(view: View) -> Finding:
+    """Check causal consistency: every read must see the writes that it depends on.
 
-    If the store guarantees that only to clients that stay with one node, each pair of client and
-    node is a session.
+    If the store guarantees this only to clients that stay with one node, each pair of client and
+    node counts as a separate session.
     """
-    finding = _judge(view, _client)
+    finding = _check_causal_by_session(view, _client_session)
     if not view.history.promises.causal:
         return finding
     if finding.verdict is Verdict.VIOLATED:
-        per_node = _judge(view, _client_beside_node)
+        per_node = _check_causal_by_session(view, _client_node_session)
         if per_node.verdict is not Verdict.VIOLATED:
             finding.coverage.notes.append("only clients that switched nodes missed a write")
             return finding
@@ -219,13 +240,13 @@ def look(view: View) -> Finding:
     return finding
 
 
-def _client_beside_node(operation: Operation) -> Hashable:
+def _client_node_session(operation: Operation) -> Hashable:
     if operation.kind.is_write and operation.attempts > 1:
         return operation.write_id  # the nodes at which it took effect are unknown
     return operation.client, operation.node
 
 
-def _judge(view: View, session_of: Callable[[Operation], Hashable]) -> Finding:
+def _check_causal_by_session(view: View, session_of: Callable[[Operation], Hashable]) -> Finding:
     order = causal_order(
         (
             operation
@@ -236,91 +257,114 @@ def _judge(view: View, session_of: Callable[[Operation], Hashable]) -> Finding:
     )
     judged: int | None = 0
     lacking: list[tuple[int, int]] = []  # reads, each with a write that it misses
-    cycle = None if order.too_large else order.close()
-    if order.too_large:
+    cycle = None if order.is_too_large else order.compute_closure()
+    if order.is_too_large:
         verdict = Verdict.UNKNOWN
         summary = "too many operations and concurrent clients to compute the causal order"
         witnesses = []
     elif cycle is not None:
         verdict, judged = Verdict.VIOLATED, None
         summary = f"{len(cycle)} operations depend on each other in a cycle"
-        witnesses = [_circular(view, [order.operations[node] for node in cycle])]
+        witnesses = [_cycle_witness(view, [order.operations[node] for node in cycle])]
     else:
-        judged, lacking = _lacking(view, order)
+        judged, lacking = _find_missed_writes(view, order)
         verdict = Verdict.VIOLATED if lacking else Verdict.VALID
-        reads = phrases.plural(judged, "read")
+        reads = phrases.pluralize(judged, "read")
         summary = f"{len(lacking):,} of {reads} missed a write that they depend on"
-        witnesses = [_witness(view, order, *pair) for pair in lacking[:WITNESSES_MAX]]
+        witnesses = [_missed_write_witness(view, order, *pair) for pair in lacking[:WITNESSES_MAX]]
     return Finding(
         CHECK.name,
         CHECK.title,
         verdict,
         summary,
-        coverage(view, reads=True, judged=judged),
+        coverage(view, reads=True, checked=judged),
         witnesses,
         len(lacking) + (cycle is not None),
-        PROMISED,
+        IS_GUARANTEED,
         {"lacking": len(lacking)},
     )
 
 
-def _lacking(view: View, order: Order) -> tuple[int, list[tuple[int, int]]]:
-    """Return the number of reads that depend on a write of their key, and (read, missed write)."""
-    lineage = view.once(Lineage)
+def _find_missed_writes(view: View, order: CausalGraph) -> tuple[int, list[tuple[int, int]]]:
+    """Find the reads that miss a write on which they causally depend.
+
+    Returns the number of reads checked (those that depend on a write of their key), and one pair of
+    graph nodes (read, missed write) per violation.
+    """
+    lineage = view.cached(Lineage)
 
     def covers(one: Operation, other: Operation) -> bool:
         newer, older = order.writer[one.write_id or ""], order.writer[other.write_id or ""]
-        return order.precedes(older, newer) and lineage.outdates(one, other)
+        return order.precedes(older, newer) and lineage.supersedes(one, other)
 
-    newest, writes, judged, violations = Newest(view, covers), _known_writes(order, lineage), 0, []
+    newest, writes, judged, violations = (
+        NewestWriteIndex(view, covers),
+        _build_visible_write_index(order, lineage),
+        0,
+        [],
+    )
     for node, operation in enumerate(order.operations):
-        if operation.kind is not OperationKind.GET or next(writes.at(node), None) is None:
+        if operation.kind is not OperationKind.GET or next(writes.frontier_at(node), None) is None:
             continue
         judged += 1
-        latest = (order.writer[write.write_id or ""] for write in newest.before(operation))
-        if any(_lacks(lineage, order, node, write) for write in latest):
-            missed = (write for write in writes.at(node) if _lacks(lineage, order, node, write))
+        latest = (
+            order.writer[write.write_id or ""] for write in newest.newest_writes_before(operation)
+        )
+        if any(_misses_write(lineage, order, node, write) for write in latest):
+            missed = (
+                write
+                for write in writes.frontier_at(node)
+                if _misses_write(lineage, order, node, write)
+            )
             violations += [(node, write) for write in islice(missed, 1)]
     return judged, violations
 
 
-class _Known:
-    """For each chain and key, the frontier of visible writes: a read may miss any one of them.
+class _VisibleWriteIndex:
+    """An index of the newest writes that each client has seen, by key.
 
-    Tracking only the latest write is not enough. A sibling, or an unknown write that was read,
+    For each key and chain (a sequence of one client's operations), it keeps a frontier: the visible
+    writes that no other visible write supersedes. A read may miss any one of them, so tracking only
+    the latest write is not enough. A sibling, or a write with an unknown outcome that was read,
     replaces nothing that its writer had not read.
     """
 
-    def __init__(self, order: Order, judges: Lineage) -> None:
+    def __init__(self, order: CausalGraph, lineage: Lineage) -> None:
         self._order = order
-        self._judges = judges
-        self._of: dict[str, dict[int, Frontier[int]]] = defaultdict(dict)  # by key and chain
+        self._lineage = lineage
+        self._frontiers: dict[str, dict[int, WriteFrontier[int]]] = defaultdict(
+            dict
+        )  # by key and chain
 
     def add(self, write: int, at: int) -> None:
-        """Add a write that is visible in the chain of node ``at`` from that node on."""
+        """Record that ``write`` is visible to node ``at`` and to the later nodes of its chain."""
         key, chain = self._order.operations[write].key, self._order.chain[at]
-        known = self._of[key].setdefault(chain, Frontier(self._covers))
+        known = self._frontiers[key].setdefault(chain, WriteFrontier(self._covers))
         known.add(write, self._order.position[at])
 
     def _covers(self, one: int, other: int) -> bool:
-        """Return whether a read that lacks ``other`` is sure to lack ``one``."""
+        """Return whether every read that misses write ``other`` also misses write ``one``."""
         newer, older = self._order.operations[one], self._order.operations[other]
         return one == other or (
-            self._judges.outdates(newer, older)
+            self._lineage.supersedes(newer, older)
             # Timestamp order may contradict causal order.
-            and (not self._judges.by_timestamp or self._order.precedes(other, one))
+            and (not self._lineage.by_timestamp or self._order.precedes(other, one))
         )
 
-    def at(self, node: int) -> Iterator[int]:
-        """Yield the frontier writes of the node's key in the node's causal past."""
+    def frontier_at(self, node: int) -> Iterator[int]:
+        """Yield the newest writes to the key of ``node`` that are in its causal past."""
         past = self._order.past[node]
-        for chain, known in self._of[self._order.operations[node].key].items():
-            yield from known.until(int(past[chain]))
+        for chain, known in self._frontiers[self._order.operations[node].key].items():
+            yield from known.newest_writes_at(int(past[chain]))
 
 
-def _known_writes(order: Order, judges: Lineage) -> _Known:
-    """Return the known writes: acknowledged ones at once, unknown ones after their first read."""
-    known = _Known(order, judges)
+def _build_visible_write_index(order: CausalGraph, lineage: Lineage) -> _VisibleWriteIndex:
+    """Build the index of the writes that are visible to each client.
+
+    An acknowledged write is visible to its client at once. A write with an unknown outcome becomes
+    visible to a client when that client first reads it.
+    """
+    known = _VisibleWriteIndex(order, lineage)
     for node, operation in enumerate(order.operations):
         if order.chain[node] < 0:
             continue
@@ -333,38 +377,47 @@ def _known_writes(order: Order, judges: Lineage) -> _Known:
     return known
 
 
-def _lacks(judges: Lineage, order: Order, read: int, write: int) -> bool:
-    """Return whether a read shows a state without a write, by lineage or by dependencies."""
+def _misses_write(lineage: Lineage, order: CausalGraph, read: int, write: int) -> bool:
+    """Return whether ``read`` returned a state of its key that does not reflect ``write``.
+
+    Both arguments are nodes of ``order``. The version lineage decides. Under last-write-wins, a
+    read also misses the write if it returned only versions that causally precede that write.
+    """
     operation, missed = order.operations[read], order.operations[write]
-    if judges.lacks(operation, missed):
+    if lineage.misses_write(operation, missed):
         return True
     # Without timestamps, lineage alone decides which version is newer.
-    if not judges.by_timestamp or not operation.seen:
+    if not lineage.by_timestamp or not operation.seen:
         return False
     if any(version.write_id == missed.write_id for version in operation.seen):
         return False
-    if judges.may_be_back(operation):
+    if lineage.returns_reapplied_write(operation):
         return False
     sources = [order.writer.get(version.write_id) for version in operation.seen]
     return all(source is not None and order.precedes(source, write) for source in sources)
 
 
-def _circular(view: View, circle: list[Operation]) -> Witness:
-    steps = "; ".join(phrases.told(view, operation) for operation in circle)
+def _cycle_witness(view: View, cycle: list[Operation]) -> Witness:
+    steps = "; ".join(phrases.describe_operation(view, operation) for operation in cycle)
     text = f"These operations form a cycle, in which each must precede the next: {steps}."
-    return phrases.witness(text, circle, circle[0], circle[0].invoke_ns)
+    return phrases.build_witness(text, cycle, cycle[0], cycle[0].invoke_ns)
 
 
-def _witness(view: View, order: Order, read_node: int, write_node: int) -> Witness:
+def _missed_write_witness(
+    view: View, order: CausalGraph, read_node: int, write_node: int
+) -> Witness:
     read, write = order.operations[read_node], order.operations[write_node]
-    path = [order.operations[node] for node in order.path(write_node, read_node)]
-    reason = f"it depends on {phrases.write(view, write.write_id)}: {_how(view, path)}"
-    return phrases.missed(view, read, reason, [*path, *view.sources(read.seen)])
+    path = [order.operations[node] for node in order.dependency_path(write_node, read_node)]
+    reason = (
+        f"it depends on {phrases.describe_write(view, write.write_id)}: "
+        f"{_describe_dependency_path(view, path)}"
+    )
+    return phrases.missed_write_witness(view, read, reason, [*path, *view.source_writes(read.seen)])
 
 
-def _how(view: View, path: list[Operation]) -> str:
-    """Describe the dependency path from the write to the read."""
-    steps = [phrases.told(view, operation) for operation in path[:-1]]
+def _describe_dependency_path(view: View, path: list[Operation]) -> str:
+    """Describe the chain of dependencies that leads from a write to the read that missed it."""
+    steps = [phrases.describe_operation(view, operation) for operation in path[:-1]]
     if len(steps) > _PATH_MAX:
         left_out = len(steps) - _PATH_MAX
         steps = [*steps[: _PATH_MAX // 2], f"{left_out} more", *steps[-_PATH_MAX // 2 :]]
@@ -376,5 +429,5 @@ CHECK = Check(
     "Causally consistent",
     "reads that miss a write they causally depend on",
     "Ahamad et al. 1995; Bouajjani, Enea, Guerraoui and Hamza 2017 (POPL), bad patterns",
-    look,
+    check_causal,
 )

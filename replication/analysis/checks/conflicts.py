@@ -1,4 +1,4 @@
-"""Concurrent writes are kept: no acknowledged write is lost in a conflict.
+"""Checks that no acknowledged write is lost in a conflict with a concurrent write.
 
 An acknowledged write **vanished** if it is not among the final versions of its key, and no write
 that had seen it replaced it. Which writes can vanish depends on the store's guarantees:
@@ -28,36 +28,41 @@ from itertools import pairwise
 from replication.analysis import phrases
 from replication.analysis.checks import elements
 from replication.analysis.checks.durability import lost_writes
-from replication.analysis.checks.lineage import covered_by, episodes, purged_deletes, replaced
+from replication.analysis.checks.lineage import (
+    find_sibling_sets,
+    purged_deletes,
+    replaced_writes,
+    replacing_writes,
+)
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.phrases import plural
-from replication.analysis.records.data import VanishedWrite
+from replication.analysis.phrases import pluralize
+from replication.analysis.records.data import LostConflictWrite
 from replication.analysis.verdicts import (
     WITNESSES_MAX,
     Check,
     coverage,
-    promises_durability,
-    reads_show_writes,
+    guarantees_durability,
+    versions_identify_writes,
 )
-from replication.analysis.view import View, end_ns, ended
+from replication.analysis.view import View, by_completion, end_ns
 from replication.history import Operation, OperationKind, Outcome, SeenVersion
 
-UNREAD = "overwritten unread"  # the winner began later and had not read it
+OVERWRITTEN_UNREAD = "overwritten unread"  # the winner began later and had not read it
 
 
-def look(view: View) -> Finding:
-    gone, promises = view.once(vanished), view.history.promises
+def check_conflicts(view: View) -> Finding:
+    gone, promises = view.cached(writes_lost_to_conflicts), view.history.promises
     acknowledged = sum(view.tally[kind, Outcome.OK] for kind in OperationKind if kind.is_write)
     finding = Finding(
         CHECK.name,
         CHECK.title,
         Verdict.VIOLATED if gone else Verdict.VALID,
-        f"{len(gone):,} of {plural(acknowledged, 'acknowledged write')} lost in conflicts",
-        coverage(view, reads=False, judged=acknowledged),
-        [_witness(view, write) for write in gone[:WITNESSES_MAX]],
+        f"{len(gone):,} of {pluralize(acknowledged, 'acknowledged write')} lost in conflicts",
+        coverage(view, reads=False, checked=acknowledged),
+        [_lost_write_witness(view, write) for write in gone[:WITNESSES_MAX]],
         len(gone),
-        promises_durability(view)
-        and (promises.keeps_siblings or (promises.one_order and elements.only_swaps(view))),
+        guarantees_durability(view)
+        and (promises.keeps_siblings or (promises.one_order and elements.uses_only_cas(view))),
         {"vanished": len(gone)},
     )
     looked_at_all = all(
@@ -72,30 +77,37 @@ def look(view: View) -> Finding:
     return finding
 
 
-def can_vanish(view: View) -> bool:
-    """Return whether a write can vanish, which it cannot if every put overwrites by design."""
-    return view.once(reads_show_writes) and (
-        not view.history.promises.one_order or _built_on_reads(view)
+def can_lose_to_conflict(view: View) -> bool:
+    """Return whether this store and workload can lose a write to a conflict.
+
+    They cannot if every put is meant to overwrite the previous value, or if the store merges
+    updates.
+    """
+    return view.cached(versions_identify_writes) and (
+        not view.history.promises.one_order or _writes_depend_on_reads(view)
     )
 
 
-def _built_on_reads(view: View) -> bool:
-    return is_read_modify_write(view) or elements.only_swaps(view)
+def _writes_depend_on_reads(view: View) -> bool:
+    return is_read_modify_write(view) or elements.uses_only_cas(view)
 
 
 def is_read_modify_write(view: View) -> bool:
-    """Return whether each write extends the value that its writer had read."""
-    return elements.applies(view) or elements.counts(view)
+    """Return whether the workload is read-modify-write: a set, a list or a counter."""
+    return elements.is_collection_workload(view) or elements.is_counter_workload(view)
 
 
-def clock_decides(view: View) -> bool:
-    """Return whether the later of two blind puts overwrites the other."""
-    return not view.history.promises.keeps_siblings and not _built_on_reads(view)
+def uses_last_write_wins(view: View) -> bool:
+    """Return whether conflicts in this run are resolved by last-write-wins.
+
+    That is the case if the store keeps no siblings and the writes do not depend on earlier reads.
+    """
+    return not view.history.promises.keeps_siblings and not _writes_depend_on_reads(view)
 
 
-def built_upon(view: View, kept: set[str]) -> set[str]:
-    """Return the writes from which the ``kept`` writes are derived, transitively."""
-    bases, ancestors, pending = view.once(replaced), set[str](), [*kept]
+def ancestor_writes(view: View, surviving: set[str]) -> set[str]:
+    """Return the ids of all writes that the ``surviving`` writes replaced, even indirectly."""
+    bases, ancestors, pending = view.cached(replaced_writes), set[str](), [*surviving]
     while pending:
         for base in bases.get(pending.pop(), ()):
             if base not in ancestors:
@@ -104,19 +116,22 @@ def built_upon(view: View, kept: set[str]) -> set[str]:
     return ancestors
 
 
-def vanished(view: View) -> list[Operation]:
-    """Return the vanished writes in order of their acknowledgement; call through ``View.once``."""
-    if not can_vanish(view):
+def writes_lost_to_conflicts(view: View) -> list[Operation]:
+    """Return the acknowledged writes that were lost in conflicts, in acknowledgement order.
+
+    Call this through ``View.cached``.
+    """
+    if not can_lose_to_conflict(view):
         return []
-    coverers = view.once(covered_by)
-    purged = view.once(purged_deletes)
+    coverers = view.cached(replacing_writes)
+    purged = view.cached(purged_deletes)
     writes = []
     for key, operations in view.by_key.items():
         finals = view.final_versions(key)
         if finals is None:
             continue
         kept = {version.write_id for version in finals}
-        superseded = built_upon(view, kept) if is_read_modify_write(view) else coverers
+        superseded = ancestor_writes(view, kept) if is_read_modify_write(view) else coverers
         writes += [
             write
             for write in operations
@@ -129,50 +144,57 @@ def vanished(view: View) -> list[Operation]:
         ]
     if view.history.promises.one_order:
         # Writes lost in a failover were not lost in a conflict.
-        lost = {write.write_id for write in view.once(lost_writes)}
+        lost = {write.write_id for write in view.cached(lost_writes)}
         writes = [write for write in writes if write.write_id not in lost]
-    if clock_decides(view):
-        writes = [write for write in writes if cause(view, write, _winner(view, write)) != UNREAD]
-    return sorted(writes, key=ended)
+    if uses_last_write_wins(view):
+        writes = [
+            write
+            for write in writes
+            if loss_cause(view, write, _winning_write_id(view, write)) != OVERWRITTEN_UNREAD
+        ]
+    return sorted(writes, key=by_completion)
 
 
-def told(view: View, write: Operation) -> VanishedWrite:
-    winner = _winner(view, write)
-    return VanishedWrite(
+def describe_lost_write(view: View, write: Operation) -> LostConflictWrite:
+    winner = _winning_write_id(view, write)
+    return LostConflictWrite(
         write.write_id or "",
         write.key,
         write.value,
         end_ns(write),
         write.node,
-        _why(view, write, winner),
+        _explain_loss(view, write, winner),
         winner,
-        cause(view, write, winner),
+        loss_cause(view, write, winner),
     )
 
 
-def cause(view: View, write: Operation, winner: str | None) -> str:
-    """Return why ``write`` vanished; ``winner`` is the write that replaced it."""
+def loss_cause(view: View, write: Operation, winner: str | None) -> str:
+    """Return a short label, such as "clock skew", for why ``write`` was lost in a conflict.
+
+    ``winner`` is the id of the write that replaced it, or None if no write did.
+    """
     finals = {version.write_id for version in view.final_versions(write.key) or ()}
     if write.kind is OperationKind.DELETE and finals & set(write.based_on):
         return "resurrected delete"  # a version that it had covered is back
     if view.history.promises.keeps_siblings:
         return "lost sibling"
-    if write.write_id in view.once(_ties):
+    if write.write_id in view.cached(_writes_lost_to_timestamp_ties):
         return "tie"
     other = view.writes.get(winner or "")
     if other is None:
         return "unexplained"
     if end_ns(other) < write.invoke_ns:
         return "clock skew"  # the winner was older in real time, or its clock was ahead
-    if partitioned(view, write, other):
+    if were_separated_by_partition(view, write, other):
         return "written across a partition"
-    return UNREAD if other.invoke_ns > end_ns(write) else "concurrent"
+    return OVERWRITTEN_UNREAD if other.invoke_ns > end_ns(write) else "concurrent"
 
 
-def _ties(view: View) -> set[str]:
-    """Return the writes that a node dropped for another of the same timestamp."""
+def _writes_lost_to_timestamp_ties(view: View) -> set[str]:
+    """Return the ids of the writes that lost to another write with the same timestamp."""
     tied: dict[str, bool] = {}
-    for event in view.told("version_dropped"):
+    for event in view.events_named("version_dropped"):
         one, other = (event.fields.get(name) or {} for name in ("dropped", "winner"))
         stamps = [int(version.get("timestamp_ns") or 0) for version in (one, other)]
         if all(stamps):
@@ -180,8 +202,8 @@ def _ties(view: View) -> set[str]:
     return {write_id for write_id, tie in tied.items() if tie}
 
 
-def partitioned(view: View, write: Operation, other: Operation) -> bool:
-    """Return whether a partition separated the two coordinators during both writes."""
+def were_separated_by_partition(view: View, write: Operation, other: Operation) -> bool:
+    """Return whether two writes were coordinated on different sides of a network partition."""
     for window in view.faults:
         one, two = (
             {number for number, side in enumerate(window.fault.sides) if operation.node in side}
@@ -195,13 +217,17 @@ def partitioned(view: View, write: Operation, other: Operation) -> bool:
     return False
 
 
-def _winner(view: View, write: Operation) -> str | None:
-    """Return the write that replaced ``write``: as reported, else the next, else the newest."""
-    dropped = view.once(episodes).dropped.get(write.write_id or "")
+def _winning_write_id(view: View, write: Operation) -> str | None:
+    """Return the id of the write that replaced ``write``, or None if there is none.
+
+    The winner that a node reported is preferred. Without a report, it is the key's next
+    acknowledged write (under last-write-wins only), or else the newest of the key's final versions.
+    """
+    dropped = view.cached(find_sibling_sets).dropped.get(write.write_id or "")
     if dropped is not None:
         return dropped
-    if clock_decides(view) and write.write_id in view.once(_successors):
-        return view.once(_successors)[write.write_id]
+    if uses_last_write_wins(view) and write.write_id in view.cached(_next_write_ids):
+        return view.cached(_next_write_ids)[write.write_id]
     finals = view.final_versions(write.key) or []
     if write.kind is OperationKind.DELETE:
         # If a version that it had deleted is back, that is the winner.
@@ -215,8 +241,11 @@ def _winner(view: View, write: Operation) -> str | None:
     return max(finals, key=rank).write_id if finals else None
 
 
-def _successors(view: View) -> dict[str | None, str | None]:
-    """Return the next acknowledged write of the key for each write id, by log or else by time."""
+def _next_write_ids(view: View) -> dict[str | None, str | None]:
+    """Map the id of each acknowledged write to the id of the next one on the same key.
+
+    Writes are ordered by log position if they have one, and otherwise by completion time.
+    """
     successors: dict[str | None, str | None] = {}
     for operations in view.by_key.values():
         writes = [
@@ -227,35 +256,35 @@ def _successors(view: View) -> dict[str | None, str | None]:
     return successors
 
 
-def _why(view: View, write: Operation, winner: str | None) -> str:
+def _explain_loss(view: View, write: Operation, winner: str | None) -> str:
     if winner is None:
         return "the key is empty, and no write or delete that had read it replaced it"
     if winner in write.based_on:
         return f"{winner}, which it had read, reappeared"
-    dropped = write.write_id in view.once(episodes).dropped
+    dropped = write.write_id in view.cached(find_sibling_sets).dropped
     how = "discarded by last-write-wins for" if dropped else "replaced by"
     other = view.writes.get(winner)
     if other is None:
         return f"{how} {winner}, which had not read it"
     if other.invoke_ns > end_ns(write):
-        after = phrases.duration_ns(other.invoke_ns - end_ns(write))
+        after = phrases.format_duration_ns(other.invoke_ns - end_ns(write))
         when = f"that write began {after} after the acknowledgement"
     elif end_ns(other) < write.invoke_ns:
-        before = phrases.duration_ns(write.invoke_ns - end_ns(other))
+        before = phrases.format_duration_ns(write.invoke_ns - end_ns(other))
         when = f"that write ended {before} before this one began, so the clocks were skewed"
     else:
         when = "the two writes were concurrent"
     return f"{how} {winner} from {other.client}, which had not read it; {when}"
 
 
-def _witness(view: View, write: Operation) -> Witness:
-    loss = told(view, write)
+def _lost_write_witness(view: View, write: Operation) -> Witness:
+    loss = describe_lost_write(view, write)
     winner = view.writes.get(loss.winner or "")
     text = (
-        f"{phrases.made(view, write)} of {write.key} was "
-        f"{phrases.effect(view, write)} and then lost: {loss.why}."
+        f"{phrases.describe_client_write(view, write)} of {write.key} was "
+        f"{phrases.describe_evidence(view, write)} and then lost: {loss.why}."
     )
-    return phrases.witness(text, [write, winner] if winner else [write], write)
+    return phrases.build_witness(text, [write, winner] if winner else [write], write)
 
 
 CHECK = Check(
@@ -263,6 +292,6 @@ CHECK = Check(
     "Concurrent writes preserved",
     "acknowledged writes that were replaced by a write that had not seen them",
     "DeCandia et al. 2007 (Dynamo) §4.4; Almeida et al. 2014 (dotted version vectors)",
-    look,
-    can_vanish,
+    check_conflicts,
+    can_lose_to_conflict,
 )

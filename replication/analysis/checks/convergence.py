@@ -1,8 +1,8 @@
-"""Convergence: after healing, the replicas of every key became equal and stayed equal."""
+"""Checks that the replicas of every key converge after all faults are healed."""
 
 from replication.analysis import phrases
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.phrases import plural
+from replication.analysis.phrases import pluralize
 from replication.analysis.records.data import ConvergenceReport
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
 from replication.analysis.view import View
@@ -11,18 +11,19 @@ from replication.history import ContentsSample
 ENTRY_BYTES = 200  # overhead per value: key, ids and causal context
 
 
-def report(view: View) -> ConvergenceReport:
-    """Return when the replicas converged; call through ``View.once``.
+def convergence_report(view: View) -> ConvergenceReport:
+    """Return a report on whether and when the replicas converged after faults were healed.
 
-    That is the time of the first sample after healing from which on no sample differs, so it may be
-    late by one sampling interval.
+    The replicas are compared at intervals. The convergence time is that of the first comparison
+    from which on they stay equal, so it may be late by one interval. Call this through
+    ``View.cached``.
     """
     heal_ns = view.history.heal_ns
     result = ConvergenceReport(heal_ns, None, None)
     result.watched = sorted(
         (sample.time_ns, len(sample.differing)) for sample in view.history.samples
     )
-    samples = _after_healing(view)
+    samples = _samples_after_healing(view)
     if samples:
         result.keys = max(sample.keys for sample in samples)
         result.differing_at_heal = len(samples[0].differing)
@@ -34,26 +35,26 @@ def report(view: View) -> ConvergenceReport:
     return result
 
 
-def _after_healing(view: View) -> list[ContentsSample]:
+def _samples_after_healing(view: View) -> list[ContentsSample]:
     samples = (sample for sample in view.history.samples if sample.time_ns >= view.history.heal_ns)
     return sorted(samples, key=lambda sample: sample.time_ns)
 
 
-def look(view: View) -> Finding:
-    """Return whether the replicas had converged at the end of the run.
+def check_convergence(view: View) -> Finding:
+    """Check whether the replicas had converged by the end of the run.
 
     VIOLATED means that they did not converge within the settle time. An unreachable node makes the
     verdict UNKNOWN, since its contents may be equal. So does a run that ends before all data could
     have been transferred at the configured rate limit.
     """
-    convergence = view.once(report)
-    samples = _after_healing(view)
+    convergence = view.cached(convergence_report)
+    samples = _samples_after_healing(view)
     finding = Finding(
         CHECK.name,
         CHECK.title,
         Verdict.UNKNOWN,
         "the replicas were not compared after healing",
-        coverage(view, reads=False, judged=convergence.keys),
+        coverage(view, reads=False, checked=convergence.keys),
         promised=view.history.promises.converges,
     )
     if not samples:
@@ -63,33 +64,34 @@ def look(view: View) -> Finding:
         finding.verdict = Verdict.VALID
         first = "when first compared, " if convergence.converged_ns == samples[0].time_ns else ""
         finding.summary = (
-            f"{plural(convergence.keys, 'key')} equal on all replicas {first}"
-            f"{phrases.duration_ns(convergence.after_heal_ns)} after healing"
+            f"{pluralize(convergence.keys, 'key')} equal on all replicas {first}"
+            f"{phrases.format_duration_ns(convergence.after_heal_ns)} after healing"
         )
     elif last.unreachable:
-        finding.summary = f"{phrases.listed(last.unreachable)} did not respond at the end"
+        finding.summary = f"{phrases.join_names(last.unreachable)} did not respond at the end"
     else:
-        watched_ns, needed_ns = last.time_ns - view.history.heal_ns, _transfer_ns(view)
+        watched_ns, needed_ns = last.time_ns - view.history.heal_ns, _transfer_time_ns(view)
         finding.summary = (
-            f"{len(last.differing):,} of {plural(convergence.keys, 'key')} still differed "
-            f"{phrases.duration_ns(watched_ns)} after healing"
+            f"{len(last.differing):,} of {pluralize(convergence.keys, 'key')} still differed "
+            f"{phrases.format_duration_ns(watched_ns)} after healing"
         )
         if watched_ns < needed_ns:
             finding.coverage.notes.append(
                 f"transferring all data at {view.history.promises.bytes_per_s:,} bytes per second "
-                f"takes {phrases.duration_ns(needed_ns)}, so it may still have been in transit"
+                f"takes {phrases.format_duration_ns(needed_ns)}, so it may still have been in "
+                "transit"
             )
             return finding
         finding.verdict = Verdict.VIOLATED
         finding.violations = len(last.differing)
         finding.witnesses = [
-            _witness(view, key, last.time_ns)
+            _divergence_witness(view, key, last.time_ns)
             for key in convergence.differing_at_end[:WITNESSES_MAX]
         ]
     return finding
 
 
-def _transfer_ns(view: View) -> int:
+def _transfer_time_ns(view: View) -> int:
     """Return how long a node takes to receive all data at the configured rate limit."""
     per_s = view.history.promises.bytes_per_s
     if not per_s:
@@ -102,14 +104,14 @@ def _transfer_ns(view: View) -> int:
     return size * 1_000_000_000 // per_s
 
 
-def _witness(view: View, key: str, at_ns: int) -> Witness:
+def _divergence_witness(view: View, key: str, at_ns: int) -> Witness:
     contents = [
         f"{replica.node} held "
-        + (phrases.versions(view, replica.versions) if replica.versions else "nothing")
-        for replica in sorted(view.held.get(key, []), key=lambda replica: replica.node)
+        + (phrases.describe_versions(view, replica.versions) if replica.versions else "nothing")
+        for replica in sorted(view.final_contents.get(key, []), key=lambda replica: replica.node)
     ]
     description = "; ".join(contents) or "their contents were not recorded"
-    when = phrases.moment(view, at_ns)
+    when = phrases.format_time(view, at_ns)
     text = f"The replicas of {key} differed at {when}. At the end {description}."
     return Witness(text, key, [], at_ns)
 
@@ -119,6 +121,6 @@ CHECK = Check(
     "Converged after healing",
     "keys whose replicas still differ at the end",
     "Terry et al. 1995 (Bayou): eventual consistency; Raft §5.3",
-    look,
+    check_convergence,
     lambda _: True,
 )

@@ -37,26 +37,27 @@ from itertools import groupby
 from replication.analysis import phrases
 from replication.analysis.checks.lineage import Lineage, purged_deletes
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.linearizability.models import impossible
-from replication.analysis.metrics.rollbacks import rolled_back
-from replication.analysis.phrases import plural
-from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage, promises_durability
-from replication.analysis.view import View, ended
+from replication.analysis.linearizability.models import impossible_read_witness
+from replication.analysis.metrics.rollbacks import rolled_back_writes
+from replication.analysis.phrases import pluralize
+from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage, guarantees_durability
+from replication.analysis.view import View, by_completion
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
 
-_ROLLED_BACK = " A later leader lacked this write, or an earlier one from the same leader."
+_ROLLBACK_EXPLANATION = " A later leader lacked this write, or an earlier one from the same leader."
 
 
-def dropped_writes(view: View, event: NodeEvent) -> list[Operation]:
-    """Return the acknowledged writes among the log entries that ``event`` reports as dropped."""
+def truncated_acknowledged_writes(view: View, event: NodeEvent) -> list[Operation]:
+    """Return the acknowledged writes that a node removed in a log truncation ``event``."""
     writes = (view.writes.get(write_id) for write_id in event.fields.get("write_ids", ()))
-    return [write for write in writes if write is not None and _is_the_entry(write, event)]
+    return [write for write in writes if write is not None and _is_acknowledged_entry(write, event)]
 
 
-def _is_the_entry(write: Operation, event: NodeEvent) -> bool:
-    """Return whether the dropped entry is the one that was acknowledged.
+def _is_acknowledged_entry(write: Operation, event: NodeEvent) -> bool:
+    """Return whether the log truncation ``event`` removed the acknowledged entry of ``write``.
 
-    A retried write has several entries, and a later leader's log may have the others.
+    A retried write has several log entries. The truncated entry may be an unacknowledged one, while
+    the acknowledged entry survives in a later leader's log.
     """
     if write.outcome is not Outcome.OK or write.complete_ns is None:
         return False
@@ -73,35 +74,44 @@ def _is_the_entry(write: Operation, event: NodeEvent) -> bool:
 
 
 @dataclass(slots=True)
-class _Fate:
+class _WriteOutcomes:
     # Each write with the final versions of its key, if they alone prove the loss.
     lost: list[tuple[Operation, list[SeenVersion] | None]] = field(default_factory=list)
-    visible: list[Operation] = field(default_factory=list)  # failed writes that became visible
-    keys_not_looked_at: list[str] = field(default_factory=list)  # with acknowledged writes
+    failed_visible: list[Operation] = field(
+        default_factory=list
+    )  # failed writes that became visible
+    unread_keys: list[str] = field(default_factory=list)  # with acknowledged writes
     acknowledged: int = 0
     unknown: int = 0
     took_effect: int = 0  # unknown writes that took effect
     resurrected: list[tuple[Operation, Operation]] = field(default_factory=list)  # delete, version
-    nowhere: list[tuple[str, str, list[str]]] = field(default_factory=list)  # key, id, holders
+    unwritten_versions: list[tuple[str, str, list[str]]] = field(
+        default_factory=list
+    )  # key, id, holders
     duplicated: set[str] = field(default_factory=set)  # writes that took effect twice
 
 
-def look(view: View) -> Finding:
-    fate = view.once(_fate)
+def check_durability(view: View) -> Finding:
+    fate = view.cached(_classify_writes)
     covered = coverage(view, reads=False)
     reason = "the run was interrupted" if view.history.interrupted else ""
-    violations = len(fate.lost) + len(fate.visible) + len(fate.resurrected) + len(fate.nowhere)
+    violations = (
+        len(fate.lost)
+        + len(fate.failed_visible)
+        + len(fate.resurrected)
+        + len(fate.unwritten_versions)
+    )
     if violations:
         verdict = Verdict.VIOLATED
-    elif not fate.acknowledged or fate.keys_not_looked_at or view.history.interrupted:
+    elif not fate.acknowledged or fate.unread_keys or view.history.interrupted:
         verdict = Verdict.UNKNOWN
     else:
         verdict = Verdict.VALID
     if not fate.acknowledged:
         reason = "no write was acknowledged, so none can have been lost"
-    elif fate.keys_not_looked_at:
+    elif fate.unread_keys:
         reason = (
-            f"{phrases.listed(fate.keys_not_looked_at)} could not be read at the end, so it is "
+            f"{phrases.join_names(fate.unread_keys)} could not be read at the end, so it is "
             "unknown whether acknowledged writes survived"
         )
     covered.notes += [reason] if reason else []
@@ -110,19 +120,21 @@ def look(view: View) -> Finding:
         CHECK.name,
         CHECK.title,
         verdict,
-        _summary(fate),
+        _format_summary(fate),
         covered,
-        sorted(_witnesses(view, fate), key=lambda witness: witness.at_ns or 0)[:WITNESSES_MAX],
+        sorted(_durability_witnesses(view, fate), key=lambda witness: witness.at_ns or 0)[
+            :WITNESSES_MAX
+        ],
         violations,
-        promises_durability(view),
+        guarantees_durability(view),
         {
             "acknowledged": fate.acknowledged,
             "lost": len(fate.lost),
-            "failed_visible": len(fate.visible),
+            "failed_visible": len(fate.failed_visible),
             "unknown": fate.unknown,
             "unknown_took_effect": fate.took_effect,
             "resurrected": len(fate.resurrected) + lost_deletes,
-            "from_nowhere": len(fate.nowhere),
+            "from_nowhere": len(fate.unwritten_versions),
             "duplicated": len(fate.duplicated),
         },
         reason=reason,
@@ -130,17 +142,20 @@ def look(view: View) -> Finding:
 
 
 def lost_writes(view: View) -> list[Operation]:
-    """Return the writes that violate durability, including those outranked by a skewed clock."""
-    return [write for write, _ in view.once(_fate).lost]
+    """Return the acknowledged writes that were lost, which violates durability.
+
+    This includes writes that lost to an older write because of clock skew.
+    """
+    return [write for write, _ in view.cached(_classify_writes).lost]
 
 
-def _fate(view: View) -> _Fate:
-    fate = _Fate()
+def _classify_writes(view: View) -> _WriteOutcomes:
+    fate = _WriteOutcomes()
     promises = view.history.promises
     dropped = {
         write.write_id
-        for event in view.told("log_truncated")
-        for write in dropped_writes(view, event)
+        for event in view.events_named("log_truncated")
+        for write in truncated_acknowledged_writes(view, event)
     }
     for key, operations in view.by_key.items():
         finals = view.final_versions(key)
@@ -154,11 +169,11 @@ def _fate(view: View) -> _Fate:
                 fate.unknown += 1
                 fate.took_effect += noticed
             elif write.outcome is Outcome.FAIL and noticed:
-                fate.visible.append(write)
-        _note_strangers(view, fate, key, operations)
+                fate.failed_visible.append(write)
+        _record_unexpected_versions(view, fate, key, operations)
         if promises.one_order and promises.durable:
-            _note_repeated(fate, operations)
-        settled_ns = None if finals is None else _settled_ns(view, finals, writes)
+            _record_duplicate_writes(fate, operations)
+        settled_ns = None if finals is None else _final_versions_effective_ns(view, finals, writes)
         for write in acknowledged:
             if write.write_id in kept:
                 continue
@@ -168,36 +183,42 @@ def _fate(view: View) -> _Fate:
                 fate.lost.append((write, None))
         if finals is None:
             if acknowledged:
-                fate.keys_not_looked_at.append(key)
+                fate.unread_keys.append(key)
         elif promises.keeps_siblings and promises.supersedes:
-            _note_resurrected(view, fate, acknowledged, finals)
+            _record_resurrected_versions(view, fate, acknowledged, finals)
     known = {write.write_id for write, _ in fate.lost}
-    fate.lost += [(write, None) for write in rolled_back(view, known)]
+    fate.lost += [(write, None) for write in rolled_back_writes(view, known)]
     return fate
 
 
-def _note_strangers(view: View, fate: _Fate, key: str, operations: list[Operation]) -> None:
-    """Note versions that no client wrote, and writes that are their own siblings.
+def _record_unexpected_versions(
+    view: View, outcomes: _WriteOutcomes, key: str, operations: list[Operation]
+) -> None:
+    """Add to ``outcomes`` the versions of ``key`` that no client wrote or that appear twice.
 
-    A retried write that took effect twice gets two dots if siblings are kept.
+    In a store that keeps siblings, a retried write that took effect twice appears as two siblings
+    with the same write id.
     """
-    stored = [(replica.node, replica.versions) for replica in view.held.get(key, ())]
+    stored = [(replica.node, replica.versions) for replica in view.final_contents.get(key, ())]
     read = [(operation.client, operation.seen) for operation in operations if operation.seen]
     unwritten: dict[str, list[str]] = {}
     for holder, versions in (*read, *stored):
         ids = [version.write_id for version in versions]
-        fate.duplicated.update(version_id for version_id in ids if ids.count(version_id) > 1)
+        outcomes.duplicated.update(version_id for version_id in ids if ids.count(version_id) > 1)
         for version_id in ids:
             source = view.writes.get(version_id)
             if source is None or source.key != key:
                 unwritten.setdefault(version_id, []).append(holder)
-    fate.nowhere += [
+    outcomes.unwritten_versions += [
         (key, write_id, list(dict.fromkeys(holders))) for write_id, holders in unwritten.items()
     ]
 
 
-def _note_repeated(fate: _Fate, operations: list[Operation]) -> None:
-    """Note writes that reappear on a key after another write, in log order."""
+def _record_duplicate_writes(outcomes: _WriteOutcomes, operations: list[Operation]) -> None:
+    """Add to ``outcomes`` the writes of one key that took effect twice.
+
+    Such a write appears in log order both before and after another write.
+    """
     entries: list[tuple[int, str]] = []
     for operation in operations:
         if operation.outcome is Outcome.OK and operation.log_index is not None:
@@ -210,62 +231,71 @@ def _note_repeated(fate: _Fate, operations: list[Operation]) -> None:
     in_turn = Counter(
         write_id for write_id, _ in groupby(write_id for _, write_id in sorted(entries))
     )
-    fate.duplicated.update(write_id for write_id, turns in in_turn.items() if turns > 1)
+    outcomes.duplicated.update(write_id for write_id, turns in in_turn.items() if turns > 1)
 
 
-def _note_resurrected(
-    view: View, fate: _Fate, acknowledged: list[Operation], finals: list[SeenVersion]
+def _record_resurrected_versions(
+    view: View, outcomes: _WriteOutcomes, acknowledged: list[Operation], finals: list[SeenVersion]
 ) -> None:
-    """Note live versions that an acknowledged delete had covered, if siblings are kept.
+    """Add to ``outcomes`` the final versions that an acknowledged delete should have removed.
 
-    In other stores an undone delete counts as a lost write.
+    This applies only to stores that keep siblings. In other stores, an undone delete counts as a
+    lost write.
     """
-    lost = {write.index for write, _ in fate.lost}
-    live = view.sources(version for version in finals if not version.tombstone)
-    fate.resurrected += [
+    lost = {write.index for write, _ in outcomes.lost}
+    live = view.source_writes(version for version in finals if not version.tombstone)
+    outcomes.resurrected += [
         (delete, write)
         for delete in acknowledged
         if delete.kind is OperationKind.DELETE and delete.index not in lost
         for write in live
-        if write.outcome is not Outcome.FAIL and view.once(Lineage).may_replace(delete, write)
+        if write.outcome is not Outcome.FAIL and view.cached(Lineage).may_replace(delete, write)
     ]
 
 
-def _settled_ns(view: View, finals: list[SeenVersion], writes: list[Operation]) -> int | None:
-    """Return the time by which all surviving writes had taken effect; None if it is unknown.
+def _final_versions_effective_ns(
+    view: View, finals: list[SeenVersion], writes: list[Operation]
+) -> int | None:
+    """Return the time by which the writes of a key's final versions had all taken effect.
 
-    A write that was invoked later and is not among ``finals`` is lost. A purged delete counts as
-    surviving, though no replica holds it.
+    Returns None if that time is unknown. A write that was invoked after this time and is not among
+    ``finals`` is lost. A delete whose tombstone was purged counts as a final version, although no
+    replica holds it.
     """
     deletes = [
         write.write_id or ""
         for write in writes
         if write.kind is OperationKind.DELETE and write.outcome is not Outcome.FAIL
     ]
-    purged = [write_id for write_id in deletes if write_id in view.once(purged_deletes)]
+    purged = [write_id for write_id in deletes if write_id in view.cached(purged_deletes)]
     surviving = [version.write_id for version in finals]
     ends = [view.effective_end_ns(write_id) for write_id in surviving + purged or deletes]
     known = [at_ns for at_ns in ends if at_ns is not None]
     return max(known, default=-1) if len(known) == len(ends) else None
 
 
-def _summary(fate: _Fate) -> str:
+def _format_summary(outcomes: _WriteOutcomes) -> str:
     parts = [
-        f"{len(fate.lost):,} of {plural(fate.acknowledged, 'acknowledged write')} lost",
-        f"{plural(len(fate.visible), 'failed write')} became visible",
-        f"{fate.took_effect:,} of {plural(fate.unknown, 'indefinite write')} seen to take effect",
+        f"{len(outcomes.lost):,} of {pluralize(outcomes.acknowledged, 'acknowledged write')} lost",
+        f"{pluralize(len(outcomes.failed_visible), 'failed write')} became visible",
+        f"{outcomes.took_effect:,} of {pluralize(outcomes.unknown, 'indefinite write')} seen to "
+        "take effect",
     ]
     for amount, what, many in (
-        (len(fate.resurrected), "deleted version reappeared", "deleted versions reappeared"),
-        (len(fate.nowhere), "version that no client wrote", "versions that no client wrote"),
-        (len(fate.duplicated), "write took effect twice", "writes took effect twice"),
+        (len(outcomes.resurrected), "deleted version reappeared", "deleted versions reappeared"),
+        (
+            len(outcomes.unwritten_versions),
+            "version that no client wrote",
+            "versions that no client wrote",
+        ),
+        (len(outcomes.duplicated), "write took effect twice", "writes took effect twice"),
     ):
         if amount:
-            parts.append(plural(amount, what, many))
+            parts.append(pluralize(amount, what, many))
     return ", ".join(parts)
 
 
-def _readers(view: View, key: str, write_id: str | None) -> list[Operation]:
+def _reads_of_write(view: View, key: str, write_id: str | None) -> list[Operation]:
     """Return the reads of ``key`` that returned the write ``write_id``."""
     return [
         read
@@ -274,80 +304,90 @@ def _readers(view: View, key: str, write_id: str | None) -> list[Operation]:
     ]
 
 
-def _witnesses(view: View, fate: _Fate) -> Iterator[Witness]:
+def _durability_witnesses(view: View, outcomes: _WriteOutcomes) -> Iterator[Witness]:
     """Yield the first few witnesses of each kind of violation."""
     # The final state is the most direct proof, so those writes are preferred.
-    lost = sorted(fate.lost, key=lambda loss: (loss[1] is None, ended(loss[0])))
+    lost = sorted(outcomes.lost, key=lambda loss: (loss[1] is None, by_completion(loss[0])))
     for write, finals in lost[:WITNESSES_MAX]:
-        yield _lost(view, write, finals)
-    for write in fate.visible[:WITNESSES_MAX]:
-        yield _visible(view, write)
-    for delete, version in fate.resurrected[:WITNESSES_MAX]:
+        yield _lost_write_witness(view, write, finals)
+    for write in outcomes.failed_visible[:WITNESSES_MAX]:
+        yield _failed_write_witness(view, write)
+    for delete, version in outcomes.resurrected[:WITNESSES_MAX]:
         text = (
-            f"{phrases.write(view, version.write_id)} of {version.key} can be read at the end, "
+            f"{phrases.describe_write(view, version.write_id)} of {version.key} can be read at "
+            "the end, "
             f"although {delete.client}'s delete {delete.write_id}, which had read it, was "
-            f"{phrases.effect(view, delete)}."
+            f"{phrases.describe_evidence(view, delete)}."
         )
-        yield phrases.witness(text, [version, delete], delete)
-    for key, write_id, holders in fate.nowhere[:WITNESSES_MAX]:
-        reads = [read.index for read in _readers(view, key, write_id)]
-        text = f"No client ever wrote {write_id} to {key}, but {phrases.listed(holders)} had it."
+        yield phrases.build_witness(text, [version, delete], delete)
+    for key, write_id, holders in outcomes.unwritten_versions[:WITNESSES_MAX]:
+        reads = [read.index for read in _reads_of_write(view, key, write_id)]
+        text = (
+            f"No client ever wrote {write_id} to {key}, but {phrases.join_names(holders)} had it."
+        )
         yield Witness(text, key, reads[:1])
 
 
-def _lost(view: View, write: Operation, finals: list[SeenVersion] | None) -> Witness:
-    read_ns = [read.complete_ns or 0 for read in _readers(view, write.key, write.write_id)]
-    last_read = f" It was last read at {phrases.moment(view, max(read_ns))}." if read_ns else ""
-    text = (
-        f"{phrases.made(view, write)} of {write.key} was "
-        f"{phrases.effect(view, write)} and is lost{_left(view, write, finals)}."
-        f"{last_read}{_truncated(view, write) or (_ROLLED_BACK if finals is None else '')}"
+def _lost_write_witness(view: View, write: Operation, finals: list[SeenVersion] | None) -> Witness:
+    read_ns = [read.complete_ns or 0 for read in _reads_of_write(view, write.key, write.write_id)]
+    last_read = (
+        f" It was last read at {phrases.format_time(view, max(read_ns))}." if read_ns else ""
     )
-    shown = [*view.sources(finals or ()), write, *view.final_reads.get(write.key, [])[:1]]
-    return phrases.witness(text, shown, write)
+    text = (
+        f"{phrases.describe_client_write(view, write)} of {write.key} was "
+        f"{phrases.describe_evidence(view, write)} and is "
+        f"lost{_describe_final_versions(view, write, finals)}."
+        f"{last_read}"
+        f"{_describe_truncation(view, write) or (_ROLLBACK_EXPLANATION if finals is None else '')}"
+    )
+    shown = [*view.source_writes(finals or ()), write, *view.final_reads.get(write.key, [])[:1]]
+    return phrases.build_witness(text, shown, write)
 
 
-def _left(view: View, write: Operation, finals: list[SeenVersion] | None) -> str:
-    """Describe the final versions of the key, if they prove the loss."""
+def _describe_final_versions(view: View, write: Operation, finals: list[SeenVersion] | None) -> str:
+    """Return a clause that says which final versions of the key prove that ``write`` was lost.
+
+    The clause is empty if ``finals`` is None, which means that the proof lies elsewhere.
+    """
     if finals is None:
         return ""
     if not finals:
         return ": the key ends empty, and no delete explains that"
     verb = "was" if len(finals) == 1 else "were"
     return (
-        f": the key ends with {phrases.versions(view, finals)}, which {verb} written "
-        f"before {write.client} began this write at {phrases.moment(view, write.invoke_ns)}"
+        f": the key ends with {phrases.describe_versions(view, finals)}, which {verb} written "
+        f"before {write.client} began this write at {phrases.format_time(view, write.invoke_ns)}"
     )
 
 
-def _truncated(view: View, write: Operation) -> str:
-    """Return a sentence naming the node that truncated ``write`` from its log, if known."""
-    for event in view.told("log_truncated"):
+def _describe_truncation(view: View, write: Operation) -> str:
+    """Return a sentence naming the node that truncated ``write`` from its log, or "" if none."""
+    for event in view.events_named("log_truncated"):
         if write.write_id in event.fields.get("write_ids", ()):
-            at = phrases.moment(view, event.time_ns)
+            at = phrases.format_time(view, event.time_ns)
             known = [entry.get("write_id") for entry in event.fields.get("acknowledged", ())]
             how = "after acknowledging" if write.write_id in known else "without having committed"
             return f" {event.node} truncated it from its log at {at}, {how} it."
     return ""
 
 
-def _visible(view: View, write: Operation) -> Witness:
-    """Return a witness of a failed write that was read or stored."""
-    readers = _readers(view, write.key, write.write_id)
+def _failed_write_witness(view: View, write: Operation) -> Witness:
+    """Return a witness for a write that was reported as failed but was read or stored."""
+    readers = _reads_of_write(view, write.key, write.write_id)
     if readers:
         seen = (version for version in readers[0].seen if version.write_id == write.write_id)
-        return impossible(view, readers[0], next(seen))
+        return impossible_read_witness(view, readers[0], next(seen))
     holders = [
         replica.node
-        for replica in view.held.get(write.key, [])
+        for replica in view.final_contents.get(write.key, [])
         if any(version.write_id == write.write_id for version in replica.versions)
     ]
     text = (
-        f"{phrases.write(view, write.write_id)} of {write.key} had failed with "
+        f"{phrases.describe_write(view, write.write_id)} of {write.key} had failed with "
         f"{write.error or 'an error'}, so it must never take effect, but "
-        f"{phrases.listed(holders)} still held it at the end."
+        f"{phrases.join_names(holders)} still held it at the end."
     )
-    return phrases.witness(text, [write], write)
+    return phrases.build_witness(text, [write], write)
 
 
 CHECK = Check(
@@ -355,5 +395,5 @@ CHECK = Check(
     "Durable",
     "acknowledged writes that were lost, and failed writes that became visible",
     "Jepsen's set workloads (jepsen.checker)",
-    look,
+    check_durability,
 )

@@ -1,4 +1,4 @@
-"""Sets, lists and counters: no element and no increment is lost.
+"""Checks that sets and lists lose no elements, and that counters lose no increments.
 
 The semantics are those of Jepsen's checkers set-full and counter (jepsen.checker). An element is
 *known* once its addition is acknowledged, or once a read that shows it has ended. Then it is
@@ -20,13 +20,13 @@ from itertools import pairwise
 from replication.analysis import phrases
 from replication.analysis.checks import convergence
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.phrases import plural
+from replication.analysis.phrases import pluralize
 from replication.analysis.verdicts import (
     WITNESSES_MAX,
     Check,
     coverage,
-    promises_durability,
-    reads_show_writes,
+    guarantees_durability,
+    versions_identify_writes,
 )
 from replication.analysis.view import View
 from replication.history import Operation, OperationKind, Outcome, Phase
@@ -34,7 +34,7 @@ from replication.history import Operation, OperationKind, Outcome, Phase
 
 @dataclass(frozen=True, slots=True)
 class Addition:
-    """The addition of an element, or an increment of a counter."""
+    """One operation that adds an element to a set or list, or increments a counter."""
 
     operation: int  # index in the history
     element: str
@@ -44,115 +44,132 @@ class Addition:
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
+class ReadResult:
     """A read, with the elements or the counter value that it returned."""
 
     operation: int
     invoke_ns: int
     complete_ns: int
-    shown: tuple[str, ...] = ()
+    elements: tuple[str, ...] = ()
     number: int = 0
 
 
 @dataclass(slots=True)
-class Elements:
+class ElementOutcomes:
     """The elements of one set or list, classified by outcome."""
 
     acknowledged: int = 0
     stable: int = 0
-    lost: list[tuple[Addition, Look]] = field(default_factory=list)  # with the read that misses it
+    lost: list[tuple[Addition, ReadResult]] = field(
+        default_factory=list
+    )  # with the read that misses it
     stale: list[tuple[Addition, int]] = field(default_factory=list)  # ns until all reads showed it
     never_read: list[Addition] = field(default_factory=list)
-    duplicated: list[tuple[str, Look]] = field(default_factory=list)
+    duplicated: list[tuple[str, ReadResult]] = field(default_factory=list)
     # Never added, or the addition failed.
-    unexpected: list[tuple[str, Look]] = field(default_factory=list)
-    reordered: list[tuple[Look, Look]] = field(default_factory=list)  # lists only
+    unexpected: list[tuple[str, ReadResult]] = field(default_factory=list)
+    reordered: list[tuple[ReadResult, ReadResult]] = field(default_factory=list)  # lists only
 
 
-def judge_elements(
-    additions: Sequence[Addition], looks: Sequence[Look], *, ordered: bool = False
-) -> Elements:
-    """Classify every element; ``ordered``: elements must keep their relative order."""
-    result = Elements()
-    looks = sorted(looks, key=lambda look: (look.invoke_ns, look.operation))
+def classify_elements(
+    additions: Sequence[Addition], reads: Sequence[ReadResult], *, ordered: bool = False
+) -> ElementOutcomes:
+    """Classify each element of one set or list as stable, lost, stale, duplicated and so on.
+
+    With ``ordered``, reads must also agree on the relative order of the elements.
+    """
+    result = ElementOutcomes()
+    reads = sorted(reads, key=lambda look: (look.invoke_ns, look.operation))
     additions = [addition for addition in additions if not addition.failed]
     added = {addition.element for addition in additions}
-    sets = [(look, frozenset(look.shown)) for look in looks]
-    first, last, absent = _seen(sets, added)
+    sets = [(look, frozenset(look.elements)) for look in reads]
+    first, last, absent = _index_reads_by_element(sets, added)
     result.unexpected = [(element, first[element]) for element in sorted(first.keys() - added)]
     for look, shown in sets:
-        if len(shown) < len(look.shown):
-            amounts = Tally(look.shown).items()
+        if len(shown) < len(look.elements):
+            amounts = Tally(look.elements).items()
             result.duplicated += [(element, look) for element, amount in amounts if amount > 1]
     for addition in additions:
         seen = (by_element.get(addition.element) for by_element in (first, last, absent))
-        _judge_element(result, addition, *seen)
+        _classify_element(result, addition, *seen)
     if ordered:
         result.reordered = [
             (before, after)
-            for before, after in pairwise(looks)
-            if not _same_order(before.shown, after.shown)
+            for before, after in pairwise(reads)
+            if not _has_same_order(before.elements, after.elements)
         ]
     return result
 
 
-def _seen(
-    looks: Sequence[tuple[Look, frozenset[str]]], added: set[str]
-) -> tuple[dict[str, Look], dict[str, Look], dict[str, Look]]:
-    """Return by element the first read with it to end, the last with it, and the last without."""
-    first: dict[str, Look] = {}
-    last: dict[str, Look] = {}
-    absent: dict[str, Look] = {}
-    for look, shown in sorted(looks, key=lambda pair: pair[0].complete_ns):
+def _index_reads_by_element(
+    reads: Sequence[tuple[ReadResult, frozenset[str]]], added: set[str]
+) -> tuple[dict[str, ReadResult], dict[str, ReadResult], dict[str, ReadResult]]:
+    """Return three mappings from an element to a read that is decisive for it.
+
+    They give the first read to complete that contains the element, the last read to begin that
+    contains it, and the last read to begin that lacks it.
+    """
+    first: dict[str, ReadResult] = {}
+    last: dict[str, ReadResult] = {}
+    absent: dict[str, ReadResult] = {}
+    for look, shown in sorted(reads, key=lambda pair: pair[0].complete_ns):
         first.update(dict.fromkeys(shown - first.keys(), look))
     every = added | first.keys()
-    for look, shown in reversed(looks):
+    for look, shown in reversed(reads):
         last.update(dict.fromkeys(shown - last.keys(), look))
         absent.update(dict.fromkeys(every - shown - absent.keys(), look))
     return first, last, absent
 
 
-def _judge_element(
-    found: Elements, addition: Addition, first: Look | None, last: Look | None, absent: Look | None
+def _classify_element(
+    outcomes: ElementOutcomes,
+    addition: Addition,
+    first: ReadResult | None,
+    last: ReadResult | None,
+    absent: ReadResult | None,
 ) -> None:
     ends = [
         operation.complete_ns
         for operation in (addition, first)
         if operation and operation.complete_ns is not None
     ]
-    found.acknowledged += addition.complete_ns is not None
+    outcomes.acknowledged += addition.complete_ns is not None
     if not ends:
         return  # an unseen addition with an unknown outcome may never have happened
     if absent is not None and absent.invoke_ns <= min(ends):
         absent = None  # before it was known
     if absent is not None and (last is None or absent.invoke_ns > last.invoke_ns):
-        found.lost.append((addition, absent))
+        outcomes.lost.append((addition, absent))
     elif last is None:
-        found.never_read.append(addition)
+        outcomes.never_read.append(addition)
     else:
-        found.stable += 1
+        outcomes.stable += 1
         if absent is not None:
-            found.stale.append((addition, absent.invoke_ns - min(ends)))
+            outcomes.stale.append((addition, absent.invoke_ns - min(ends)))
 
 
-def _same_order(before: Sequence[str], after: Sequence[str]) -> bool:
+def _has_same_order(before: Sequence[str], after: Sequence[str]) -> bool:
     if after[: len(before)] == before:
         return True  # it grew at its end
     common = set(before) & set(after)
     return [item for item in before if item in common] == [item for item in after if item in common]
 
 
-def judge_counter(
-    additions: Sequence[Addition], looks: Sequence[Look]
-) -> list[tuple[Look, int, int]]:
-    """Return the reads outside their bounds, each with both bounds."""
+def out_of_bounds_reads(
+    additions: Sequence[Addition], reads: Sequence[ReadResult]
+) -> list[tuple[ReadResult, int, int]]:
+    """Return (read, lower bound, upper bound) for each counter read outside its bounds.
+
+    The lower bound counts the increments acknowledged before the read began. The upper bound counts
+    those invoked before it ended.
+    """
     additions = [addition for addition in additions if not addition.failed]
     begun = sorted(addition.invoke_ns for addition in additions)
     acknowledged = sorted(
         addition.complete_ns for addition in additions if addition.complete_ns is not None
     )
     violations = []
-    for look in looks:
+    for look in reads:
         lower = bisect_left(acknowledged, look.invoke_ns)
         upper = bisect_right(begun, look.complete_ns)
         if not lower <= look.number <= upper:
@@ -163,8 +180,11 @@ def judge_counter(
 # Built-in workloads: a value is its elements joined by commas (``client.requests``).
 
 
-def additions_of(operations: Iterable[Operation]) -> list[Addition]:
-    """Return the additions to one key; each is named "client-sequence"."""
+def extract_additions(operations: Iterable[Operation]) -> list[Addition]:
+    """Convert the writes among one key's operations to ``Addition`` records.
+
+    The added element is named after the write id: write "c1:17" adds "c1-17".
+    """
     return [
         Addition(
             write.index,
@@ -179,8 +199,11 @@ def additions_of(operations: Iterable[Operation]) -> list[Addition]:
     ]
 
 
-def looks_of(operations: Iterable[Operation]) -> list[Look]:
-    """Return the reads of one key; siblings count as one set, or as the greatest number."""
+def extract_read_results(operations: Iterable[Operation]) -> list[ReadResult]:
+    """Convert the successful reads among one key's operations to ``ReadResult`` records.
+
+    If a read returned siblings, its result is their union, or for a counter their maximum.
+    """
     reads = []
     for read in operations:
         if read.kind is OperationKind.GET and read.outcome is Outcome.OK and read.complete_ns:
@@ -190,36 +213,39 @@ def looks_of(operations: Iterable[Operation]) -> list[Look]:
                 lists[0] if len(lists) == 1 else sorted({item for items in lists for item in items})
             )
             number = max((int(value) for value in values if value.isdecimal()), default=0)
-            reads.append(Look(read.index, read.invoke_ns, read.complete_ns, tuple(shown), number))
+            reads.append(
+                ReadResult(read.index, read.invoke_ns, read.complete_ns, tuple(shown), number)
+            )
     return reads
 
 
-def applies(view: View) -> bool:
+def is_collection_workload(view: View) -> bool:
     return view.history.workload in ("set", "append")
 
 
-def counts(view: View) -> bool:
+def is_counter_workload(view: View) -> bool:
     return view.history.workload == "counter"
 
 
-def only_swaps(view: View) -> bool:
-    """Return whether every write is a compare-and-set, and so names the value it replaces."""
+def uses_only_cas(view: View) -> bool:
+    """Return whether every write in the history is a compare-and-set."""
     kinds = {kind for kind, _ in view.tally if kind.is_write}
     return kinds <= {OperationKind.COMPARE_AND_SET}
 
 
-def _promised(view: View) -> bool:
-    """Return whether no addition may be lost: with compare-and-set, or if the store merges updates.
+def _guarantees_no_lost_additions(view: View) -> bool:
+    """Return whether the store guarantees to keep every added element and every increment.
 
-    A put replaces values that it has not read.
+    It does if all writes are compare-and-sets in a total order, or if it is durable and merges
+    updates. A plain put gives no such guarantee, since it replaces values that it has not read.
     """
-    if view.once(reads_show_writes):
-        return view.history.promises.one_order and only_swaps(view)
-    return promises_durability(view)
+    if view.cached(versions_identify_writes):
+        return view.history.promises.one_order and uses_only_cas(view)
+    return guarantees_durability(view)
 
 
 def _reads_are_fresh(view: View) -> bool:
-    """Return whether every read should see every acknowledged write."""
+    """Return whether every read in this run is guaranteed to see all acknowledged writes."""
     promises = view.history.promises
     overridden = any(
         operation.consistency or operation.replicas_asked
@@ -229,10 +255,12 @@ def _reads_are_fresh(view: View) -> bool:
     return promises.fresh and (promises.one_order or not overridden)
 
 
-def _look(view: View) -> Finding:
+def _check_elements(view: View) -> Finding:
     ordered = view.history.workload == "append" and view.history.promises.one_order
     by_key = {
-        key: judge_elements(additions_of(operations), looks_of(operations), ordered=ordered)
+        key: classify_elements(
+            extract_additions(operations), extract_read_results(operations), ordered=ordered
+        )
         for key, operations in view.by_key.items()
     }
     counts = {"acknowledged": sum(result.acknowledged for result in by_key.values())}
@@ -240,69 +268,76 @@ def _look(view: View) -> Finding:
         counts[name] = sum(len(getattr(result, name)) for result in by_key.values())
     violations = sum(counts[kind] for kind in ("lost", "duplicated", "unexpected", "reordered"))
     witnesses = [
-        witness for key, result in by_key.items() for witness in _witnesses(view, key, result)
+        witness
+        for key, result in by_key.items()
+        for witness in _element_witnesses(view, key, result)
     ]
     return Finding(
         ELEMENTS.name,
         ELEMENTS.title,
         Verdict.VIOLATED if violations else Verdict.VALID,
-        f"{counts['lost']:,} of {plural(counts['acknowledged'], 'acknowledged element')} lost, "
+        f"{counts['lost']:,} of {pluralize(counts['acknowledged'], 'acknowledged element')} lost, "
         f"{counts['stale']:,} temporarily stale, {counts['never_read']:,} never read, "
         f"{counts['duplicated']:,} duplicated, {counts['unexpected']:,} unexpected",
-        coverage(view, reads=True, judged=counts["acknowledged"] - counts["never_read"]),
+        coverage(view, reads=True, checked=counts["acknowledged"] - counts["never_read"]),
         sorted(witnesses, key=lambda witness: witness.at_ns or 0)[:WITNESSES_MAX],
         violations,
-        _promised(view),
+        _guarantees_no_lost_additions(view),
         counts,
     )
 
 
-def _witnesses(view: View, key: str, found: Elements) -> Iterator[Witness]:
-    for addition, look in found.lost[:WITNESSES_MAX]:
+def _element_witnesses(view: View, key: str, outcomes: ElementOutcomes) -> Iterator[Witness]:
+    for addition, look in outcomes.lost[:WITNESSES_MAX]:
         known = "read before"
         if addition.complete_ns is not None:
-            known = f"acknowledged at {phrases.moment(view, addition.complete_ns)}"
+            known = f"acknowledged at {phrases.format_time(view, addition.complete_ns)}"
         what = f"lacked {addition.element}, which had been {known}, and no later read returned it"
-        yield _told(view, key, look, what, addition.operation)
-    for element, look in found.duplicated[:WITNESSES_MAX]:
-        yield _told(view, key, look, f"returned {element} more than once")
-    for element, look in found.unexpected[:WITNESSES_MAX]:
+        yield _read_witness(view, key, look, what, addition.operation)
+    for element, look in outcomes.duplicated[:WITNESSES_MAX]:
+        yield _read_witness(view, key, look, f"returned {element} more than once")
+    for element, look in outcomes.unexpected[:WITNESSES_MAX]:
         what = f"returned {element}, which was never added, or whose addition failed"
-        yield _told(view, key, look, what)
-    for before, after in found.reordered[:WITNESSES_MAX]:
+        yield _read_witness(view, key, look, what)
+    for before, after in outcomes.reordered[:WITNESSES_MAX]:
         what = "returned elements in a different order than the previous read"
-        yield _told(view, key, after, what, before.operation)
+        yield _read_witness(view, key, after, what, before.operation)
 
 
-def _told(view: View, key: str, look: Look, what: str, *others: int) -> Witness:
-    read = view.by_index[look.operation]
-    begun = phrases.moment(view, look.invoke_ns)
-    text = f"{read.client}'s read of {key}{phrases.served(read)}, invoked at {begun}, {what}."
-    return Witness(text, key, [*others, look.operation], look.invoke_ns)
+def _read_witness(
+    view: View, key: str, result: ReadResult, description: str, *others: int
+) -> Witness:
+    read = view.by_index[result.operation]
+    begun = phrases.format_time(view, result.invoke_ns)
+    text = (
+        f"{read.client}'s read of {key}{phrases.describe_serving_nodes(read)}, "
+        f"invoked at {begun}, {description}."
+    )
+    return Witness(text, key, [*others, result.operation], result.invoke_ns)
 
 
-def _look_at_counters(view: View) -> Finding:
-    looks = {key: looks_of(operations) for key, operations in view.by_key.items()}
+def _check_counters(view: View) -> Finding:
+    looks = {key: extract_read_results(operations) for key, operations in view.by_key.items()}
     violations = [
         (key, *violation)
         for key, operations in view.by_key.items()
-        for violation in judge_counter(additions_of(operations), looks[key])
+        for violation in out_of_bounds_reads(extract_additions(operations), looks[key])
     ]
     violations.sort(key=lambda violation: (violation[1].invoke_ns, violation[1].operation))
     judged = sum(map(len, looks.values()))
     counts = {"out_of_bounds": len(violations)}
-    summary = f"{len(violations):,} of {plural(judged, 'read')} out of bounds"
+    summary = f"{len(violations):,} of {pluralize(judged, 'read')} out of bounds"
     if (lost := _lost_increments(view)) is not None:
         counts["lost"] = lost
-        summary += f", {plural(lost, 'acknowledged increment')} lost" if lost else ""
+        summary += f", {pluralize(lost, 'acknowledged increment')} lost" if lost else ""
     return Finding(
         COUNTER.name,
         COUNTER.title,
         Verdict.VIOLATED if violations else Verdict.VALID,
         summary,
-        coverage(view, reads=True, judged=judged),
+        coverage(view, reads=True, checked=judged),
         [
-            _told(
+            _read_witness(
                 view,
                 key,
                 look,
@@ -312,7 +347,7 @@ def _look_at_counters(view: View) -> Finding:
             for key, look, lower, upper in violations[:WITNESSES_MAX]
         ],
         len(violations),
-        _promised(view) and _reads_are_fresh(view),
+        _guarantees_no_lost_additions(view) and _reads_are_fresh(view),
         counts,
     )
 
@@ -325,7 +360,7 @@ def _lost_increments(view: View) -> int | None:
     """
     shortfalls = []
     for key, operations in view.by_key.items():
-        final = _final_count(view, key)
+        final = _final_counter_value(view, key)
         if final is not None:
             increments = (write for write in operations if write.kind.is_write)
             acknowledged = sum(write.outcome is Outcome.OK for write in increments)
@@ -333,17 +368,22 @@ def _lost_increments(view: View) -> int | None:
     return sum(shortfalls) if shortfalls else None
 
 
-def _final_count(view: View, key: str) -> int | None:
-    """Return the greatest value of a counter that is readable at the end; None if unknown."""
-    if view.once(reads_show_writes):
+def _final_counter_value(view: View, key: str) -> int | None:
+    """Return the final value of the counter ``key``, or None if it is unknown.
+
+    If the counter ends with several siblings, the greatest value is returned.
+    """
+    if view.cached(versions_identify_writes):
         versions = view.final_versions(key)
         if versions is None:
             return None
-        values = [write.value or "" for write in view.sources(versions)]
+        values = [write.value or "" for write in view.source_writes(versions)]
         return max((int(value) for value in values if value.isdecimal()), default=0)
-    if key in view.once(convergence.report).differing_at_end:
+    if key in view.cached(convergence.convergence_report).differing_at_end:
         return None  # another replica may hold increments that the final read missed
-    return max((look.number for look in looks_of(view.final_reads.get(key, ()))), default=None)
+    return max(
+        (look.number for look in extract_read_results(view.final_reads.get(key, ()))), default=None
+    )
 
 
 ELEMENTS = Check(
@@ -351,14 +391,14 @@ ELEMENTS = Check(
     "Elements preserved",
     "elements of sets and lists that were lost, duplicated, reordered, or never added",
     "Jepsen's set-full checker (jepsen.checker)",
-    _look,
-    applies,
+    _check_elements,
+    is_collection_workload,
 )
 COUNTER = Check(
     "counter",
     "Counter within bounds",
     "counter reads below the acknowledged increments, or above the invoked ones",
     "Jepsen's counter checker (jepsen.checker)",
-    _look_at_counters,
-    counts,
+    _check_counters,
+    is_counter_workload,
 )

@@ -1,4 +1,4 @@
-"""Reads return the latest acknowledged write if their quorums overlap.
+"""Checks that reads see the latest acknowledged write when read and write quorums overlap.
 
 A read must see a write of its key that was acknowledged before it began, if the read and write
 quorums together exceed N (Gifford 1979; Dynamo §4.5: R + W > N). It must return that write, or a
@@ -17,42 +17,42 @@ with a smaller quorum arrives later, by hinted handoff, and reads need not see i
 from collections.abc import Iterator
 
 from replication.analysis import phrases
-from replication.analysis.checks.lineage import Latest, Lineage
+from replication.analysis.checks.lineage import LatestOperationIndex, Lineage
 from replication.analysis.findings import Finding, Verdict, Witness
 from replication.analysis.verdicts import (
     WITNESSES_MAX,
     Check,
     coverage,
-    promises_durability,
-    reads_weaker,
+    guarantees_durability,
+    is_weak_read,
 )
-from replication.analysis.view import View, begun, end_ns, ended
+from replication.analysis.view import View, by_completion, by_invocation, end_ns
 from replication.history import Operation, OperationKind, Outcome
 from replication.promises import LOCAL_QUORUM
 
 
-def look(view: View) -> Finding:
+def check_freshness(view: View) -> Finding:
     promises = view.history.promises
     judged = 0
     missed: list[tuple[Operation, Operation]] = []
     for operations in view.by_key.values():
         done = [operation for operation in operations if operation.outcome is Outcome.OK]
-        writes = sorted((write for write in done if write.kind.is_write), key=ended)
-        most = max((_claimed(view, write) for write in writes), default=0)
-        reads = [operation for operation in done if _is_judged(view, operation, most)]
+        writes = sorted((write for write in done if write.kind.is_write), key=by_completion)
+        most = max((_claimed_quorum_size(view, write) for write in writes), default=0)
+        reads = [operation for operation in done if _must_be_fresh(view, operation, most)]
         judged += len(reads)
-        on_key = _uncovered if promises.keeps_siblings else _newest
+        on_key = _reads_missing_siblings if promises.keeps_siblings else _reads_missing_latest_write
         missed += on_key(view, writes, reads)
-    missed.sort(key=lambda pair: begun(pair[0]))
+    missed.sort(key=lambda pair: by_invocation(pair[0]))
     finding = Finding(
         CHECK.name,
         CHECK.title,
         Verdict.VIOLATED if missed else Verdict.VALID,
-        f"{len(missed):,} of {phrases.plural(judged, 'read')} missed an acknowledged write",
-        coverage(view, reads=True, judged=judged),
-        [_witness(view, *pair) for pair in missed[:WITNESSES_MAX]],
+        f"{len(missed):,} of {phrases.pluralize(judged, 'read')} missed an acknowledged write",
+        coverage(view, reads=True, checked=judged),
+        [_stale_read_witness(view, *pair) for pair in missed[:WITNESSES_MAX]],
         len(missed),
-        promises.overlap or (promises.fresh and promises_durability(view)),
+        promises.overlap or (promises.fresh and guarantees_durability(view)),
         counts={"missed": len(missed)},
     )
     if not judged and not promises.one_order:
@@ -60,18 +60,23 @@ def look(view: View) -> Finding:
     return finding
 
 
-def _is_judged(view: View, read: Operation, most: int) -> bool:
-    """Return whether the quorum of ``read`` overlaps a write quorum of ``most`` replicas."""
+def _must_be_fresh(view: View, read: Operation, write_quorum_max: int) -> bool:
+    """Return whether ``read`` is strong enough that it has to see acknowledged writes.
+
+    In a store with a total order per key, that is any read not made at a weak level. Otherwise it
+    is a local-quorum read, or a read whose quorum overlaps a write quorum of ``write_quorum_max``
+    replicas.
+    """
     if read.kind is not OperationKind.GET:
         return False
     if view.history.promises.one_order:
-        return not reads_weaker(view, read)
+        return not is_weak_read(view, read)
     if read.consistency == LOCAL_QUORUM:
         return True
-    return 0 < view.history.promises.n < _claimed(view, read) + most
+    return 0 < view.history.promises.n < _claimed_quorum_size(view, read) + write_quorum_max
 
 
-def _claimed(view: View, operation: Operation) -> int:
+def _claimed_quorum_size(view: View, operation: Operation) -> int:
     """Return how many of the key's replicas the operation had to reach.
 
     Fallback nodes in a sloppy quorum do not count.
@@ -82,23 +87,27 @@ def _claimed(view: View, operation: Operation) -> int:
     return max(0, asked - len(operation.fallbacks))
 
 
-def _newest(
+def _reads_missing_latest_write(
     view: View, writes: list[Operation], reads: list[Operation]
 ) -> Iterator[tuple[Operation, Operation]]:
-    """Yield each read with the write that it missed, for stores in which puts overwrite.
+    """Yield (read, missed write) for each stale read, in a store where puts overwrite.
 
     A read must see the acknowledged write that began last, or one that overlaps that write.
     """
-    latest = Latest(writes)
+    latest = LatestOperationIndex(writes)
     for read in reads:
-        write = latest.before(read.invoke_ns)
-        if write is not None and _overlap(view, read, write) and not _saw_a_retry(view, read):
+        write = latest.latest_before(read.invoke_ns)
+        if (
+            write is not None
+            and _quorums_overlap(view, read, write)
+            and not _returned_retried_write(view, read)
+        ):
             ends = [view.effective_end_ns(version.write_id) for version in read.seen]
             if all(end is not None and end < write.invoke_ns for end in ends):
                 yield read, write
 
 
-def _saw_a_retry(view: View, read: Operation) -> bool:
+def _returned_retried_write(view: View, read: Operation) -> bool:
     """Return whether a read under last-write-wins returned a write that was sent more than once.
 
     Each attempt gets its own timestamp, so a delayed one can rightly win over a later write.
@@ -107,15 +116,15 @@ def _saw_a_retry(view: View, read: Operation) -> bool:
     return view.history.promises.overlap and any(write and write.repeats for write in writes)
 
 
-def _uncovered(
+def _reads_missing_siblings(
     view: View, writes: list[Operation], reads: list[Operation]
 ) -> Iterator[tuple[Operation, Operation]]:
-    """Yield each read with a write that it missed, if siblings are kept.
+    """Yield (read, missed write) for each stale read, in a store that keeps siblings.
 
-    A read must see every write that no later write had read. If another acknowledged write covers a
-    write, the covering one is checked instead.
+    A read must see every acknowledged write that no later write had read. If another acknowledged
+    write replaced a write, only the replacing write is checked.
     """
-    lineage = view.once(Lineage)
+    lineage = view.cached(Lineage)
     pending = writes[::-1]
     covered: set[str] = set()
     uncovered: dict[str, Operation] = {}
@@ -129,29 +138,29 @@ def _uncovered(
                 uncovered[write.write_id] = write
         for write in uncovered.values():
             if (
-                _overlap(view, read, write)
-                and not any(lineage.descends(version.write_id, write) for version in read.seen)
-                and not lineage.forgotten(read, write)
+                _quorums_overlap(view, read, write)
+                and not any(lineage.descends_from(version.write_id, write) for version in read.seen)
+                and not lineage.is_explained_by_purge(read, write)
             ):
                 yield read, write
                 break
 
 
-def _overlap(view: View, read: Operation, write: Operation) -> bool:
+def _quorums_overlap(view: View, read: Operation, write: Operation) -> bool:
     promises = view.history.promises
     if promises.one_order:
         return True
-    if _in_one_region(view, read, write):
+    if _share_local_quorum(view, read, write):
         return True
-    claimed = _claimed(view, write)
+    claimed = _claimed_quorum_size(view, write)
     if claimed < min(promises.r, promises.w) and any(
         change.start_ns <= end_ns(read) for change in view.member_changes
     ):
         return False
-    return _claimed(view, read) + claimed > promises.n
+    return _claimed_quorum_size(view, read) + claimed > promises.n
 
 
-def _in_one_region(view: View, read: Operation, write: Operation) -> bool:
+def _share_local_quorum(view: View, read: Operation, write: Operation) -> bool:
     """Return whether both operations reached a majority of the replicas of the same region."""
     if not read.consistency == write.consistency == LOCAL_QUORUM:
         return False
@@ -159,14 +168,21 @@ def _in_one_region(view: View, read: Operation, write: Operation) -> bool:
     return region is not None and region == view.history.regions.get(write.node or "")
 
 
-def _witness(view: View, read: Operation, write: Operation) -> Witness:
-    why = f"{phrases.write(view, write.write_id)} had been {phrases.effect(view, write)}"
+def _stale_read_witness(view: View, read: Operation, write: Operation) -> Witness:
+    why = (
+        f"{phrases.describe_write(view, write.write_id)} "
+        f"had been {phrases.describe_evidence(view, write)}"
+    )
     if not view.history.promises.one_order:
-        n, r, w = view.history.promises.n, _claimed(view, read), _claimed(view, write)
-        if _in_one_region(view, read, write):
+        n, r, w = (
+            view.history.promises.n,
+            _claimed_quorum_size(view, read),
+            _claimed_quorum_size(view, write),
+        )
+        if _share_local_quorum(view, read, write):
             n = view.history.promises.n_per_region
         why += f"; with R={r} and W={w} of N={n} replicas, the quorums must overlap"
-    return phrases.missed(view, read, why, [write])
+    return phrases.missed_write_witness(view, read, why, [write])
 
 
 CHECK = Check(
@@ -174,5 +190,5 @@ CHECK = Check(
     "Strong reads return the latest write",
     "reads that miss an acknowledged write although read and write quorums overlap",
     "Gifford 1979; DeCandia et al. 2007 (Dynamo) §4.5",
-    look,
+    check_freshness,
 )

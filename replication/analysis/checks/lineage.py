@@ -6,7 +6,7 @@ A read that had to see a write w, but returned other versions, is correct if one
 replaced w. That depends on the store's conflict resolution:
 
 - total order per key: any version, unless it took effect before w began;
-- siblings: only a version whose writer had read w, directly or transitively (``replaced``);
+- siblings: only a version whose writer had read w, directly or transitively (``replaced_writes``);
 - last-write-wins: any version, unless both timestamps are known and its own is lower.
 
 A read that returned nothing is correct if w is a delete or a delete may have followed w. If
@@ -21,16 +21,16 @@ from dataclasses import dataclass, field
 from itertools import accumulate
 from typing import Any
 
-from replication.analysis.view import View, end_ns, ended
+from replication.analysis.view import View, by_completion, end_ns
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
 
 
-def replaced(view: View) -> dict[str, list[str]]:
-    """Map each write id to the writes that it knowingly replaces; call through ``View.once``.
+def replaced_writes(view: View) -> dict[str, list[str]]:
+    """Map each write id to the ids of the writes that it had read and so replaces.
 
-    These are its ``based_on``. A successful compare-and-set also replaces the version that it
-    expected: a write of that value, or a delete. The cluster does not report which one, so all
-    candidates are listed.
+    These are the ids in the write's ``based_on``. A successful compare-and-set also replaces the
+    version that it expected: a write of that value, or a delete. The cluster does not report which
+    one, so all candidates are listed. Call this through ``View.cached``.
     """
     bases = {write_id: write.based_on for write_id, write in view.writes.items()}
     for operations in view.by_key.values():
@@ -38,12 +38,12 @@ def replaced(view: View) -> dict[str, list[str]]:
         writes = [op for op in writes if op.outcome is not Outcome.FAIL]
         swaps = [op for op in writes if op.kind is OperationKind.COMPARE_AND_SET]
         if swaps:
-            _add_conditions(bases, swaps, sorted(writes, key=end_ns))
+            _add_cas_predecessors(bases, swaps, sorted(writes, key=end_ns))
     return bases
 
 
-def _add_conditions(
-    found: dict[str, list[str]], swaps: list[Operation], writes: list[Operation]
+def _add_cas_predecessors(
+    predecessors: dict[str, list[str]], swaps: list[Operation], writes: list[Operation]
 ) -> None:
     ends = [end_ns(write) for write in writes]
     acknowledged = sorted((swap for swap in swaps if swap.outcome is Outcome.OK), key=end_ns)
@@ -61,41 +61,44 @@ def _add_conditions(
             and (write.kind is OperationKind.DELETE or write.value == swap.expected)
         ]
         bases = [*swap.based_on, *filter(None, conditions)]
-        found[swap.write_id or ""] = list(dict.fromkeys(bases))
+        predecessors[swap.write_id or ""] = list(dict.fromkeys(bases))
 
 
 def purged_deletes(view: View) -> dict[str, int]:
-    """Return by write id when nodes first purged a delete's tombstone."""
+    """Map the write id of each purged delete to the time when a node first purged its tombstone."""
     purged_ns: dict[str, int] = {}
-    for event in view.told("tombstone_purged"):
+    for event in view.events_named("tombstone_purged"):
         for write_id in event.fields["write_ids"]:
             purged_ns.setdefault(write_id, event.time_ns)
     return purged_ns
 
 
 def undone_deletes(view: View) -> list[NodeEvent]:
-    """Return one event per delete that was undone: the first, if several replicas report it."""
+    """Return one "delete_undone" event for each delete whose deleted value came back.
+
+    If several replicas report the same delete, the earliest event is returned.
+    """
     deleted_by = {
         covered: delete_id
-        for delete_id in view.once(purged_deletes)
+        for delete_id in view.cached(purged_deletes)
         if delete_id in view.writes
         for covered in view.writes[delete_id].based_on
     }
     first_events: dict[str, NodeEvent] = {}
-    for event in view.told("delete_undone"):
+    for event in view.events_named("delete_undone"):
         returned = event.fields["version"]["write_id"]
         first_events.setdefault(deleted_by.get(returned, returned), event)
     return list(first_events.values())
 
 
-def accepted_writes(view: View) -> set[str]:
-    """Return the ids of the writes that took effect; call through ``View.once``.
+def effective_write_ids(view: View) -> set[str]:
+    """Return the ids of the writes that took effect; call through ``View.cached``.
 
     These are acknowledged writes, and unknown ones that left a trace: they were read, were still
     there at the end, were deletes that a node purged, or are covered by an accepted write. An
     unknown write without a trace may never have happened, so it explains nothing.
     """
-    noticed = view.final_ids | view.first_seen_ns.keys() | view.once(purged_deletes).keys()
+    noticed = view.final_ids | view.first_seen_ns.keys() | view.cached(purged_deletes).keys()
     accepted: set[str] = set()
     waiting = [
         write_id
@@ -107,38 +110,44 @@ def accepted_writes(view: View) -> set[str]:
         write = view.writes.get(write_id)
         if write is not None and write_id not in accepted and write.outcome is not Outcome.FAIL:
             accepted.add(write_id)
-            waiting += view.once(replaced)[write_id]
+            waiting += view.cached(replaced_writes)[write_id]
     return accepted
 
 
-def covered_by(view: View) -> dict[str, list[Operation]]:
-    """Return the accepted writes that knowingly replaced each write; call through ``View.once``."""
+def replacing_writes(view: View) -> dict[str, list[Operation]]:
+    """Map each write id to the writes that had read it and replaced it.
+
+    Only replacing writes that took effect are listed. Call this through ``View.cached``.
+    """
     successors: dict[str, list[Operation]] = {}
     for write_id, write in view.writes.items():
-        if write_id in view.once(accepted_writes):
-            for covered in view.once(replaced)[write_id]:
+        if write_id in view.cached(effective_write_ids):
+            for covered in view.cached(replaced_writes)[write_id]:
                 if covered != write_id:
                     successors.setdefault(covered, []).append(write)
     return successors
 
 
 class Lineage:
-    """Lineage queries for one history; obtain it with ``view.once(Lineage)``."""
+    """Answers which writes of a history may have replaced which others.
+
+    Obtain the shared instance with ``view.cached(Lineage)``.
+    """
 
     def __init__(self, view: View) -> None:
         self._view = view
-        self._register = view.history.promises.one_order
-        self._siblings = view.history.promises.keeps_siblings
-        self.by_timestamp = not (self._register or self._siblings)
-        self._timestamps = _timestamps(view) if self.by_timestamp else {}
+        self._is_register = view.history.promises.one_order
+        self._keeps_siblings = view.history.promises.keeps_siblings
+        self.by_timestamp = not (self._is_register or self._keeps_siblings)
+        self._timestamps = _write_timestamps(view) if self.by_timestamp else {}
         self._descends: dict[str, dict[str, bool]] = {}  # cache: ancestor -> write id -> descends
         self._deletes: dict[str, list[Operation]] = defaultdict(list)  # by key
         for op in view.operations:
             if op.kind is OperationKind.DELETE and op.outcome is not Outcome.FAIL:
                 self._deletes[op.key].append(op)
 
-    def lacks(self, read: Operation, write: Operation) -> bool:
-        """Return whether ``read`` certainly shows a state without ``write``."""
+    def misses_write(self, read: Operation, write: Operation) -> bool:
+        """Return whether ``read`` certainly saw neither ``write`` nor a write that replaced it."""
         if any(version.write_id == write.write_id for version in read.seen):
             return False
         if not read.seen:
@@ -149,61 +158,61 @@ class Lineage:
             source = self._view.writes.get(version.write_id)
             if source is None or self.may_replace(source, write):
                 return False
-        return not (self._siblings and self.forgotten(read, write))
+        return not (self._keeps_siblings and self.is_explained_by_purge(read, write))
 
-    def may_be_back(self, read: Operation) -> bool:
+    def returns_reapplied_write(self, read: Operation) -> bool:
         """Return whether ``read`` returns a write that a retry may have applied again."""
-        reapplied = self._view.once(took_effect_again)
+        reapplied = self._view.cached(reapplied_writes)
         return any(version.write_id in reapplied for version in read.seen)
 
-    def forgotten(self, read: Operation, write: Operation) -> bool:
-        """Return whether a purged delete explains why ``read`` shows nothing of ``write``."""
-        purged, seen = self._view.once(purged_deletes), self._view.sources(read.seen)
+    def is_explained_by_purge(self, read: Operation, write: Operation) -> bool:
+        """Return whether a delete with a purged tombstone explains why ``read`` lacks ``write``."""
+        purged, seen = self._view.cached(purged_deletes), self._view.source_writes(read.seen)
         return any(
             delete.write_id in purged
             and purged[delete.write_id] <= end_ns(read)
-            and self.descends(delete.write_id, write)
-            and not any(self.descends(delete.write_id, source) for source in seen)
+            and self.descends_from(delete.write_id, write)
+            and not any(self.descends_from(delete.write_id, source) for source in seen)
             for delete in self._deletes[read.key]
         )
 
     def may_replace(self, newer: Operation, older: Operation) -> bool:
         """Return whether ``newer`` may have replaced ``older``."""
-        assert newer.write_id is not None, "a write has an id"
-        assert older.write_id is not None, "a write has an id"
+        assert newer.write_id is not None, "every write must have a write id"
+        assert older.write_id is not None, "every write must have a write id"
         if newer.write_id == older.write_id:
             return False
-        if self._siblings:
-            return self.descends(newer.write_id, older)
-        if self._register:
+        if self._keeps_siblings:
+            return self.descends_from(newer.write_id, older)
+        if self._is_register:
             effective_ns = self._view.effective_end_ns(newer.write_id)
             return effective_ns is None or effective_ns >= older.invoke_ns
         newer_ns = self._timestamps.get(newer.write_id)
         older_ns = self._timestamps.get(older.write_id)
         return newer_ns is None or older_ns is None or newer_ns >= older_ns
 
-    def outdates(self, newer: Operation, older: Operation) -> bool:
-        """Return whether every read that lacks ``older`` also lacks ``newer``."""
-        assert newer.write_id is not None, "a write has an id"
-        assert older.write_id is not None, "a write has an id"
-        if self._siblings:
-            return self.descends(newer.write_id, older)
-        if self._register:
+    def supersedes(self, newer: Operation, older: Operation) -> bool:
+        """Return whether every read that misses write ``older`` also misses write ``newer``."""
+        assert newer.write_id is not None, "every write must have a write id"
+        assert older.write_id is not None, "every write must have a write id"
+        if self._keeps_siblings:
+            return self.descends_from(newer.write_id, older)
+        if self._is_register:
             return newer.invoke_ns >= older.invoke_ns
         newer_ns = self._timestamps.get(newer.write_id)
         older_ns = self._timestamps.get(older.write_id)
         return older_ns is None or (newer_ns is not None and newer_ns >= older_ns)
 
-    def descends(self, write_id: str, ancestor: Operation) -> bool:
-        """Return whether a write had read ``ancestor``, directly or transitively.
+    def descends_from(self, write_id: str, ancestor: Operation) -> bool:
+        """Return whether the write ``write_id`` had read ``ancestor``, directly or transitively.
 
-        This walks the ``replaced`` graph, and caches the results for each ancestor.
+        This walks the graph of ``replaced_writes``, and caches the results for each ancestor.
         """
-        assert ancestor.write_id is not None, "a write has an id"
+        assert ancestor.write_id is not None, "every write must have a write id"
         known = self._descends.setdefault(ancestor.write_id, {ancestor.write_id: True})
         if write_id in known:
             return known[write_id]
-        bases = self._view.once(replaced)
+        bases = self._view.cached(replaced_writes)
         walked = {write_id}
         waiting = [write_id]
         while waiting:
@@ -223,19 +232,22 @@ class Lineage:
         return False
 
 
-def took_effect_again(view: View) -> set[str]:
+def reapplied_writes(view: View) -> set[str]:
     """Return the writes whose retries may have overwritten later writes.
 
-    Each retry got a new timestamp. Call through ``View.once``.
+    Each retry got a new timestamp. Call through ``View.cached``.
     """
     if view.history.promises.idempotent:
         return set()
     return {write_id for write_id, write in view.writes.items() if write.repeats}
 
 
-def _timestamps(view: View) -> dict[str, int]:
-    """Return the timestamps of writes that have only one."""
-    reapplied = view.once(took_effect_again)
+def _write_timestamps(view: View) -> dict[str, int]:
+    """Map write ids to their last-write-wins timestamps.
+
+    Writes that a retry may have applied again are omitted, since they have several timestamps.
+    """
+    reapplied = view.cached(reapplied_writes)
     seen = [version for op in view.operations for version in op.seen]
     stored = [version for replica in view.history.contents for version in replica.versions]
     return {
@@ -245,29 +257,30 @@ def _timestamps(view: View) -> dict[str, int]:
     }
 
 
-class Latest:
+class LatestOperationIndex:
     """Finds the most recently invoked operation among those completed by a given time."""
 
     def __init__(self, operations: Iterable[Operation]) -> None:
-        done = sorted((op for op in operations if op.complete_ns is not None), key=ended)
+        done = sorted((op for op in operations if op.complete_ns is not None), key=by_completion)
         self._ends = [end_ns(op) for op in done]
-        self._latest = list(accumulate(done, _later))
+        self._latest = list(accumulate(done, _later_invoked_operation))
 
-    def before(self, at_ns: int) -> Operation | None:
+    def latest_before(self, at_ns: int) -> Operation | None:
         """Return the most recently invoked operation that completed before ``at_ns``."""
         position = bisect_left(self._ends, at_ns)
         return self._latest[position - 1] if position else None
 
 
-def _later(one: Operation, other: Operation) -> Operation:
+def _later_invoked_operation(one: Operation, other: Operation) -> Operation:
     return other if other.invoke_ns >= one.invoke_ns else one
 
 
 @dataclass(slots=True)
-class Episode:
-    """A sibling set: concurrent versions of one key, including any that joined them later.
+class SiblingSet:
+    """Concurrent versions (siblings) of one key, tracked until the conflict is resolved.
 
-    ``live`` holds the versions not known to be replaced. The episode ends when only one is left.
+    Versions that join the conflict later belong to the same set. ``live`` holds the ids of the
+    versions not known to be replaced. The conflict ends when only one is left.
     """
 
     key: str
@@ -275,81 +288,83 @@ class Episode:
     node: str | None
     versions: dict[str, SeenVersion] = field(default_factory=dict)  # by write id
     live: set[str] = field(default_factory=set)
-    largest: int = 0  # maximum number of simultaneously live versions
+    size_max: int = 0  # maximum number of simultaneously live versions
     resolved_by: str | None = None
     dropped_by: str | None = None  # last-write-wins: the write that won
     ended_at_ns: int | None = None
 
 
 @dataclass(slots=True)
-class Episodes:
-    found: list[Episode] = field(default_factory=list)
-    largest: int = 0  # maximum number of simultaneous siblings, tombstones included
+class SiblingSets:
+    sets: list[SiblingSet] = field(default_factory=list)
+    size_max: int = 0  # maximum number of simultaneous siblings, tombstones included
     dropped: dict[str, str] = field(default_factory=dict)  # last-write-wins: loser id -> winner id
 
     @property
-    def kept(self) -> list[Episode]:
-        """The episodes that were not decided by last-write-wins."""
-        return [episode for episode in self.found if episode.dropped_by is None]
+    def kept_as_siblings(self) -> list[SiblingSet]:
+        """The sibling sets that the store kept, rather than resolved by last-write-wins."""
+        return [episode for episode in self.sets if episode.dropped_by is None]
 
 
-def episodes(view: View) -> Episodes:
-    """Return the episodes that events and reads show; call through ``View.once``.
+def find_sibling_sets(view: View) -> SiblingSets:
+    """Return all sibling sets (conflicts) that node events and client reads show.
 
     Every replica reports its own siblings, some much later than others. So versions that are
-    already known begin no new episode, and versions that join live ones belong to theirs.
+    already known start no new set, and a version that appears next to unresolved siblings joins
+    their set. Call this through ``View.cached``.
     """
-    result = Episodes()
-    by_write: dict[tuple[str, str], Episode] = {}
-    for at_ns, node, key, seen, resolver in _sightings(view):
+    result = SiblingSets()
+    by_write: dict[tuple[str, str], SiblingSet] = {}
+    for at_ns, node, key, seen, resolver in _sibling_observations(view):
         known = [by_write.get((key, version.write_id)) for version in seen]
         if resolver is not None:
             # A write covered several versions: the episode is over if no other is left.
-            covered = {version.write_id for version in seen} | _read_by(view, resolver)
+            covered = {version.write_id for version in seen} | _versions_read_by(view, resolver)
             for affected in known:
                 if affected is not None and affected.ended_at_ns is None:
                     affected.live -= covered
                     if affected.live <= {resolver}:
                         affected.resolved_by, affected.ended_at_ns = resolver, at_ns
             continue
-        result.largest = max(result.largest, len(seen))
+        result.size_max = max(result.size_max, len(seen))
         if all(known):
             continue
         episode = next(
             (candidate for candidate in known if candidate and candidate.ended_at_ns is None), None
         )
         if episode is None:
-            episode = Episode(key, at_ns, node)
-            result.found.append(episode)
+            episode = SiblingSet(key, at_ns, node)
+            result.sets.append(episode)
         for version in seen:
             if version.write_id not in episode.versions:
                 episode.versions[version.write_id] = version
                 episode.live.add(version.write_id)
-                episode.live -= _read_by(view, version.write_id)
-                episode.largest = max(episode.largest, len(episode.live))
+                episode.live -= _versions_read_by(view, version.write_id)
+                episode.size_max = max(episode.size_max, len(episode.live))
                 by_write[key, version.write_id] = episode
-    for event in view.told("version_dropped"):
-        _drop(result, event)
-    result.found.sort(key=lambda episode: episode.at_ns)
+    for event in view.events_named("version_dropped"):
+        _record_dropped_version(result, event)
+    result.sets.sort(key=lambda episode: episode.at_ns)
     return result
 
 
-_Sight = tuple[int, str | None, str, Sequence[SeenVersion], str | None]
+_SiblingObservation = tuple[int, str | None, str, Sequence[SeenVersion], str | None]
 
 
-def _sightings(view: View) -> list[_Sight]:
-    """Return (time, node, key, versions, id of the resolving write) in time order.
+def _sibling_observations(view: View) -> list[_SiblingObservation]:
+    """List every time that siblings were observed or resolved, in time order.
 
-    There is one entry for every observation of siblings and for every resolution.
+    Each entry is (time, node, key, versions, id of the resolving write). The id is None for a mere
+    observation.
     """
-    sightings: list[_Sight] = []
+    sightings: list[_SiblingObservation] = []
     for event in view.events:
         key = event.fields.get("key", "")
         if event.name == "siblings_created":
-            seen = _versions(event.fields.get("versions", ()))
+            seen = _event_versions(event.fields.get("versions", ()))
             sightings.append((event.time_ns, event.node, key, seen, None))
         elif event.name == "siblings_resolved":
-            seen = _versions(event.fields.get("dropped", ()))
+            seen = _event_versions(event.fields.get("dropped", ()))
             resolver = event.fields.get("resolved_by") or ""
             sightings.append((event.time_ns, event.node, key, seen, resolver))
     for op in view.operations:
@@ -359,55 +374,61 @@ def _sightings(view: View) -> list[_Sight]:
     return sorted(sightings, key=lambda sighting: sighting[0])
 
 
-def _versions(tellings: Sequence[dict[str, Any]]) -> list[SeenVersion]:
-    """Return versions as an event reports them, without values."""
+def _event_versions(records: Sequence[dict[str, Any]]) -> list[SeenVersion]:
+    """Convert the version records of a node event to ``SeenVersion`` objects without values."""
     return [
         SeenVersion(fields["write_id"], bool(fields.get("tombstone")), fields.get("dot"))
-        for fields in tellings
+        for fields in records
     ]
 
 
-def _read_by(view: View, write_id: str) -> set[str]:
+def _versions_read_by(view: View, write_id: str) -> set[str]:
     write = view.writes.get(write_id)
     return set() if write is None else set(write.based_on)
 
 
-def _drop(result: Episodes, event: NodeEvent) -> None:
+def _record_dropped_version(result: SiblingSets, event: NodeEvent) -> None:
     """Record a version dropped by last-write-wins, once even if several replicas report it."""
     dropped, winner = event.fields.get("dropped"), event.fields.get("winner")
     if dropped and winner and dropped["write_id"] not in result.dropped:
         winner_id = result.dropped[dropped["write_id"]] = winner["write_id"]
-        versions = {version.write_id: version for version in _versions((dropped, winner))}
-        episode = Episode(event.fields.get("key", ""), event.time_ns, event.node, versions)
+        versions = {version.write_id: version for version in _event_versions((dropped, winner))}
+        episode = SiblingSet(event.fields.get("key", ""), event.time_ns, event.node, versions)
         episode.dropped_by, episode.ended_at_ns = winner_id, event.time_ns
-        result.found.append(episode)
+        result.sets.append(episode)
 
 
-def left(view: View, episode: Episode) -> bool:
-    """Return whether two or more of the versions can still be read at the end."""
+def is_unresolved(view: View, episode: SiblingSet) -> bool:
+    """Return whether at least two siblings of the set can still be read at the end of the run."""
     finals = view.final_versions(episode.key) or ()
     return sum(version.write_id in episode.versions for version in finals) > 1
 
 
-def ending(view: View, episode: Episode) -> tuple[str, int | None]:
-    """Return how an episode ended, and when if that is known."""
+def describe_resolution(view: View, episode: SiblingSet) -> tuple[str, int | None]:
+    """Return a phrase that says how a sibling set was resolved, and the time of resolution.
+
+    The time is None if it is unknown, or if the siblings were never resolved.
+    """
     if episode.dropped_by is not None:
         return f"dropped by timestamp: {episode.dropped_by} won", episode.ended_at_ns
-    if left(view, episode):
+    if is_unresolved(view, episode):
         return "left as siblings", None
-    resolver, at_ns = _resolver(view, episode)
+    resolver, at_ns = _resolving_write(view, episode)
     return ("dropped" if resolver is None else f"resolved by {resolver}"), at_ns
 
 
-def _resolver(view: View, episode: Episode) -> tuple[str | None, int | None]:
-    """Return the write that replaced the versions, and when; None if it is unknown."""
+def _resolving_write(view: View, episode: SiblingSet) -> tuple[str | None, int | None]:
+    """Return the id of the write that resolved a sibling set, and the time of resolution.
+
+    Each of the two is None if it is unknown.
+    """
     if episode.resolved_by is not None:
         return episode.resolved_by, episode.ended_at_ns
     # Not reported: take the write that covered most of them, the first in time.
     covering = Counter(
         write.write_id
         for write_id in episode.versions
-        for write in view.once(covered_by).get(write_id, ())
+        for write in view.cached(replacing_writes).get(write_id, ())
         if write.write_id is not None and write.write_id not in episode.versions
     )
     if not covering:
@@ -419,18 +440,20 @@ def _resolver(view: View, episode: Episode) -> tuple[str | None, int | None]:
     return resolver, view.writes[resolver].complete_ns
 
 
-def endings(view: View) -> Iterator[tuple[str, str | None, tuple[int, int | None]]]:
-    """Yield how each sibling set ended, which client resolved it, and when it began and ended.
+def sibling_resolutions(view: View) -> Iterator[tuple[str, str | None, tuple[int, int | None]]]:
+    """Yield (resolution, resolving client, (start time, end time)) for each sibling set.
 
-    Sets decided by last-write-wins are omitted. An end of None means that the set is unresolved.
+    The resolution is a phrase that says how the set ended. The client is None if no client's write
+    resolved the set, and the end time is None if the set is still unresolved. Sets decided by
+    last-write-wins are omitted.
     """
-    purged = view.once(purged_deletes)
-    for episode in view.once(episodes).kept:
-        resolver, ended_ns = _resolver(view, episode)
+    purged = view.cached(purged_deletes)
+    for episode in view.cached(find_sibling_sets).kept_as_siblings:
+        resolver, ended_ns = _resolving_write(view, episode)
         write = view.writes.get(resolver or "")
         deletes = purged.keys() & episode.versions.keys()
         client = None
-        if left(view, episode):
+        if is_unresolved(view, episode):
             resolution, ended_ns = "left as siblings", None
         elif write is not None:
             resolution, client = "replaced by a write that had read them", write.client

@@ -16,70 +16,80 @@ from replication.analysis import phrases
 from replication.analysis.findings import Coverage, Finding, Verdict, Witness
 from replication.analysis.linearizability.models import (
     INITIAL,
-    impossible,
-    refused,
-    registers,
-    steps_of,
-    version_read,
+    build_search_steps,
+    impossible_read_witness,
+    is_refused_cas,
+    register_histories,
+    returned_write_id,
 )
-from replication.analysis.linearizability.search import Budget, Order, no_order, search_each
+from replication.analysis.linearizability.search import (
+    Budget,
+    SearchResult,
+    describe_search_failure,
+    search_objects,
+)
 from replication.analysis.linearizability.zones import (
     INITIAL_VALUE,
     RegisterColumns,
-    contradictions,
+    find_zone_violations,
 )
-from replication.analysis.phrases import plural
+from replication.analysis.phrases import pluralize
 from replication.analysis.verdicts import (
     WITNESSES_MAX,
     Check,
     coverage,
-    promises_durability,
-    reads_weaker,
+    guarantees_durability,
+    is_weak_read,
 )
 from replication.analysis.view import NEVER, View, end_ns
 from replication.history import Operation, OperationKind, Outcome
 
 # A violation: time, key and a lazy witness, so that only the reported ones are formatted.
-_Told: TypeAlias = tuple[int, str, Callable[[], Witness]]
+_Violation: TypeAlias = tuple[int, str, Callable[[], Witness]]
 
 
 @dataclass(slots=True)
-class _Judgement:
-    count: int
-    told: list[_Told]
+class _LinearizabilityResult:
+    violation_count: int
+    violations: list[_Violation]
     undecided: list[str]  # keys
-    unclear_reads: int
+    ambiguous_reads: int
 
 
-def look(view: View) -> Finding:
-    return judge(view, coverage(view, reads=True))
+def check_linearizability(view: View) -> Finding:
+    return check_linearizability_with_coverage(view, coverage(view, reads=True))
 
 
-def judge(view: View, covered: Coverage, budget: Budget | None = None) -> Finding:
-    """Return the verdict on the operations of ``view``, with the totals of ``covered``.
+def check_linearizability_with_coverage(
+    view: View, covered: Coverage, budget: Budget | None = None
+) -> Finding:
+    """Check the operations of ``view`` for linearizability, and report ``covered`` as coverage.
 
-    Operations outside ``view`` are known to be linearizable. Reads that requested a weaker level
-    are checked too. If only they violate the order, no guarantee is broken and ``promised`` is
-    false.
+    ``covered`` may count more operations than ``view`` has, if those are already known to be
+    linearizable. Reads that requested a weaker consistency level are checked too. If only such
+    reads violate linearizability, no guarantee is broken, and the finding's ``promised`` is false.
     """
-    judgement = view.once(_judge) if budget is None else _judge(view, budget)
-    finding = _finding(covered, judgement)
+    judgement = view.cached(_check_keys) if budget is None else _check_keys(view, budget)
+    finding = _build_finding(covered, judgement)
     # If acknowledged writes may be lost, one read shows a write and the next does not.
-    finding.promised = view.history.promises.one_order and promises_durability(view)
+    finding.promised = view.history.promises.one_order and guarantees_durability(view)
     if finding.promised and finding.verdict is not Verdict.VALID:
         weak = frozenset(
             operation.index
             for operation in view.operations
-            if operation.kind is OperationKind.GET and reads_weaker(view, operation)
+            if operation.kind is OperationKind.GET and is_weak_read(view, operation)
         )
-        strong = _judge(view, skip=weak) if weak else judgement
-        if weak and strong.count:
-            finding = _finding(covered, strong)
-            finding.coverage.notes.append(f"{plural(len(weak), 'weaker read')} excluded")
-        elif weak and judgement.count:
+        strong = _check_keys(view, skip=weak) if weak else judgement
+        if weak and strong.violation_count:
+            finding = _build_finding(covered, strong)
+            finding.coverage.notes.append(
+                f"the check excluded {pluralize(len(weak), 'read')} at a weaker consistency level"
+            )
+        elif weak and judgement.violation_count:
             finding.promised = False
             finding.coverage.notes.append(
-                f"{plural(len(weak), 'read')} requested a weaker level; without them "
+                f"{pluralize(len(weak), 'read')} requested a weaker consistency level; "
+                "without such reads "
                 + (
                     "every key is linearizable"
                     if not strong.undecided
@@ -89,16 +99,16 @@ def judge(view: View, covered: Coverage, budget: Budget | None = None) -> Findin
     return finding
 
 
-def holds(view: View) -> bool:
+def is_linearizable(view: View) -> bool:
     """Return whether every key was fully checked and is linearizable."""
-    judgement = view.once(_judge)
-    return not (judgement.count or judgement.undecided or judgement.unclear_reads)
+    judgement = view.cached(_check_keys)
+    return not (judgement.violation_count or judgement.undecided or judgement.ambiguous_reads)
 
 
-def _judge(
+def _check_keys(
     view: View, budget: Budget | None = None, skip: frozenset[int] = frozenset()
-) -> _Judgement:
-    by_register = registers(view, skip=skip)
+) -> _LinearizabilityResult:
+    by_register = register_histories(view, skip=skip)
     swapped = {
         key: operations
         for key, operations in by_register.operations.items()
@@ -110,23 +120,28 @@ def _judge(
         if key not in swapped
         for operation in of_key
     ]
-    orders = search_each(swapped, lambda key: steps_of(view, swapped[key]), budget or Budget())
-    violations = [*_by_zones(view, plain), *_by_search(view, swapped, orders)]
-    impossible_reads: list[_Told] = [
-        (end_ns(read), key, partial(impossible, view, read, version))
+    orders = search_objects(
+        swapped, lambda key: build_search_steps(view, swapped[key]), budget or Budget()
+    )
+    violations = [*_zone_violations(view, plain), *_search_violations(view, swapped, orders)]
+    impossible_reads: list[_Violation] = [
+        (end_ns(read), key, partial(impossible_read_witness, view, read, version))
         for key, reads in by_register.impossible.items()
         for read, version in reads
     ]
-    return _Judgement(
+    return _LinearizabilityResult(
         by_register.impossible_count + len(violations),
         impossible_reads + violations,
         [key for key, order in orders.items() if order.verdict is Verdict.UNKNOWN],
-        by_register.unclear_reads,
+        by_register.ambiguous_reads,
     )
 
 
-def _by_zones(view: View, operations: Sequence[Operation]) -> Iterator[_Told]:
-    """Yield the violations on keys without compare-and-set."""
+def _zone_violations(view: View, operations: Sequence[Operation]) -> Iterator[_Violation]:
+    """Yield the linearizability violations that the zone algorithm finds in ``operations``.
+
+    The operations must be on keys without compare-and-set.
+    """
     keys: dict[str, int] = {}
     values: dict[str | None, int] = {None: INITIAL_VALUE}
     for operation in operations:
@@ -135,85 +150,92 @@ def _by_zones(view: View, operations: Sequence[Operation]) -> Iterator[_Told]:
 
     def numbered(each: Operation) -> tuple[int, int, bool, int, int]:
         write = each.kind.is_write
-        value = values[each.write_id if write else version_read(each)]
+        value = values[each.write_id if write else returned_write_id(each)]
         complete_ns = NEVER if each.outcome is Outcome.UNKNOWN else end_ns(each)
         return keys.setdefault(each.key, len(keys)), value, write, each.invoke_ns, complete_ns
 
-    columns = RegisterColumns.of(map(numbered, operations))
-    violations = contradictions(columns)
-    assert not len(violations.nowhere), "reads of unwritten values were filtered out"
-    for row in violations.early.tolist():
+    columns = RegisterColumns.from_rows(map(numbered, operations))
+    violations = find_zone_violations(columns)
+    assert not len(violations.unwritten_reads), "reads of unwritten values were filtered out"
+    for row in violations.future_reads.tolist():
         read = operations[row]
-        write = view.writes[version_read(read) or ""]
-        yield write.invoke_ns, read.key, partial(_read_before_write, view, write, read)
-    for rows in violations.exclusive.tolist():
+        write = view.writes[returned_write_id(read) or ""]
+        yield write.invoke_ns, read.key, partial(_future_read_witness, view, write, read)
+    for rows in violations.conflicting_values.tolist():
         shown = [operations[row] for row in rows]
-        old, new = (_Value.of(view, *pair) for pair in (shown[:2], shown[2:]))
+        old, new = (_ValueZone.from_operations(view, *pair) for pair in (shown[:2], shown[2:]))
         at_ns = max(old.last.invoke_ns, new.last.invoke_ns)
-        yield at_ns, new.last.key, partial(_back_and_forth, view, old, new)
+        yield at_ns, new.last.key, partial(_stale_read_witness, view, old, new)
 
 
-def _by_search(
-    view: View, swapped: dict[str, list[Operation]], orders: dict[str, Order]
-) -> Iterator[_Told]:
+def _search_violations(
+    view: View, cas_operations: dict[str, list[Operation]], orders: dict[str, SearchResult]
+) -> Iterator[_Violation]:
     for key, order in orders.items():
         if order.verdict is Verdict.VIOLATED:
             placed = frozenset(order.placed)
             unplaced = (
-                operation for index, operation in enumerate(swapped[key]) if index not in placed
+                operation
+                for index, operation in enumerate(cas_operations[key])
+                if index not in placed
             )
             at_ns = min(operation.complete_ns or operation.invoke_ns for operation in unplaced)
-            yield at_ns, key, partial(_no_order, view, swapped[key])
+            yield at_ns, key, partial(_search_failure_witness, view, cas_operations[key])
 
 
-def _finding(covered: Coverage, judgement: _Judgement) -> Finding:
+def _build_finding(covered: Coverage, result: _LinearizabilityResult) -> Finding:
     covered_copy = replace(covered, notes=[*covered.notes])
-    if judgement.unclear_reads:
+    if result.ambiguous_reads:
         covered_copy.notes.append(
-            f"{plural(judgement.unclear_reads, 'read')} of several tombstones not checked"
+            f"the check skipped {pluralize(result.ambiguous_reads, 'read')} that returned only "
+            "tombstones, from several deletes"
         )
-    operations = plural(covered_copy.judged, "operation")
-    keys = {key for _, key, _ in judgement.told}
-    if judgement.count:
+    operations = pluralize(covered_copy.judged, "operation")
+    keys = {key for _, key, _ in result.violations}
+    if result.violation_count:
         verdict = Verdict.VIOLATED
         summary = (
-            f"{len(keys):,} of {plural(covered_copy.keys, 'key')} did not behave like a single "
-            f"copy: {plural(judgement.count, 'violation')} among {operations}"
+            f"{len(keys):,} of {pluralize(covered_copy.keys, 'key')} did not behave like a single "
+            f"copy: {pluralize(result.violation_count, 'violation')} among {operations}"
         )
-    elif judgement.undecided:
+    elif result.undecided:
         verdict = Verdict.UNKNOWN
         summary = (
-            f"the search gave up on {plural(len(judgement.undecided), 'key')} of "
-            f"{covered_copy.keys:,}: {phrases.listed(judgement.undecided)}"
+            f"the search gave up on {pluralize(len(result.undecided), 'key')} of "
+            f"{covered_copy.keys:,}: {phrases.join_names(result.undecided)}"
         )
     else:
         verdict = Verdict.VALID
-        summary = f"{operations} on {plural(covered_copy.keys, 'key')} fit one order per key"
+        summary = f"{operations} on {pluralize(covered_copy.keys, 'key')} fit one order per key"
     return Finding(
         CHECK.name,
         CHECK.title,
         verdict,
         summary,
         covered_copy,
-        [make_witness() for make_witness in _first_of_each_key(judgement.told)],
-        judgement.count,
+        [make_witness() for make_witness in _earliest_witness_builders(result.violations)],
+        result.violation_count,
         counts={"keys": len(keys)},
     )
 
 
-def _first_of_each_key(found: list[_Told]) -> list[Callable[[], Witness]]:
-    """Return the earliest violations, one per key before a second of any key."""
+def _earliest_witness_builders(violations: list[_Violation]) -> list[Callable[[], Witness]]:
+    """Choose the violations to report, and return the functions that build their witnesses.
+
+    The earliest violation of each key comes first, then the others in time order, up to
+    ``WITNESSES_MAX``.
+    """
     first: dict[str, Callable[[], Witness]] = {}
     further = []
-    for _, key, make_witness in sorted(found, key=lambda violation: violation[:2]):
+    for _, key, make_witness in sorted(violations, key=lambda violation: violation[:2]):
         if first.setdefault(key, make_witness) is not make_witness:
             further.append(make_witness)
     return [*first.values(), *further][:WITNESSES_MAX]
 
 
 @dataclass(slots=True)
-class _Value:
-    """A value of a key, and the operations that best prove its presence."""
+class _ValueZone:
+    """One value of a key, with the operations that bound the time in which it was current."""
 
     write_id: str | None  # None: the key before anything was written
     first: Operation  # the first to end: the value was there by then
@@ -221,97 +243,119 @@ class _Value:
     write: Operation | None  # if acknowledged, since it is the simplest proof
 
     @classmethod
-    def of(cls, view: View, first: Operation, last: Operation) -> "_Value":
-        write_id = last.write_id if last.kind.is_write else version_read(last)
+    def from_operations(cls, view: View, first: Operation, last: Operation) -> "_ValueZone":
+        write_id = last.write_id if last.kind.is_write else returned_write_id(last)
         write = view.writes.get(write_id or "")
         known = write is not None and write.outcome is Outcome.OK
         return cls(write_id, first, last, write if known else None)
 
 
-def _back_and_forth(view: View, one: _Value, other: _Value) -> Witness:
-    """Return a witness of two values that exclude each other, with at most four operations.
+def _stale_read_witness(view: View, one: _ValueZone, other: _ValueZone) -> Witness:
+    """Return a witness of a stale read, given two values whose lifetimes contradict each other.
 
-    ``one`` is a forward zone. If both are, each value was read after the other was present: the one
-    written first is the old one, and its last read is stale.
+    The witness has at most four operations. ``one`` must be a forward zone: a value that was
+    certainly current during some interval. If ``other`` is one too, each value was read after the
+    other was present. The value written first is then the old one, and its last read is stale.
     """
     old, new = one, other
     assert new.write_id is not None, "the initial value is the oldest"
     if (
         old.write_id is not None
-        and _ended_before(new.first, new.last)
+        and _operation_if_ended_before(new.first, new.last)
         and view.writes[new.write_id].invoke_ns < view.writes[old.write_id].invoke_ns
     ):
         old, new = other, one
     bad = old.last
-    proof = _ended_before(new.write, bad) or new.first
+    proof = _operation_if_ended_before(new.write, bad) or new.first
     shown = [bad, proof]
     text = (
-        f"{_read(view, bad)}, although {phrases.write(view, new.write_id)} had been "
-        f"{phrases.effect(view, proof)}."
+        f"{_describe_read(view, bad)}, although {phrases.describe_write(view, new.write_id)} had "
+        "been "
+        f"{phrases.describe_evidence(view, proof)}."
     )
     if old.write_id is not None:
         write = view.writes[new.write_id or ""]
-        later = write if _ended_before(old.first, write) else new.last
-        earlier = _ended_before(old.write, later) or old.first
+        later = write if _operation_if_ended_before(old.first, write) else new.last
+        earlier = _operation_if_ended_before(old.write, later) or old.first
         shown += [earlier, later]
-        had_been = f"{old.write_id} had been {phrases.effect(view, earlier)}"
+        had_been = f"{old.write_id} had been {phrases.describe_evidence(view, earlier)}"
         began = f"before {later.client} began to"
-        at = f"{new.write_id} at {phrases.moment(view, later.invoke_ns)}"
+        at = f"{new.write_id} at {phrases.format_time(view, later.invoke_ns)}"
         if later.kind is OperationKind.GET:
             text += f" But {had_been}, {began} read {at}: the key changed value and changed back."
         else:
             text += f" {new.write_id} is newer: {had_been}, {began} write {at}."
-    return phrases.witness(text, shown, bad)
+    return phrases.build_witness(text, shown, bad)
 
 
-def _ended_before(one: Operation | None, other: Operation) -> Operation | None:
-    """Return ``one`` if it had ended when ``other`` began."""
+def _operation_if_ended_before(one: Operation | None, other: Operation) -> Operation | None:
+    """Return ``one`` if it ended before ``other`` began, and None otherwise."""
     return one if one is not None and end_ns(one) < other.invoke_ns else None
 
 
-def _read(view: View, read: Operation) -> str:
-    """Return "c3 read c1:17 (put 'v17') of k1 from n1 at 12.413 s"."""
-    write_id = version_read(read)
-    what = "found nothing in" if write_id is None else f"read {phrases.write(view, write_id)} of"
-    begun, ended = (phrases.moment(view, at_ns) for at_ns in (read.invoke_ns, end_ns(read)))
+def _describe_read(view: View, read: Operation) -> str:
+    """Describe a read, as in "c3 read c1:17 (put 'v17') of k1 from n1 at 12.413 s"."""
+    write_id = returned_write_id(read)
+    what = (
+        "found nothing in"
+        if write_id is None
+        else f"read {phrases.describe_write(view, write_id)} of"
+    )
+    begun, ended = (phrases.format_time(view, at_ns) for at_ns in (read.invoke_ns, end_ns(read)))
     when = f"at {ended}" if begun == ended else f"between {begun} and {ended}"
-    return f"{read.client} {what} {read.key}{phrases.served(read)} {when}"
+    return f"{read.client} {what} {read.key}{phrases.describe_serving_nodes(read)} {when}"
 
 
-def _read_before_write(view: View, write: Operation, read: Operation) -> Witness:
-    began = f"before {write.client} began to write it at {phrases.moment(view, write.invoke_ns)}"
-    return phrases.witness(f"{_read(view, read)}, {began}.", [read, write], read)
+def _future_read_witness(view: View, write: Operation, read: Operation) -> Witness:
+    began = (
+        f"before {write.client} began to write it at {phrases.format_time(view, write.invoke_ns)}"
+    )
+    return phrases.build_witness(f"{_describe_read(view, read)}, {began}.", [read, write], read)
 
 
-def _no_order(view: View, ordered: Sequence[Operation]) -> Witness:
+def _search_failure_witness(view: View, ordered: Sequence[Operation]) -> Witness:
     def held(state: int) -> str:
         writes = [operation for operation in ordered if operation.kind.is_write]
-        return "nothing" if state == INITIAL else phrases.write(view, writes[state].write_id)
+        return (
+            "nothing" if state == INITIAL else phrases.describe_write(view, writes[state].write_id)
+        )
 
-    on, describe, short = f" on {ordered[0].key}", partial(_told, view), partial(_short, view)
-    text, shown, at_ns = no_order(ordered, *steps_of(view, ordered), on, describe, short, held)
-    return phrases.witness(text, shown, shown[0], at_ns)
+    on, describe, short = (
+        f" on {ordered[0].key}",
+        partial(_describe_operation, view),
+        partial(_describe_operation_briefly, view),
+    )
+    text, shown, at_ns = describe_search_failure(
+        ordered, *build_search_steps(view, ordered), on, describe, short, held
+    )
+    return phrases.build_witness(text, shown, shown[0], at_ns)
 
 
-def _told(view: View, operation: Operation) -> str:
+def _describe_operation(view: View, operation: Operation) -> str:
     if operation.kind is OperationKind.GET:
-        return _read(view, operation)
-    at = f"{phrases.served(operation)} at {phrases.end(view, operation)}"
-    if refused(operation):
-        change = f"{phrases.quoted(operation.expected)} to {phrases.quoted(operation.value)}"
+        return _describe_read(view, operation)
+    at = (
+        f"{phrases.describe_serving_nodes(operation)} at {phrases.format_end_time(view, operation)}"
+    )
+    if is_refused_cas(operation):
+        change = (
+            f"{phrases.quote_value(operation.expected)} to {phrases.quote_value(operation.value)}"
+        )
         return (
             f"{operation.client}'s compare-and-set of {operation.key} from {change} was refused{at}"
         )
-    return f"{_short(view, operation)} was acknowledged{at}"
+    return f"{_describe_operation_briefly(view, operation)} was acknowledged{at}"
 
 
-def _short(view: View, operation: Operation) -> str:
+def _describe_operation_briefly(view: View, operation: Operation) -> str:
     if operation.kind is OperationKind.GET:
-        return f"{operation.client}'s read of {version_read(operation) or 'nothing'}"
+        return f"{operation.client}'s read of {returned_write_id(operation) or 'nothing'}"
     if operation.kind is OperationKind.COMPARE_AND_SET:
-        change = f"{phrases.quoted(operation.expected)} to {phrases.quoted(operation.value)}"
+        change = (
+            f"{phrases.quote_value(operation.expected)} to {phrases.quote_value(operation.value)}"
+        )
         return f"{operation.write_id} (compare-and-set from {change})"
-    return phrases.write(view, operation.write_id)
+    return phrases.describe_write(view, operation.write_id)
 
 
 CHECK = Check(
@@ -320,5 +364,5 @@ CHECK = Check(
     "keys that did not behave like a single copy: stale reads, reads that go back in time, values "
     "that no client wrote, several values at once",
     "Herlihy and Wing 1990; zones: Gibbons and Korach 1997; search: Wing and Gong 1993, Lowe 2017",
-    look,
+    check_linearizability,
 )

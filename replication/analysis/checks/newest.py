@@ -17,8 +17,12 @@ T = TypeVar("T")
 Covers: TypeAlias = Callable[[T, T], bool]
 
 
-class Frontier(Generic[T]):
-    """The maximal writes up to each position: a read that lacks any write lacks one of these."""
+class WriteFrontier(Generic[T]):
+    """Tracks the newest writes of one key as of each position (a time or a sequence number).
+
+    The newest writes are those that no other write supersedes, as decided by ``covers``. A read
+    that misses any write also misses one of the newest.
+    """
 
     def __init__(self, covers: Covers[T]) -> None:
         self._covers = covers
@@ -26,19 +30,19 @@ class Frontier(Generic[T]):
         self._writes: list[list[T]] = [[]]  # before the first position, and from each one on
 
     def add(self, write: T, position: int) -> None:
-        """Add a write; positions ascend."""
+        """Add a write at ``position``. Writes must be added in ascending order of position."""
         before = self._writes[-1]
         if not any(self._covers(other, write) for other in before):
             self._positions.append(position)
             kept = [other for other in before if not self._covers(write, other)]
             self._writes.append([*kept, write])
 
-    def until(self, position: int) -> list[T]:
+    def newest_writes_at(self, position: int) -> list[T]:
         return self._writes[bisect_right(self._positions, position)]
 
 
-class Newest:
-    """The newest writes of each key at any time, across all clients."""
+class NewestWriteIndex:
+    """An index for looking up the newest writes of a key at any time, across all clients."""
 
     def __init__(self, view: View, covers: Covers[Operation]) -> None:
         def replaces(one: Operation, other: Operation) -> bool:
@@ -47,22 +51,28 @@ class Newest:
             return accepted and one.invoke_ns >= other.invoke_ns and covers(one, other)
 
         self._view = view
-        self._of: dict[str, Frontier[Operation]] = {}
+        self._frontiers: dict[str, WriteFrontier[Operation]] = {}
         times = {write_id: view.effective_end_ns(write_id) for write_id in view.writes}
         effective = [(at_ns, write_id) for write_id, at_ns in times.items() if at_ns is not None]
         for at_ns, write_id in sorted(effective):
             write = view.writes[write_id]
-            self._of.setdefault(write.key, Frontier(replaces)).add(write, at_ns)
+            self._frontiers.setdefault(write.key, WriteFrontier(replaces)).add(write, at_ns)
         # If a read returned a write that had not begun, times do not bound a session's knowledge.
-        self._in_order = all(
+        self._reads_follow_writes = all(
             view.writes[write_id].invoke_ns <= at_ns
             for write_id, at_ns in view.first_seen_ns.items()
             if write_id in view.writes
         )
 
-    def before(self, read: Operation) -> list[Operation]:
-        """Return the key's newest writes as of the latest start of ``read`` or a write it saw."""
-        if read.key not in self._of:
+    def newest_writes_before(self, read: Operation) -> list[Operation]:
+        """Return the newest writes to the key of ``read`` that its session could have known of.
+
+        They are taken as of the latest invocation time among the read and the writes that it
+        returned.
+        """
+        if read.key not in self._frontiers:
             return []
-        starts_ns = [op.invoke_ns for op in (read, *self._view.sources(read.seen))]
-        return self._of[read.key].until(max(starts_ns) if self._in_order else NEVER)
+        starts_ns = [op.invoke_ns for op in (read, *self._view.source_writes(read.seen))]
+        return self._frontiers[read.key].newest_writes_at(
+            max(starts_ns) if self._reads_follow_writes else NEVER
+        )

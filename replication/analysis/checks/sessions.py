@@ -16,11 +16,11 @@ from dataclasses import dataclass
 from functools import partial
 
 from replication.analysis import phrases
-from replication.analysis.checks.lineage import Latest, Lineage
-from replication.analysis.checks.newest import Newest
+from replication.analysis.checks.lineage import LatestOperationIndex, Lineage
+from replication.analysis.checks.newest import NewestWriteIndex
 from replication.analysis.findings import Finding, Verdict, Witness
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
-from replication.analysis.view import View, begun, end_ns, ended
+from replication.analysis.view import View, by_completion, by_invocation, end_ns
 from replication.history import Operation, Outcome
 
 _GUARANTEES = (
@@ -33,28 +33,29 @@ _GUARANTEES = (
 )  # fmt: skip
 # Only stores with a total order per key guarantee these. There the linearizability check fails the
 # run, and these checks show how weak the history was.
-PROMISED = False
+IS_GUARANTEED = False
 
 
 @dataclass(slots=True)
-class Broken:
-    """A read that misses a write which it had to see."""
+class SessionViolation:
+    """A violation of a session guarantee: a read missed a write that it had to see."""
 
     read: Operation
     missed: Operation  # the write
-    through: list[Operation]  # the operations by which the session knew of the write
+    dependency_path: list[Operation]  # the operations by which the session knew of the write
 
 
 # By key, client, and whether they are writes.
-_Index = dict[tuple[str, str, bool], Latest]
+_SessionIndex = dict[tuple[str, str, bool], LatestOperationIndex]
 
 
-def guarantees(view: View) -> defaultdict[str, list[Broken | None]]:
-    """Return by guarantee one entry per read it applies to: the violation, or None.
+def session_guarantee_results(view: View) -> defaultdict[str, list[SessionViolation | None]]:
+    """Check all reads against the four session guarantees; return the results by guarantee.
 
-    Call through ``View.once``.
+    Each list has one entry per read to which the guarantee applies: the violation, or None if the
+    read satisfied it. Call this through ``View.cached``.
     """
-    results: defaultdict[str, list[Broken | None]] = defaultdict(list)
+    results: defaultdict[str, list[SessionViolation | None]] = defaultdict(list)
     done: dict[tuple[str, str, bool], list[Operation]] = defaultdict(list)
     reads_of: dict[str, list[Operation]] = defaultdict(list)
     for operation in view.operations:
@@ -62,30 +63,33 @@ def guarantees(view: View) -> defaultdict[str, list[Broken | None]]:
             done[operation.key, operation.client, operation.kind.is_write].append(operation)
             if not operation.kind.is_write:
                 reads_of[operation.client].append(operation)
-    index = {index_key: Latest(operations) for index_key, operations in done.items()}
-    lineage = view.once(Lineage)
-    newest = Newest(view, lineage.outdates)
+    index = {index_key: LatestOperationIndex(operations) for index_key, operations in done.items()}
+    lineage = view.cached(Lineage)
+    newest = NewestWriteIndex(view, lineage.supersedes)
     for client, reads in reads_of.items():
-        for read, seen_of in _with_what_was_seen(view, client, reads):
-            stale = any(lineage.lacks(read, write) for write in newest.before(read))
-            for name, broken in _judge(view, index, read, seen_of, stale=stale):
+        for read, seen_of in _reads_with_observed_writes(view, client, reads):
+            stale = any(
+                lineage.misses_write(read, write) for write in newest.newest_writes_before(read)
+            )
+            for name, broken in _check_read(view, index, read, seen_of, stale=stale):
                 results[name].append(broken)
     return results
 
 
-def _with_what_was_seen(
+def _reads_with_observed_writes(
     view: View, client: str, reads: list[Operation]
 ) -> Iterator[tuple[Operation, dict[str, tuple[Operation, Operation]]]]:
-    """Yield each read with the newest write of every other client that its session had seen.
+    """Yield each read of ``client`` together with the writes that the client had seen before.
 
-    That is ``{writer: (write, the read that showed it)}``, from reads that ended before it began.
+    The second item maps every other client to a pair: that client's newest observed write, and the
+    read that returned it. Only reads that ended before the current read began are counted.
     """
-    pending = sorted(reads, key=ended, reverse=True)
+    pending = sorted(reads, key=by_completion, reverse=True)
     seen_of: dict[str, tuple[Operation, Operation]] = {}
     for read in reads:
         while pending and end_ns(pending[-1]) < read.invoke_ns:
             earlier = pending.pop()
-            for write in view.sources(earlier.seen):
+            for write in view.source_writes(earlier.seen):
                 known = seen_of.get(write.client)
                 newer = known is None or known[0].invoke_ns < write.invoke_ns
                 if newer and write.client != client:
@@ -93,28 +97,29 @@ def _with_what_was_seen(
         yield read, seen_of
 
 
-def _judge(
+def _check_read(
     view: View,
-    index: _Index,
+    index: _SessionIndex,
     read: Operation,
     seen_of: dict[str, tuple[Operation, Operation]],
     *,
     stale: bool,
-) -> Iterator[tuple[str, Broken | None]]:
-    """Yield each guarantee that applies to ``read``, with its violation or None.
+) -> Iterator[tuple[str, SessionViolation | None]]:
+    """Yield (guarantee name, violation) for each session guarantee that applies to ``read``.
 
-    A read that is not ``stale`` misses nothing.
+    The violation is None if the read satisfies the guarantee. The caller passes ``stale=False`` if
+    the read is known to miss no write, which skips the search for one.
     """
 
     def latest(client: str, at_ns: int, *, writes: bool) -> Operation | None:
         of_client = index.get((read.key, client, writes))
-        return None if of_client is None else of_client.before(at_ns)
+        return None if of_client is None else of_client.latest_before(at_ns)
 
-    def missed(writes: Iterable[Operation], *through: Operation) -> Broken | None:
-        """Return the first of the writes to this key that ``read`` misses."""
+    def missed(writes: Iterable[Operation], *through: Operation) -> SessionViolation | None:
+        """Return a violation for the first of ``writes`` that ``read`` misses, or None."""
         for write in writes if stale else ():
-            if write.key == read.key and view.once(Lineage).lacks(read, write):
-                return Broken(read, write, [*through])
+            if write.key == read.key and view.cached(Lineage).misses_write(read, write):
+                return SessionViolation(read, write, [*through])
         return None
 
     own = latest(read.client, read.invoke_ns, writes=True)
@@ -122,8 +127,8 @@ def _judge(
         yield "read-your-writes", missed([own])
     before = latest(read.client, read.invoke_ns, writes=False)
     if before is not None and before.seen:
-        yield "monotonic-reads", missed(view.sources(before.seen), before)
-    bound: dict[str, Broken | None] = {}
+        yield "monotonic-reads", missed(view.source_writes(before.seen), before)
+    bound: dict[str, SessionViolation | None] = {}
     for writer, (write, shown) in seen_of.items():
         if not stale and len(bound) == 2:
             break  # both guarantees apply, and no write is missed
@@ -133,48 +138,60 @@ def _judge(
             bound["monotonic-writes"] = violation
         known = latest(writer, write.invoke_ns, writes=False)
         if known is not None and known.seen:
-            seen = view.sources(known.seen)
+            seen = view.source_writes(known.seen)
             violation = bound.get("writes-follow-reads") or missed(seen, shown, write, known)
             bound["writes-follow-reads"] = violation
     yield from bound.items()
 
 
-def _look(name: str, title: str, view: View) -> Finding:
-    bound = view.once(guarantees)[name]
-    broken = sorted(filter(None, bound), key=lambda violation: begun(violation.read))
+def _check_session_guarantee(name: str, title: str, view: View) -> Finding:
+    bound = view.cached(session_guarantee_results)[name]
+    broken = sorted(filter(None, bound), key=lambda violation: by_invocation(violation.read))
     return Finding(
         name,
         title,
         Verdict.VIOLATED if broken else Verdict.VALID,
-        f"{len(broken):,} of {phrases.plural(len(bound), 'read')} violated it",
-        coverage(view, reads=True, judged=len(bound)),
-        [_witness(view, name, violation) for violation in broken[:WITNESSES_MAX]],
+        f"{len(broken):,} of {phrases.pluralize(len(bound), 'read')} violated this guarantee",
+        coverage(view, reads=True, checked=len(bound)),
+        [_session_witness(view, name, violation) for violation in broken[:WITNESSES_MAX]],
         len(broken),
-        PROMISED,
+        IS_GUARANTEED,
         {"broken": len(broken)},
     )
 
 
-def _witness(view: View, name: str, broken: Broken) -> Witness:
-    missed, through = phrases.write(view, broken.missed.write_id), broken.through
+def _session_witness(view: View, name: str, violation: SessionViolation) -> Witness:
+    missed, through = (
+        phrases.describe_write(view, violation.missed.write_id),
+        violation.dependency_path,
+    )
     match name:
         case "read-your-writes":
-            why = f"its own {missed} had been {phrases.effect(view, broken.missed)}"
+            why = f"its own {missed} had been {phrases.describe_evidence(view, violation.missed)}"
         case "monotonic-reads":
-            why = f"it had {_saw(view, through[0], missed)}"
+            why = f"it had {_describe_read(view, through[0], missed)}"
         case _:
             shown, write, *known = through
-            seen = _saw(view, shown, phrases.write(view, write.write_id))
-            did = _saw(view, known[0], missed) if known else f"written {missed}"
+            seen = _describe_read(view, shown, phrases.describe_write(view, write.write_id))
+            did = _describe_read(view, known[0], missed) if known else f"written {missed}"
             why = f"it had {seen}, and {write.client} had {did} before that"
-    return phrases.missed(view, broken.read, why, [broken.missed, *through])
+    return phrases.missed_write_witness(view, violation.read, why, [violation.missed, *through])
 
 
-def _saw(view: View, read: Operation, what: str) -> str:
-    return f"read {what} of {read.key}{phrases.served(read)} by {phrases.end(view, read)}"
+def _describe_read(view: View, read: Operation, what: str) -> str:
+    return (
+        f"read {what} of {read.key}{phrases.describe_serving_nodes(read)} "
+        f"by {phrases.format_end_time(view, read)}"
+    )
 
 
 CHECKS = tuple(
-    Check(name, title, finds, "Terry et al. 1994 (session guarantees)", partial(_look, name, title))
+    Check(
+        name,
+        title,
+        finds,
+        "Terry et al. 1994 (session guarantees)",
+        partial(_check_session_guarantee, name, title),
+    )
     for name, title, finds in _GUARANTEES
 )

@@ -1,4 +1,4 @@
-"""The isolation level that the transactions of a run satisfied.
+"""Checks which isolation level the transactions of a run satisfied.
 
 The history has one operation for each key that a transaction read or wrote, all with the
 transaction's name. This module groups them again. A transaction that took effect only in part is
@@ -9,17 +9,23 @@ from collections.abc import Iterable, Sequence
 
 from replication.analysis import phrases
 from replication.analysis.findings import Finding, Verdict
-from replication.analysis.linearizability.models import UNREAD
-from replication.analysis.transactions.history import READ, WRITE, Action, Transaction, Transactions
+from replication.analysis.linearizability.models import NO_RESULT
+from replication.analysis.transactions.history import (
+    READ,
+    WRITE,
+    Action,
+    Transaction,
+    TransactionHistory,
+)
 from replication.analysis.transactions.isolation import Level
-from replication.analysis.transactions.levels import judge_transactions
-from replication.analysis.verdicts import Check, coverage, promises_durability
+from replication.analysis.transactions.levels import check_transactions
+from replication.analysis.verdicts import Check, coverage, guarantees_durability
 from replication.analysis.view import NEVER, View
 from replication.history import Operation, Outcome
 
 
-def transactions(view: View) -> list[list[Operation]]:
-    """Return the operations of each transaction, in the order in which they began."""
+def group_transactions(view: View) -> list[list[Operation]]:
+    """Group the history's operations by transaction, in the order the transactions began."""
     by_name: dict[str, list[Operation]] = {}
     for operation in view.operations:
         if operation.transaction is not None:
@@ -27,11 +33,11 @@ def transactions(view: View) -> list[list[Operation]]:
     return list(by_name.values())
 
 
-def applies(view: View) -> bool:
+def has_transactions(view: View) -> bool:
     return any(operation.transaction is not None for operation in view.operations)
 
 
-def promised(view: View) -> Level:
+def guaranteed_level(view: View) -> Level:
     """Return the isolation level that the backend guarantees in this run.
 
     A possibly stale read still sees a consistent snapshot, so it gives up only real-time order.
@@ -40,31 +46,33 @@ def promised(view: View) -> Level:
     if not promises.transactions or not promises.isolation:
         return Level.NONE
     may_be_stale = any(operation.consistency == "local" for operation in view.operations)
-    level = Level.of(promises.isolation)
-    if not view.once(promises_durability):
+    level = Level.from_option(promises.isolation)
+    if not view.cached(guarantees_durability):
         return min(level, Level.READ_ATOMIC)  # later transactions miss a lost one's updates
     strict = level is Level.SERIALIZABLE and promises.fresh and not may_be_stale
     return Level.STRICT_SERIALIZABLE if strict else level
 
 
-def holds(view: View, level: Level) -> bool:
+def guarantees_level(view: View, level: Level) -> bool:
     """Return whether the backend guarantees ``level`` or a stronger one."""
-    return view.once(promised) >= level
+    return view.cached(guaranteed_level) >= level
 
 
-def _judge(view: View) -> Finding:
-    history = Transactions(
-        [_transaction(view, operations) for operations in view.once(transactions)]
+def _check_isolation(view: View) -> Finding:
+    history = TransactionHistory(
+        [_build_transaction(view, operations) for operations in view.cached(group_transactions)]
     )
-    level = view.once(promised)
-    result = judge_transactions(history, level or None)
-    suffix = f"; the guaranteed level is {level.words}" if result.violations and level else ""
+    level = view.cached(guaranteed_level)
+    result = check_transactions(history, level or None)
+    suffix = (
+        f"; the guaranteed level is {level.display_name}" if result.violations and level else ""
+    )
     finding = Finding(
         CHECK.name,
         CHECK.title,
         result.verdict,
         f"{result.summary}{suffix}",
-        coverage(view, reads=True, judged=result.coverage.judged),
+        coverage(view, reads=True, checked=result.coverage.judged),
         result.witnesses,
         result.violations,
         level > Level.NONE,
@@ -75,9 +83,12 @@ def _judge(view: View) -> Finding:
     return finding
 
 
-def _transaction(view: View, operations: Sequence[Operation]) -> Transaction:
-    """Return a transaction whose values are the ids of the writes that it read and made."""
-    first, outcome = operations[0], _outcome(operations)
+def _build_transaction(view: View, operations: Sequence[Operation]) -> Transaction:
+    """Convert the operations of one transaction to the isolation checker's ``Transaction``.
+
+    Write ids take the place of the values read and written, so that each read identifies its write.
+    """
+    first, outcome = operations[0], _transaction_outcome(operations)
     known = outcome is Outcome.OK
     actions: list[Action] = []
     for operation in operations:
@@ -85,7 +96,7 @@ def _transaction(view: View, operations: Sequence[Operation]) -> Transaction:
             actions.append((WRITE, operation.key, operation.write_id))
         else:
             seen = next((version.write_id for version in operation.live), None)
-            actions.append((READ, operation.key, seen if known else UNREAD))
+            actions.append((READ, operation.key, seen if known else NO_RESULT))
     ends = [
         NEVER if operation.complete_ns is None else operation.complete_ns
         for operation in operations
@@ -97,12 +108,16 @@ def _transaction(view: View, operations: Sequence[Operation]) -> Transaction:
         max(ends) if known else NEVER,
         outcome,
         first.index,
-        who=f"{first.client} at {phrases.moment(view, first.invoke_ns)}",
+        label=f"{first.client} at {phrases.format_time(view, first.invoke_ns)}",
     )
 
 
-def _outcome(operations: Iterable[Operation]) -> Outcome:
-    """Return the outcome of a transaction; rejected reads and writes did not take effect."""
+def _transaction_outcome(operations: Iterable[Operation]) -> Outcome:
+    """Derive the outcome of a transaction from the outcomes of its operations.
+
+    The writes decide, or the reads if there are no writes. Writes with mixed outcomes give UNKNOWN,
+    and reads with mixed outcomes give FAIL.
+    """
     reads = {operation.outcome for operation in operations if not operation.kind.is_write}
     writes = {operation.outcome for operation in operations if operation.kind.is_write}
     if len(writes or reads) == 1:
@@ -115,6 +130,6 @@ CHECK = Check(
     "Isolation",
     "transactions that fit no order in which each takes effect atomically",
     "Adya, Liskov and O'Neil 2000; Kingsbury and Alvaro 2020 (Elle)",
-    _judge,
-    applies,
+    _check_isolation,
+    has_transactions,
 )

@@ -1,1 +1,1 @@
-"""The headline of a run: the scenario's answer template, filled from the findings."""
+"""Builds a run's headline: the sentences at the top of a report that state the main result."""

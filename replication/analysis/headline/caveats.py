@@ -1,20 +1,20 @@
-"""Results that belong in the headline whatever the scenario asks: data loss and violations."""
+"""Headline sentences on data loss and violated guarantees, which are always reported."""
 
 from collections.abc import Iterator, Mapping
 
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.headline.losses import (
-    counted,
+    format_count,
     unreported_anomalies,
     unreported_lost_writes,
 )
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.lookup import metric_value
 
 
-def caveats(template: str, sides: Mapping[str, SideFindings]) -> Iterator[str]:
+def headline_caveats(template: str, sides: Mapping[str, SideFindings]) -> Iterator[str]:
     """Yield sentences on data loss and violations, even if the template omits them."""
     for side in sides.values():
-        harm = list(_harm(template, side))
+        harm = list(_unreported_loss_and_staleness(template, side))
         if phrases := [*harm, *unreported_anomalies(template, side)]:
             yield f"{side.title} {' and '.join(phrases)}."
         violated = [
@@ -28,9 +28,9 @@ def caveats(template: str, sides: Mapping[str, SideFindings]) -> Iterator[str]:
             yield f"{side.title} acknowledged no operations."
 
 
-def _harm(template: str, side: SideFindings) -> Iterator[str]:
-    """Yield phrases for the side's lost writes and stale reads that the template omits."""
+def _unreported_loss_and_staleness(template: str, side: SideFindings) -> Iterator[str]:
+    """Yield phrases for a system's lost writes and stale reads, unless ``template`` has them."""
     yield from unreported_lost_writes(template, side)
-    stale = measure(side, "stale-reads") or 0
+    stale = metric_value(side, "stale-reads") or 0
     if stale and "{stale-reads" not in template:
-        yield f"returned {counted(stale, 'stale read')}"
+        yield f"returned {format_count(stale, 'stale read')}"

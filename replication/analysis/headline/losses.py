@@ -4,11 +4,11 @@ import re
 from collections.abc import Collection, Iterator
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.lookup import measure
-from replication.plan.metrics import FIELD, find_measure
+from replication.analysis.metrics.lookup import metric_value
+from replication.plan.metrics import PLACEHOLDER, find_metric
 
 _SENTENCES = re.compile(r"(?<=\.) ")
-_KINDS = {"lost-writes", "lost-updates", "lww-discarded"}
+_LOSS_METRICS = {"lost-writes", "lost-updates", "lww-discarded"}
 _LOST_WRITES_SENTENCE = {"lost-writes", "acknowledged-writes"}
 # Sentences that replace one about lost writes, by the metric that it would hide.
 _REPLACEMENTS = {
@@ -28,82 +28,95 @@ _VIOLATIONS = (
 )
 
 
-def counted(value: float, noun: str) -> str:
+def format_count(value: float, noun: str) -> str:
     """Return a number with its noun: "1 key", "36 keys"."""
     return f"{value:,.0f} {noun}{'' if value == 1 else 's'}"
 
 
-def with_loss_kinds(template: str, sides: Collection[SideFindings]) -> str:
-    """Return the template without any sentence that would report 0 lost writes and hide a loss.
+def reveal_hidden_losses(template: str, sides: Collection[SideFindings]) -> str:
+    """Rewrite a headline template that would say "0 lost writes" although data was lost.
 
-    A sentence about ``lost-writes`` is replaced if a side lost data in a way that this metric does
-    not count and the template does not name. Its other metrics follow under their labels.
+    The metric ``lost-writes`` does not count every kind of loss, for example writes discarded by
+    last-write-wins. If such a loss occurred and the template does not mention it, the sentence
+    about ``lost-writes`` is replaced with one that does. Any other metric in the replaced sentence
+    gets a sentence of its own.
     """
-    named = _metrics(template)
-    if named & _KINDS != {"lost-writes"} or not named.isdisjoint(_REPLACEMENTS):
+    named = _template_metric_names(template)
+    if named & _LOSS_METRICS != {"lost-writes"} or not named.isdisjoint(_REPLACEMENTS):
         return template
-    hidden = (name for name in _REPLACEMENTS if any(_is_hidden(side, name) for side in sides))
+    hidden = (
+        name
+        for name in _REPLACEMENTS
+        if any(_has_loss_beyond_lost_writes(side, name) for side in sides)
+    )
     replacement = _REPLACEMENTS.get(next(hidden, ""))
     if replacement is None:
         return template
     sentences = []
     for sentence in _SENTENCES.split(template):
-        metrics = _metrics(sentence)
+        metrics = _template_metric_names(sentence)
         if "lost-writes" not in metrics:
             sentences.append(sentence)
             continue
         sentences.append(replacement)
-        others = map(find_measure, sorted(metrics - _LOST_WRITES_SENTENCE))
+        others = map(find_metric, sorted(metrics - _LOST_WRITES_SENTENCE))
         sentences += [
             f"{other.label}: [{{{other.name}}} with {{system}}]." for other in others if other
         ]
     return " ".join(dict.fromkeys(sentences))
 
 
-def _is_hidden(side: SideFindings, name: str) -> bool:
-    included = 0 if name == "lww-discarded" else _value(side, "lost-writes")
-    return _value(side, name) > included
+def _has_loss_beyond_lost_writes(side: SideFindings, name: str) -> bool:
+    included = 0 if name == "lww-discarded" else _metric_or_zero(side, "lost-writes")
+    return _metric_or_zero(side, name) > included
 
 
 def unreported_lost_writes(template: str, side: SideFindings) -> Iterator[str]:
-    """Yield a verb phrase for the side's lost writes, unless the template reports them."""
-    lost = _value(side, "lost-writes")
-    synonyms = _metrics(template) & {"lost-writes", "deletes-undone"}
-    if lost > max((_value(side, name) for name in synonyms), default=0):
-        acknowledged = _value(side, "acknowledged-writes")
-        yield f"lost {lost:,.0f} of {counted(acknowledged, 'acknowledged write')}"
+    """Yield a phrase like "lost 3 of 500 acknowledged writes", unless ``template`` reports it."""
+    lost = _metric_or_zero(side, "lost-writes")
+    synonyms = _template_metric_names(template) & {"lost-writes", "deletes-undone"}
+    if lost > max((_metric_or_zero(side, name) for name in synonyms), default=0):
+        acknowledged = _metric_or_zero(side, "acknowledged-writes")
+        yield f"lost {lost:,.0f} of {format_count(acknowledged, 'acknowledged write')}"
 
 
 def unreported_anomalies(template: str, side: SideFindings) -> Iterator[str]:
-    """Yield verb phrases for violated invariants and conflict losses that the template omits."""
-    named = _metrics(template)
-    reported = sum(_value(side, name) for name in named & _KINDS)
+    """Yield a phrase such as "lost 2 increments" for each anomaly that ``template`` omits.
+
+    Anomalies are violations of the workload's invariants and writes lost in conflicts.
+    """
+    named = _template_metric_names(template)
+    reported = sum(_metric_or_zero(side, name) for name in named & _LOSS_METRICS)
     for name, phrase, noun in _VIOLATIONS:
-        value = _value(side, name)
+        value = _metric_or_zero(side, name)
         # Increments and elements are writes, which the template may already count by kind.
         if name not in named and value > (reported if name in _REPLACEMENTS else 0):
-            yield phrase.format(counted(value, noun))
-    miscounts = _value(side, "miscounts")
-    if miscounts and "miscounts" not in named and not _value(side, "lost-increments"):
-        yield f"returned {counted(miscounts, 'wrong counter value')}"
-    corrupt = _value(side, "findings.elements.violations") - _value(side, "lost-elements")
+            yield phrase.format(format_count(value, noun))
+    miscounts = _metric_or_zero(side, "miscounts")
+    if miscounts and "miscounts" not in named and not _metric_or_zero(side, "lost-increments"):
+        yield f"returned {format_count(miscounts, 'wrong counter value')}"
+    corrupt = _metric_or_zero(side, "findings.elements.violations") - _metric_or_zero(
+        side, "lost-elements"
+    )
     if corrupt > 0:
-        yield f"returned {counted(corrupt, 'duplicated, reordered or unexpected element')}"
+        yield f"returned {format_count(corrupt, 'duplicated, reordered or unexpected element')}"
     # The check counts a wrong final total as one violation more than the wrong sums.
-    wrong_total = _value(side, "findings.money.violations") > _value(side, "wrong-sums")
+    wrong_total = _metric_or_zero(side, "findings.money.violations") > _metric_or_zero(
+        side, "wrong-sums"
+    )
     if wrong_total and "money-left" not in named:
-        yield f"ended with a wrong account total of {_value(side, 'money-left'):,.0f}"
-    if "lww-discarded" not in named and (discarded := _value(side, "lww-discarded")):
-        yield f"discarded {counted(discarded, 'write')} by last-write-wins"
-    if "lost-updates" not in named and (updates := _value(side, "lost-updates")):
-        yield f"had {counted(updates, 'lost update')} (clients overwrote each other)"
+        yield f"ended with a wrong account total of {_metric_or_zero(side, 'money-left'):,.0f}"
+    if "lww-discarded" not in named and (discarded := _metric_or_zero(side, "lww-discarded")):
+        yield f"discarded {format_count(discarded, 'write')} by last-write-wins"
+    if "lost-updates" not in named and (updates := _metric_or_zero(side, "lost-updates")):
+        yield f"had {format_count(updates, 'lost update')} (clients overwrote each other)"
 
 
-def _metrics(template: str) -> set[str]:
+def _template_metric_names(template: str) -> set[str]:
     """Return the names of the metrics in a template, whether given by name or by path."""
-    metrics = (find_measure(name) for name, _ in FIELD.findall(template))
+    metrics = (find_metric(name) for name, _ in PLACEHOLDER.findall(template))
     return {metric.name for metric in metrics if metric is not None}
 
 
-def _value(side: SideFindings, name: str) -> float:
-    return measure(side, name) or 0
+def _metric_or_zero(side: SideFindings, name: str) -> float:
+    return metric_value(side, name) or 0

@@ -1,7 +1,7 @@
 """Sequential specifications for the linearizability search: effects and preconditions.
 
-This framework's own histories are modelled as one register per key (``registers``). Some reads are
-impossible for any register, and are reported separately.
+This framework's own histories are modelled as one register per key (``register_histories``). Some
+reads are impossible for any register, and are reported separately.
 
 A state is a tuple, so that it is hashable and never None. A read with an unknown result has no
 precondition. Values are compared without conversion: 1 is not "1".
@@ -18,97 +18,122 @@ from replication.analysis.view import View
 from replication.history import Operation, OperationKind, Outcome, SeenVersion
 
 State: TypeAlias = tuple[Any, ...]
-UNREAD = object()  # marks a read without a result to check
+NO_RESULT = object()  # marks a read without a result to check
 
 
 @dataclass(frozen=True, slots=True)
 class Register:
-    """A single value. Actions: read, write, cas, and refused (a cas whose comparison failed)."""
+    """The model of a register that holds a single value.
 
-    start: Any = None
+    Its actions are "read", "write", "cas" and "refused" (a compare-and-set whose comparison
+    failed).
+    """
+
+    initial_value: Any = None
 
     @property
     def initial(self) -> State:
-        return (self.start,)
+        return (self.initial_value,)
 
     def apply(self, state: State, action: Action) -> State | None:
         match action.name:
             case "write":
                 return (action.argument,)
             case "read":
-                return state if action.result is UNREAD or state[0] == action.result else None
+                return state if action.result is NO_RESULT or state[0] == action.result else None
             case "cas":
                 expected, new = action.argument
                 return (new,) if state[0] == expected else None
             case _:  # refused
                 return state if state[0] != action.argument[0] else None
 
-    def changes(self, action: Action) -> bool:
+    def changes_state(self, action: Action) -> bool:
         return action.name in ("write", "cas")
 
-    def needs(self, action: Action) -> Hashable | None:
-        """Return the required value, wrapped in a tuple because None is a valid value."""
-        if action.name == "read" and action.result is not UNREAD:
+    def required_value(self, action: Action) -> Hashable | None:
+        """Return the value that the register must hold for ``action``; None if there is none.
+
+        The value is wrapped in a 1-tuple, because None is also a valid register value.
+        """
+        if action.name == "read" and action.result is not NO_RESULT:
             return (action.result,)
         return (action.argument[0],) if action.name == "cas" else None
 
-    def gives(self, action: Action | None) -> tuple[Hashable, ...]:
+    def provided_values(self, action: Action | None) -> tuple[Hashable, ...]:
         if action is None:
-            return ((self.start,),)
+            return ((self.initial_value,),)
         return ((action.argument if action.name == "write" else action.argument[1],),)
 
 
 @dataclass(frozen=True, slots=True)
-class Accumulator:
-    """An object whose operations update only part of the state, so ``needs`` gives no hints."""
+class PartialUpdateModel:
+    """The model of an object whose operations update only part of its state, such as a set.
+
+    Unlike a register, it gives the search no pruning hints: ``required_value`` and
+    ``provided_values`` return nothing.
+    """
 
     initial: State
     apply: Callable[[State, Action], State | None]
-    changes: Callable[[Action], bool] = lambda action: action.name != "read"
-    holds_nothing: bool = True  # whether a read may return nothing
+    changes_state: Callable[[Action], bool] = lambda action: action.name != "read"
+    is_nullable: bool = True  # whether a read may return nothing
 
-    def needs(self, action: Action) -> Hashable | None:
+    def required_value(self, action: Action) -> Hashable | None:
         return None
 
-    def gives(self, action: Action | None) -> tuple[Hashable, ...]:
+    def provided_values(self, action: Action | None) -> tuple[Hashable, ...]:
         return ()
 
 
-def _count(state: State, action: Action) -> State | None:
+def _apply_counter_action(state: State, action: Action) -> State | None:
     if action.name == "add":
         return (state[0] + action.argument,)
-    return state if action.result is UNREAD or state[0] == action.result else None
+    return state if action.result is NO_RESULT or state[0] == action.result else None
 
 
-def _append(state: State, action: Action) -> State | None:
-    """Apply a list action. The state is the appended parts; a string read shows them joined."""
+def _apply_list_action(state: State, action: Action) -> State | None:
+    """Return the state of a list after ``action``, or None if the action is impossible.
+
+    The state is the tuple of appended parts. A read that returned a string is compared with their
+    concatenation.
+    """
     if action.name == "append":
         return (*state, action.argument)
     if action.name == "write":
         return (action.argument,)
     result = action.result
-    if result is UNREAD:
+    if result is NO_RESULT:
         return state
     if isinstance(result, str):
         return state if "".join(map(str, state)) == result else None
     return state if state == tuple(result or ()) else None
 
 
-def _collect(state: State, action: Action) -> State | None:
-    """Apply a set action. The state is the elements, sorted by their string form."""
+def _apply_set_action(state: State, action: Action) -> State | None:
+    """Return the state of a set after ``action``, or None if the action is impossible.
+
+    The state is the tuple of elements, sorted by their string form.
+    """
     if action.name == "add":
-        return state if action.argument in state else _ordered((*state, action.argument))
-    return state if action.result is UNREAD or state == _ordered(action.result or ()) else None
+        return state if action.argument in state else _sorted_elements((*state, action.argument))
+    return (
+        state
+        if action.result is NO_RESULT or state == _sorted_elements(action.result or ())
+        else None
+    )
 
 
-def _ordered(elements: Any) -> State:
+def _sorted_elements(elements: Any) -> State:
     return tuple(sorted(set(elements), key=lambda element: (str(type(element)), str(element))))
 
 
-def _queue(state: State, action: Action) -> State | None:
-    """Apply an unordered queue action: a dequeue may return any element, unlike in ``_fifo``."""
+def _apply_queue_action(state: State, action: Action) -> State | None:
+    """Return the state of an unordered queue after ``action``, or None if it is impossible.
+
+    A dequeue may return any element of the queue.
+    """
     if action.name == "enqueue":
-        return _ordered((*state, action.argument))
+        return _sorted_elements((*state, action.argument))
     if action.result is None:
         return None if state else state
     return (
@@ -118,7 +143,7 @@ def _queue(state: State, action: Action) -> State | None:
     )
 
 
-def _fifo(state: State, action: Action) -> State | None:
+def _apply_fifo_queue_action(state: State, action: Action) -> State | None:
     if action.name == "enqueue":
         return (*state, action.argument)
     if action.result is None:
@@ -126,16 +151,17 @@ def _fifo(state: State, action: Action) -> State | None:
     return state[1:] if state[:1] == (action.result,) else None
 
 
-def _lock(state: State, action: Action) -> State | None:
+def _apply_mutex_action(state: State, action: Action) -> State | None:
     wanted = action.name == "acquire"
     return (wanted,) if state[0] is not wanted else None
 
 
-def _transact(state: State, action: Action) -> State | None:
-    """Read and write several registers at once: ``[[f, register, value]]``.
+def _apply_transaction(state: State, action: Action) -> State | None:
+    """Return the state of several registers after a transaction, or None if it is impossible.
 
-    With append, a register is a list. The search also enforces real-time order, so this checks
-    strict serializability. The state is the sorted (register, value) pairs.
+    The action's argument is a list of ``[operation, register, value]``. A register that is appended
+    to holds a list. The state is the sorted (register, value) pairs. The search also enforces
+    real-time order, so this model checks strict serializability.
     """
     stored = dict(state)
     for name, register, value in action.argument:
@@ -143,51 +169,72 @@ def _transact(state: State, action: Action) -> State | None:
             stored[register] = value
         elif name == "append":
             stored[register] = (*(stored.get(register) or ()), value)
-        elif value is not UNREAD and _or_none(stored.get(register)) != _or_none(value):
+        elif value is not NO_RESULT and _empty_to_none(stored.get(register)) != _empty_to_none(
+            value
+        ):
             return None
-    return _pairs(stored)
+    return _sorted_items(stored)
 
 
-def _or_none(value: Any) -> Any:
+def _empty_to_none(value: Any) -> Any:
     """Normalise an empty list to None, so that it equals a list that was never written."""
     return None if value == () else value
 
 
-def _pairs(held: Any) -> State:
-    return tuple(sorted(dict(held).items(), key=lambda pair: str(pair[0])))
+def _sorted_items(registers: Any) -> State:
+    return tuple(sorted(dict(registers).items(), key=lambda pair: str(pair[0])))
 
 
-def _writes(action: Action) -> bool:
+def _has_writes(action: Action) -> bool:
     return any(name in ("w", "write", "append") for name, _, _ in action.argument)
 
 
 @dataclass(frozen=True, slots=True)
-class Kind:
-    """A model that can be selected on the command line: its operations and its factory."""
+class ModelType:
+    """A data type that ``--model`` can select: its operation names and a factory for its model."""
 
     operations: tuple[str, ...]
-    make: Callable[[Any], Register | Accumulator]  # from the initial value, None if none was given
+    create: Callable[
+        [Any], Register | PartialUpdateModel
+    ]  # from the initial value, None if none was given
 
 
-def _parts(start: Any) -> State:
+def _initial_list_state(start: Any) -> State:
     return (start,) if isinstance(start, str) and start else tuple(start or ())
 
 
-MODELS: dict[str, Kind] = {
-    "register": Kind(("read", "write"), Register),
-    "cas-register": Kind(("read", "write", "cas"), Register),
-    "counter": Kind(
-        ("read", "add"), lambda start: Accumulator((start or 0,), _count, holds_nothing=False)
+MODELS: dict[str, ModelType] = {
+    "register": ModelType(("read", "write"), Register),
+    "cas-register": ModelType(("read", "write", "cas"), Register),
+    "counter": ModelType(
+        ("read", "add"),
+        lambda start: PartialUpdateModel((start or 0,), _apply_counter_action, is_nullable=False),
     ),
-    "append": Kind(("read", "append", "write"), lambda start: Accumulator(_parts(start), _append)),
-    "set": Kind(("read", "add"), lambda start: Accumulator(_ordered(start or ()), _collect)),
-    "queue": Kind(("enqueue", "dequeue"), lambda start: Accumulator(_ordered(start or ()), _queue)),
-    "fifo-queue": Kind(
-        ("enqueue", "dequeue"), lambda start: Accumulator(tuple(start or ()), _fifo)
+    "append": ModelType(
+        ("read", "append", "write"),
+        lambda start: PartialUpdateModel(_initial_list_state(start), _apply_list_action),
     ),
-    "mutex": Kind(("acquire", "release"), lambda start: Accumulator((bool(start),), _lock)),
-    "multi-register": Kind(
-        ("txn", "read", "write"), lambda start: Accumulator(_pairs(start or ()), _transact, _writes)
+    "set": ModelType(
+        ("read", "add"),
+        lambda start: PartialUpdateModel(_sorted_elements(start or ()), _apply_set_action),
+    ),
+    "queue": ModelType(
+        ("enqueue", "dequeue"),
+        lambda start: PartialUpdateModel(_sorted_elements(start or ()), _apply_queue_action),
+    ),
+    "fifo-queue": ModelType(
+        ("enqueue", "dequeue"),
+        lambda start: PartialUpdateModel(tuple(start or ()), _apply_fifo_queue_action),
+    ),
+    "mutex": ModelType(
+        ("acquire", "release"),
+        lambda start: PartialUpdateModel((bool(start),), _apply_mutex_action),
+    ),
+    "multi-register": ModelType(
+        ("txn", "read", "write"),
+        lambda start: PartialUpdateModel(
+            _sorted_items(start or ()), _apply_transaction, _has_writes
+        ),
     ),
 }
 
@@ -196,8 +243,8 @@ INITIAL = -1  # the state of a key that was never written
 
 
 @dataclass(frozen=True, slots=True)
-class Versions:
-    """The register model for one key of this framework's histories; a state identifies a write.
+class VersionedRegister:
+    """The register model for one key of this framework's histories, whose writes have ids.
 
     Write ids are unique, so a read identifies the write that it saw, while a compare-and-set
     expects a value that several writes may have set. A state is a write's number, or INITIAL.
@@ -224,17 +271,21 @@ class Versions:
             return number if holds else None
         return None if holds else state
 
-    def changes(self, action: Action) -> bool:
+    def changes_state(self, action: Action) -> bool:
         return action.name in ("write", "cas")
 
-    def needs(self, action: Action) -> Hashable | None:
-        """See ``Model.needs``: a number if a write is required, a tuple if a value is."""
+    def required_value(self, action: Action) -> Hashable | None:
+        """Return what the register must hold for ``action`` to be possible.
+
+        A read requires the number of the write that it saw. A compare-and-set requires its expected
+        value, which is returned as a 1-tuple. Other actions return None.
+        """
         if action.name == "read":
             number: int = action.result
             return number
         return (action.argument[0],) if action.name == "cas" else None
 
-    def gives(self, action: Action | None) -> tuple[Hashable, ...]:
+    def provided_values(self, action: Action | None) -> tuple[Hashable, ...]:
         if action is None:
             number = INITIAL
         else:
@@ -245,10 +296,13 @@ class Versions:
         return None if state == INITIAL else self.values[state]
 
 
-def steps_of(view: View, ordered: Sequence[Operation]) -> tuple[list[Step], Versions]:
-    """Return the operations of one key, in order of invocation, as steps, and their model.
+def build_search_steps(
+    view: View, ordered: Sequence[Operation]
+) -> tuple[list[Step], VersionedRegister]:
+    """Convert the operations of one key to steps and a model for the linearizability search.
 
-    A write with an unknown outcome that was read has taken effect by the end of its first read.
+    ``ordered`` must be in order of invocation. A write with an unknown outcome that was read is
+    taken to complete when its first read ends.
     """
     writes = [op for op in ordered if op.kind.is_write]
     numbers = {None: INITIAL, **{write.write_id: number for number, write in enumerate(writes)}}
@@ -258,55 +312,61 @@ def steps_of(view: View, ordered: Sequence[Operation]) -> tuple[list[Step], Vers
         if op.outcome is Outcome.UNKNOWN:
             end_ns = view.first_seen_ns.get(op.write_id or "")
         if op.kind is OperationKind.GET:
-            action = Action("read", result=numbers[version_read(op)])
-        elif refused(op):
+            action = Action("read", result=numbers[returned_write_id(op)])
+        elif is_refused_cas(op):
             action = Action("refused", (op.expected, None))
         elif op.kind is OperationKind.COMPARE_AND_SET:
             action = Action("cas", (op.expected, numbers[op.write_id]))
         else:
             action = Action("write", numbers[op.write_id])
         steps.append(Step(op.invoke_ns, end_ns, action))
-    return steps, Versions([write.value for write in writes])
+    return steps, VersionedRegister([write.value for write in writes])
 
 
-IMPOSSIBLE_TOLD_MAX = 5  # for one key
+IMPOSSIBLE_EXAMPLES_MAX = 5  # for one key
 
 
 @dataclass(slots=True)
-class Registers:
-    """The operations to check by key, and the reads that are impossible for any register."""
+class RegisterHistories:
+    """The input of the register checks: each key's operations, and any impossible reads.
+
+    A read is impossible if no register could have returned its result, in any order of operations.
+    """
 
     operations: dict[str, list[Operation]] = field(default_factory=dict)  # by key, in order of time
     # By key, the first few impossible reads, each with the version that proves it; None: it
     # returned several values.
     impossible: dict[str, list[tuple[Operation, SeenVersion | None]]] = field(default_factory=dict)
     impossible_count: int = 0
-    unclear_reads: int = 0  # reads of several tombstones only: the version read is ambiguous
+    ambiguous_reads: int = 0  # reads of several tombstones only: the version read is ambiguous
 
-    def refuse(self, read: Operation, version: SeenVersion | None) -> None:
+    def record_impossible_read(self, read: Operation, version: SeenVersion | None) -> None:
         """Record a read that is impossible regardless of the order of operations."""
         self.impossible_count += 1
         examples = self.impossible.setdefault(read.key, [])
-        if len(examples) < IMPOSSIBLE_TOLD_MAX:
+        if len(examples) < IMPOSSIBLE_EXAMPLES_MAX:
             examples.append((read, version))
 
 
-def registers(view: View, *, skip: frozenset[int] = frozenset()) -> Registers:
-    """Return acknowledged reads, and all writes that may have happened, by key.
+def register_histories(view: View, *, skip: frozenset[int] = frozenset()) -> RegisterHistories:
+    """Select the operations of each key that the register checks have to order.
 
-    Failed operations, unknown writes without a trace, impossible reads, and those in ``skip`` are
-    left out.
+    These are the acknowledged reads and all writes that may have taken effect. Left out are failed
+    operations, writes with an unknown outcome that were never observed, and reads whose index is in
+    ``skip``. Reads that no register could have returned are recorded separately.
     """
-    result = Registers()
+    result = RegisterHistories()
     for key, operations in view.by_key.items():
-        compared = _compared(operations)
+        compared = _cas_expected_values(operations)
         kept = [
             op
             for op in operations
             if (
-                _may_have_happened(view, op, compared)
+                _may_affect_order(view, op, compared)
                 if op.kind.is_write
-                else op.outcome is Outcome.OK and op.index not in skip and _fits(view, result, op)
+                else op.outcome is Outcome.OK
+                and op.index not in skip
+                and _validate_register_read(view, result, op)
             )
         ]
         if kept:
@@ -314,35 +374,38 @@ def registers(view: View, *, skip: frozenset[int] = frozenset()) -> Registers:
     return result
 
 
-def _compared(operations: Sequence[Operation]) -> frozenset[str | None] | None:
-    """Return the values that a compare-and-set of the key may have found; None: any value."""
+def _cas_expected_values(operations: Sequence[Operation]) -> frozenset[str | None] | None:
+    """Return the values that the compare-and-sets among ``operations`` may have observed.
+
+    Returns None if they may have observed any value, which is the case if one was refused.
+    """
     swaps = [op for op in operations if op.kind is OperationKind.COMPARE_AND_SET]
-    if any(refused(swap) for swap in swaps):
+    if any(is_refused_cas(swap) for swap in swaps):
         return None  # any other value explains a refusal
     return frozenset(swap.expected for swap in swaps if swap.outcome is not Outcome.FAIL)
 
 
-def _may_have_happened(
-    view: View, write: Operation, compared: frozenset[str | None] | None
-) -> bool:
-    """Return whether ``write`` matters to the order: whether it can have left a trace.
+def _may_affect_order(view: View, write: Operation, compared: frozenset[str | None] | None) -> bool:
+    """Return whether ``write`` has to be included when searching for a valid order.
 
-    An unknown write that no read returned, and whose value no compare-and-set can have found, is
-    dropped: any order that explains the others with it also explains them without it.
+    A write with an unknown outcome is left out if no read returned it and no compare-and-set can
+    have observed its value. Any order that is valid with such a write is also valid without it.
+    ``compared`` holds the values that compare-and-sets may have observed; None stands for any
+    value.
     """
     if write.write_id is None or view.writes.get(write.write_id) is not write:
         return False  # its write id is missing or used twice: see View.problems
     if write.outcome is Outcome.UNKNOWN:
         return write.write_id in view.first_seen_ns or compared is None or write.value in compared
     # A refused compare-and-set shows which value the register did not have.
-    return write.outcome is Outcome.OK or refused(write)
+    return write.outcome is Outcome.OK or is_refused_cas(write)
 
 
-def refused(write: Operation) -> bool:
-    """Return whether this is a compare-and-set that was refused at its first attempt.
+def is_refused_cas(write: Operation) -> bool:
+    """Return whether ``write`` is a compare-and-set whose comparison certainly failed.
 
-    After several attempts an earlier one may have succeeded without a response. A transaction may
-    have been refused for another key.
+    A retried compare-and-set does not count, since an earlier attempt may have succeeded without a
+    response. Nor does one in a transaction, which may have been refused because of another key.
     """
     return (
         write.kind is OperationKind.COMPARE_AND_SET
@@ -354,48 +417,52 @@ def refused(write: Operation) -> bool:
     )
 
 
-def _fits(view: View, found: Registers, read: Operation) -> bool:
-    """Return whether ``read`` can be checked as a read of one version; if not, record why."""
+def _validate_register_read(view: View, histories: RegisterHistories, read: Operation) -> bool:
+    """Return whether ``read`` has a result that a register could have returned.
+
+    If not, the read is recorded in ``histories`` as impossible or as ambiguous.
+    """
     for version in read.seen:
         write = view.writes.get(version.write_id)
         known = write is not None and write.key == read.key and write.outcome is not Outcome.FAIL
-        if write is None or not known or _altered(version, write):
-            found.refuse(read, version)
+        if write is None or not known or _value_differs(version, write):
+            histories.record_impossible_read(read, version)
             return False
     if len(read.seen) < 2:
         return True
     if len(read.live) > 1:
-        found.refuse(read, None)
+        histories.record_impossible_read(read, None)
     elif not read.live:
-        found.unclear_reads += 1
+        histories.ambiguous_reads += 1
     return len(read.live) == 1
 
 
-def _altered(version: SeenVersion, write: Operation) -> bool:
+def _value_differs(version: SeenVersion, write: Operation) -> bool:
     return version.value != write.value and None not in (version.value, write.value)
 
 
-def version_read(read: Operation) -> str | None:
-    """Return the write that a read of one version returned; None: the key was never written.
+def returned_write_id(read: Operation) -> str | None:
+    """Return the id of the write that ``read`` returned, or None if it found no version.
 
-    If there are a value and tombstones, a client reads the value.
+    If the read returned both a value and tombstones, the id is that of the value.
     """
     shown = (len(read.seen) > 1 and read.live) or read.seen
     return shown[0].write_id if shown else None
 
 
-def impossible(view: View, read: Operation, version: SeenVersion | None) -> Witness:
+def impossible_read_witness(view: View, read: Operation, version: SeenVersion | None) -> Witness:
     """Return the witness for a read that no register could have returned."""
-    at = f"{phrases.served(read)} at {phrases.end(view, read)}"
+    at = f"{phrases.describe_serving_nodes(read)} at {phrases.format_end_time(view, read)}"
     if version is None:
         text = (
             f"{read.client} got {len(read.live)} values of {read.key} at once{at}: "
-            f"{phrases.versions(view, read.live)}. A register holds one value; these are siblings "
+            f"{phrases.describe_versions(view, read.live)}. A register holds one value; these are "
+            "siblings "
             "from concurrent writes."
         )
-        return phrases.witness(text, [*view.sources(read.live), read], read)
+        return phrases.build_witness(text, [*view.source_writes(read.live), read], read)
     write = view.writes.get(version.write_id)
-    subject, shown = f"{version.write_id} ({phrases.quoted(version.value)})", [read]
+    subject, shown = f"{version.write_id} ({phrases.quote_value(version.value)})", [read]
     if write is None:
         reason = "no client ever wrote that"
     else:
@@ -403,13 +470,13 @@ def impossible(view: View, read: Operation, version: SeenVersion | None) -> Witn
         if write.key != read.key:
             reason = f"{version.write_id} was written to {write.key}"
         elif write.outcome is Outcome.FAIL:
-            subject = phrases.write(view, version.write_id)
+            subject = phrases.describe_write(view, version.write_id)
             reason = (
-                f"that write had failed at {phrases.end(view, write)} with "
+                f"that write had failed at {phrases.format_end_time(view, write)} with "
                 f"{write.error or 'an error'}, so it must never take effect"
             )
         else:
-            subject = f"{phrases.quoted(version.value)} as {version.write_id}"
-            reason = f"{write.client} had written {phrases.quoted(write.value)} under that id"
+            subject = f"{phrases.quote_value(version.value)} as {version.write_id}"
+            reason = f"{write.client} had written {phrases.quote_value(write.value)} under that id"
     text = f"{read.client} read {subject} of {read.key}{at}, although {reason}."
-    return phrases.witness(text, shown, read)
+    return phrases.build_witness(text, shown, read)

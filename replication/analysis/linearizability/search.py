@@ -26,18 +26,18 @@ from math import inf
 from typing import Any, Protocol, TypeVar
 
 from replication.analysis.findings import Verdict
-from replication.wording.phrases import listed
+from replication.wording.phrases import join_names
 
 STEPS_MAX = 1_500_000  # per history: a few seconds
-_STORY_STEPS_MAX = 200_000  # for locating the first violation
-_UNDER_WAY_MAX = 4
+_WITNESS_STEPS_MAX = 200_000  # for locating the first violation
+_CONCURRENT_SHOWN_MAX = 4
 MEMORY_BYTES_MAX = 128 * 1024 * 1024  # per object
 _ENTRY_BYTES = 200  # a 3-tuple in a set, excluding its bitmask
 _STATE_BYTES = 64  # overhead per distinct state, excluding its elements
 _CHOICES_PER_COST = 8
 _OPERATIONS_PER_COST = 10_000  # a step handles a number with one bit per operation
-_SHARE_MIN = 10_000  # initial step budget per object
-_SHARE_GROWTH = 8  # all failed attempts together cost a seventh of the last
+_OBJECT_BUDGET_MIN = 10_000  # initial step budget per object
+_OBJECT_BUDGET_GROWTH = 8  # all failed attempts together cost a seventh of the last
 
 K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
@@ -45,7 +45,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """The effect or precondition of an operation; the model defines the valid names."""
+    """What an operation did, as a model sees it: a name such as "read", an argument, a result."""
 
     name: str
     argument: Any = None
@@ -60,7 +60,10 @@ class Step:
 
 
 class Model(Protocol):
-    """A sequential object. States are hashable; ``None`` means impossible."""
+    """The sequential specification of a data type, against which a history is checked.
+
+    States must be hashable and never None, because ``apply`` returns None for an impossible action.
+    """
 
     @property
     def initial(self) -> Hashable:
@@ -69,17 +72,22 @@ class Model(Protocol):
     def apply(self, state: Any, action: Action) -> Hashable | None:
         """Return the state after ``action``, None if it is impossible in ``state``."""
 
-    def changes(self, action: Action) -> bool:
-        """Return whether ``action`` can change any state."""
+    def changes_state(self, action: Action) -> bool:
+        """Return whether ``action`` can modify the object, as opposed to only observing it."""
 
-    def needs(self, action: Action) -> Hashable | None:
-        """Return the value that ``action`` requires the last write to have set; None: unknown.
+    def required_value(self, action: Action) -> Hashable | None:
+        """Return the value that the object must hold for ``action`` to be possible.
 
-        Only models in which every change replaces the whole state (registers) return a value.
+        The search uses this for pruning. Only models in which every change replaces the whole state
+        (registers) return a value. None means that no particular value is known to be required.
         """
 
-    def gives(self, action: Action | None) -> tuple[Hashable, ...]:
-        """Return the needs that ``action`` (None: the initial state) satisfies; see ``needs``."""
+    def provided_values(self, action: Action | None) -> tuple[Hashable, ...]:
+        """Return the values that the object holds after ``action``, for pruning the search.
+
+        They are matched against the results of ``required_value``. If ``action`` is None, the
+        values are those of the initial state.
+        """
 
 
 @dataclass(slots=True)
@@ -91,41 +99,45 @@ class Budget:
 
 
 @dataclass(slots=True)
-class Order:
+class SearchResult:
     verdict: Verdict
     placed: list[int] = field(default_factory=list)  # the longest legal order, as indexes
 
 
 @dataclass(slots=True)
-class _Place:
+class _SearchNode:
     """A node of the search tree: the step placed last, and the candidates for the next one."""
 
     step: int
     state: Any  # the state after the step
-    given: tuple[Hashable, ...]  # the needs that are met in the state
+    provided: tuple[Hashable, ...]  # the values that the state provides
     choices: list[int]  # steps that may follow, most promising last
-    before: "_Place | None"
-    count: int
+    parent: "_SearchNode | None"
+    depth: int
 
 
-def search(steps: Sequence[Step], model: Model, budget: Budget) -> Order:
-    """Return whether a legal order respects real time, and the longest one found.
+def search(steps: Sequence[Step], model: Model, budget: Budget) -> SearchResult:
+    """Search for a linearization of ``steps``: an order that ``model`` and real time allow.
 
-    ``steps`` are numbered in order of invocation. The search consumes ``budget``.
+    The result has the verdict and the longest legal order found. ``steps`` must be sorted by
+    invocation time. The work done is deducted from ``budget``.
     """
-    return _Search(steps, model, budget).run()
+    return _LinearizationSearch(steps, model, budget).run()
 
 
-def search_each(
-    objects: Iterable[K], task: Callable[[K], tuple[Sequence[Step], Model]], budget: Budget
-) -> dict[K, Order]:
-    """Search every object. ``task`` returns the steps and the model of one.
+def search_objects(
+    objects: Iterable[K],
+    steps_and_model_of: Callable[[K], tuple[Sequence[Step], Model]],
+    budget: Budget,
+) -> dict[K, SearchResult]:
+    """Run the linearizability search on each object, sharing one budget among them.
 
-    All objects get the same small budget first, then the undecided ones get more. So the result for
-    an object depends neither on its position nor on a hard object before it. Once one is VIOLATED,
-    harder ones stay UNKNOWN, since the history is not linearizable anyway.
+    ``steps_and_model_of`` returns the steps and the model of an object. All objects get the same
+    small budget first, then the undecided ones get more. So the result for an object depends
+    neither on its position nor on a hard object before it. Once one object is VIOLATED, harder ones
+    stay UNKNOWN, since the history is not linearizable anyway.
     """
-    orders = {key: Order(Verdict.UNKNOWN) for key in objects}
+    orders = {key: SearchResult(Verdict.UNKNOWN) for key in objects}
     waiting = list(orders)
     allowance = 0
     while waiting and not any(order.verdict is Verdict.VIOLATED for order in orders.values()):
@@ -135,12 +147,12 @@ def search_each(
         allowance = (
             allowance_max
             if len(waiting) == 1
-            else min(allowance_max, max(_SHARE_MIN, allowance * _SHARE_GROWTH))
+            else min(allowance_max, max(_OBJECT_BUDGET_MIN, allowance * _OBJECT_BUDGET_GROWTH))
         )
         undecided = []
         for key in waiting:
             object_budget = Budget(allowance, budget.memory_bytes)
-            orders[key] = search(*task(key), object_budget)
+            orders[key] = search(*steps_and_model_of(key), object_budget)
             budget.steps -= allowance - object_budget.steps
             if orders[key].verdict is Verdict.UNKNOWN and object_budget.steps <= 0:
                 undecided.append(key)  # else it hit the memory limit: more steps won't help
@@ -148,8 +160,8 @@ def search_each(
     return orders
 
 
-class _Search:
-    """Depth-first search over one object's steps.
+class _LinearizationSearch:
+    """A depth-first search for a linearization of the operations (steps) on one object.
 
     Event ``2 * index`` is the invocation of a step, and ``2 * index + 1`` its completion. The
     events of unplaced steps form a doubly linked list in time order: ``_after`` and ``_before``
@@ -161,12 +173,14 @@ class _Search:
         self._model = model
         self._budget = budget
         self._actions = [step.action for step in steps]
-        self._changes = [model.changes(action) for action in self._actions]
-        self._needs = [model.needs(action) for action in self._actions]
-        self._gives = [model.gives(action) if model.changes(action) else () for action in
-                       self._actions]  # fmt: skip
+        self._changes = [model.changes_state(action) for action in self._actions]
+        self._needs = [model.required_value(action) for action in self._actions]
+        self._provided = [
+            model.provided_values(action) if model.changes_state(action) else ()
+            for action in self._actions
+        ]
         # If changes replace everything, an unknown operation only matters if another one needs it.
-        self._replaces = bool(model.gives(None))
+        self._replaces = bool(model.provided_values(None))
         # In the same nanosecond invocations come first: intervals are closed.
         timed = sorted(
             (at_ns, is_end, 2 * index + is_end)
@@ -185,32 +199,34 @@ class _Search:
             for need, step in zip(self._needs, steps, strict=True)
             if need is not None and step.complete_ns is not None
         )
-        self._supply = Counter(need for given in self._gives for need in given)
-        self._alike = _alike(self._actions, self._changes)
-        self._bits = 0  # one bit for each placed step
+        self._supply = Counter(need for given in self._provided for need in given)
+        self._equivalence_groups = _group_equivalent_steps(self._actions, self._changes)
+        self._placed_bits = 0  # one bit for each placed step
         self._cost = 1 + len(steps) // _OPERATIONS_PER_COST
 
-    def run(self) -> Order:
+    def run(self) -> SearchResult:
         tried: set[tuple[int, int, Hashable]] = set()
         states: set[Hashable] = set()
         tried_bytes = 0
         initial = self._model.initial
-        given = self._model.gives(None)
-        place = longest = _Place(-1, initial, given, self._choices(initial, given), None, 0)
+        given = self._model.provided_values(None)
+        place = longest = _SearchNode(
+            -1, initial, given, self._next_candidates(initial, given), None, 0
+        )
         while self._required:
             if self._budget.steps <= 0 or tried_bytes > self._budget.memory_bytes:
-                return Order(Verdict.UNKNOWN, _order(longest))
+                return SearchResult(Verdict.UNKNOWN, _placed_steps(longest))
             self._budget.steps -= self._cost
             if not place.choices:
-                if place.before is None:
-                    return Order(Verdict.VIOLATED, _order(longest))
-                self._take_back(place.step)
-                place = place.before
+                if place.parent is None:
+                    return SearchResult(Verdict.VIOLATED, _placed_steps(longest))
+                self._undo_step(place.step)
+                place = place.parent
                 continue
             index = place.choices.pop()
             state = self._model.apply(place.state, self._actions[index])
-            assert state is not None, "only legal steps are candidates"
-            entry = _fingerprint(self._bits | (1 << index), state)
+            assert state is not None, "the model rejected a step that was chosen as legal"
+            entry = _search_cache_key(self._placed_bits | (1 << index), state)
             if entry in tried:
                 continue
             tried.add(entry)
@@ -218,36 +234,41 @@ class _Search:
             if state not in states:
                 states.add(state)
                 tried_bytes += _STATE_BYTES + 8 * len(state if isinstance(state, tuple) else ())
-            self._put(index)
-            given = self._gives[index] if self._changes[index] else place.given
-            place = _Place(index, state, given, self._choices(state, given), place, place.count + 1)
-            if place.count > longest.count:
+            self._place_step(index)
+            given = self._provided[index] if self._changes[index] else place.provided
+            place = _SearchNode(
+                index, state, given, self._next_candidates(state, given), place, place.depth + 1
+            )
+            if place.depth > longest.depth:
                 longest = place
-        return Order(Verdict.VALID, _order(place))
+        return SearchResult(Verdict.VALID, _placed_steps(place))
 
-    def _put(self, index: int) -> None:
-        self._bits |= 1 << index
+    def _place_step(self, index: int) -> None:
+        self._placed_bits |= 1 << index
         if self._steps[index].complete_ns is not None:
             self._required -= 1
             self._needed[self._needs[index]] -= 1
             for event in (2 * index, 2 * index + 1):
                 before, after = self._before[event], self._after[event]
                 self._after[before], self._before[after] = after, before
-        for need in self._gives[index]:
+        for need in self._provided[index]:
             self._supply[need] -= 1
 
-    def _take_back(self, index: int) -> None:
-        self._bits &= ~(1 << index)
+    def _undo_step(self, index: int) -> None:
+        self._placed_bits &= ~(1 << index)
         if self._steps[index].complete_ns is not None:
             self._required += 1
             self._needed[self._needs[index]] += 1
             for event in (2 * index + 1, 2 * index):  # in reverse order
                 self._after[self._before[event]] = self._before[self._after[event]] = event
-        for need in self._gives[index]:
+        for need in self._provided[index]:
             self._supply[need] += 1
 
-    def _choices(self, state: Any, given: tuple[Hashable, ...]) -> list[int]:
-        """Return the next possible steps: none that began after an unplaced one had ended."""
+    def _next_candidates(self, state: Any, given: tuple[Hashable, ...]) -> list[int]:
+        """Return the indexes of the steps that are worth trying next in ``state``.
+
+        A step is excluded if it began after a step that is not yet placed had ended.
+        """
         apply, actions, changes = self._model.apply, self._actions, self._changes
         waiting: list[int] = []
         event = self._after[-1]
@@ -266,49 +287,55 @@ class _Search:
             index
             for index in reversed(waiting)
             if changes[index]
-            and (not last or self._keeps(index, last))
+            and (not last or self._is_only_step_needing_value(index, last))
             and apply(state, actions[index]) is not None
         ]
         if last:
-            return self._first_of_alike(changing)
+            return self._drop_equivalent_steps(changing)
         latest_ns = self._steps[event // 2].complete_ns
-        assert latest_ns is not None, "the event is a completion"
+        assert latest_ns is not None, "a step with a completion event must have a completion time"
         optional = [
             index
             for index in self._optional
             if self._steps[index].invoke_ns <= latest_ns
-            and not self._bits >> index & 1
+            and not self._placed_bits >> index & 1
             and changes[index]
         ]
         if self._replaces:
-            optional = self._helpful(state, waiting, optional)
+            optional = self._enabling_steps(state, waiting, optional)
         possible = [index for index in optional if apply(state, actions[index]) is not None]
-        return self._first_of_alike(possible + changing)
+        return self._drop_equivalent_steps(possible + changing)
 
-    def _first_of_alike(self, choices: list[int]) -> list[int]:
+    def _drop_equivalent_steps(self, choices: list[int]) -> list[int]:
         """Among choices with the same action, keep only the one that completes first."""
-        if not self._alike:
+        if not self._equivalence_groups:
             return choices
         first: dict[int, int] = {}
         for index in choices:
-            group = self._alike.get(index, -1 - index)
+            group = self._equivalence_groups.get(index, -1 - index)
             other = first.get(group)
-            if other is None or self._ends(index) < self._ends(other):
+            if other is None or self._completion_ns(index) < self._completion_ns(other):
                 first[group] = index
         kept = {*first.values()}
         return [index for index in choices if index in kept]
 
-    def _ends(self, index: int) -> float:
+    def _completion_ns(self, index: int) -> float:
         end_ns = self._steps[index].complete_ns
         return inf if end_ns is None else end_ns
 
-    def _keeps(self, index: int, last: list[Hashable]) -> bool:
-        """Return whether ``index`` is itself the step that needs the current value."""
+    def _is_only_step_needing_value(self, index: int, last: list[Hashable]) -> bool:
+        """Return whether step ``index`` is the only unplaced step that needs the current value.
+
+        ``last`` holds the current values that no remaining step can set again.
+        """
         need = self._needs[index]
         return all(need == value and self._needed[value] == 1 for value in last)
 
-    def _helpful(self, state: Any, waiting: list[int], optional: list[int]) -> list[int]:
-        """Return the steps in ``optional`` that can enable another step."""
+    def _enabling_steps(self, state: Any, waiting: list[int], optional: list[int]) -> list[int]:
+        """Return the ``optional`` steps whose effect another step needs in order to be legal.
+
+        An optional step is an operation with an unknown outcome, which may never have happened.
+        """
         apply = self._model.apply
         wanted = {self._needs[index] for index in (*waiting, *optional)}
         wanted.discard(None)
@@ -317,7 +344,7 @@ class _Search:
         ]
         helpful = []
         for index in optional:
-            helps = any(need in wanted for need in self._gives[index])
+            helps = any(need in wanted for need in self._provided[index])
             if not helps and refused:
                 after = apply(state, self._actions[index])
                 helps = after is not None and any(
@@ -328,8 +355,11 @@ class _Search:
         return helpful
 
 
-def _alike(actions: Sequence[Action], changes: Sequence[bool]) -> dict[int, int]:
-    """Map each state-changing step whose action occurs more than once to the id of its group."""
+def _group_equivalent_steps(actions: Sequence[Action], changes: Sequence[bool]) -> dict[int, int]:
+    """Group the state-changing steps that have identical actions.
+
+    Returns a mapping from step index to group id. Steps with a unique action are omitted.
+    """
     groups: dict[Action, list[int]] = {}
     for index, action in enumerate(actions):
         if changes[index]:
@@ -337,73 +367,80 @@ def _alike(actions: Sequence[Action], changes: Sequence[bool]) -> dict[int, int]
     return {index: group[0] for group in groups.values() if len(group) > 1 for index in group}
 
 
-def _order(last: _Place | None) -> list[int]:
+def _placed_steps(last: _SearchNode | None) -> list[int]:
     indexes: list[int] = []
-    while last is not None and last.before is not None:
+    while last is not None and last.parent is not None:
         indexes.append(last.step)
-        last = last.before
+        last = last.parent
     return indexes[::-1]
 
 
-def _fingerprint(bits: int, state: Hashable) -> tuple[int, int, Hashable]:
-    """Return the cache key for the placed steps and the state, with the low bits compressed.
+def _search_cache_key(bits: int, state: Hashable) -> tuple[int, int, Hashable]:
+    """Return a compact cache key for a set of placed steps (``bits``) and a model state.
 
-    Steps are numbered by invocation, so all but the concurrent ones are in the low run of one bits:
-    an entry stays small in a long history.
+    Steps are numbered by invocation, so the bitset starts with a long run of ones. The key stores
+    only the length of that run and the remaining bits, which keeps it small in a long history.
     """
     run = (~bits & (bits + 1)).bit_length() - 1
     return run, bits >> run, state
 
 
-def no_order(
+def describe_search_failure(
     ordered: Sequence[T],
     steps: Sequence[Step],
     model: Model,
-    on: str,
-    told: Callable[[T], str],
-    short: Callable[[T], str],
-    held: Callable[[Any], str],
+    key_phrase: str,
+    describe: Callable[[T], str],
+    describe_briefly: Callable[[T], str],
+    format_state: Callable[[Any], str],
 ) -> tuple[str, list[T], int]:
-    """Describe a failed search by the first completion that no order explains.
+    """Describe the first operation to complete that makes a history non-linearizable.
 
-    Returns the description, the operations involved (that one first), and the completion time.
-    ``held`` formats a state.
+    Returns the description, the operations involved (the offending one first), and the offending
+    operation's completion time. ``ordered`` holds the operation behind each of ``steps``.
     """
-    culprit, at_ns, order = first_inexplicable(steps, model)
+    culprit, at_ns, order = first_violation(steps, model)
     concurrent = [
         ordered[index]
         for index, step in enumerate(steps)
         if index != culprit
         and step.invoke_ns <= at_ns
         and (step.complete_ns or at_ns) >= steps[culprit].invoke_ns
-    ][:_UNDER_WAY_MAX]
+    ][:_CONCURRENT_SHOWN_MAX]
     text = (
-        f"{told(ordered[culprit])}, and no order of the operations{on} up to that point "
+        f"{describe(ordered[culprit])}, and no order of the operations{key_phrase} up to that "
+        "point "
         "explains it."
     )
     if order is not None:
         state: Any = model.initial
         for index in order:
             state = model.apply(state, steps[index].action)
-        text += f" The earlier operations have a valid order, which ends with {held(state)}."
+        text += (
+            f" The earlier operations have a valid order, which ends with {format_state(state)}."
+        )
     if concurrent:
-        text += f" Concurrent operations: {listed([short(op) for op in concurrent])}."
+        text += (
+            f" Concurrent operations: {join_names([describe_briefly(op) for op in concurrent])}."
+        )
     return text, [ordered[culprit], *concurrent], at_ns
 
 
-def first_inexplicable(steps: Sequence[Step], model: Model) -> tuple[int, int, list[int] | None]:
-    """Return the first step to complete that no order explains, when, and an order of those before.
+def first_violation(steps: Sequence[Step], model: Model) -> tuple[int, int, list[int] | None]:
+    """Find the first step whose completion makes the history non-linearizable.
 
-    It is found by bisection, since every prefix of a linearizable history is linearizable. If a
-    limit is hit, the returned time is later than the first one, but still one that no order
-    explains, and the order may be missing.
+    Returns the index of that step, its completion time, and a valid order of the earlier steps
+    (None if none was found).
+
+    The step is found by bisection, since every prefix of a linearizable history is linearizable. If
+    the search budget runs out, the result may be a later violation than the first.
     """
-    budget = Budget(_STORY_STEPS_MAX)
+    budget = Budget(_WITNESS_STEPS_MAX)
     ends = sorted({step.complete_ns for step in steps if step.complete_ns is not None})
     low, high = -1, len(ends) - 1  # ends[high] is known to be inexplicable
     while high - low > 1:
         middle = (low + high) // 2
-        prefix = _until(steps, model, ends[middle])
+        prefix = _history_prefix(steps, model, ends[middle])
         if search([*prefix.values()], model, budget).verdict is Verdict.VIOLATED:
             high = middle
         else:
@@ -411,7 +448,7 @@ def first_inexplicable(steps: Sequence[Step], model: Model) -> tuple[int, int, l
     culprit = next(index for index, step in enumerate(steps) if step.complete_ns == ends[high])
     if low < 0:
         return culprit, ends[high], None
-    prefix = _until(steps, model, ends[low])
+    prefix = _history_prefix(steps, model, ends[low])
     result = search([*prefix.values()], model, budget)
     indexes = [*prefix]
     order = (
@@ -422,12 +459,16 @@ def first_inexplicable(steps: Sequence[Step], model: Model) -> tuple[int, int, l
     return culprit, ends[high], order
 
 
-def _until(steps: Sequence[Step], model: Model, at_ns: int) -> dict[int, Step]:
-    """Return the history prefix up to ``at_ns`` by index; pending changes become optional."""
+def _history_prefix(steps: Sequence[Step], model: Model, at_ns: int) -> dict[int, Step]:
+    """Return the steps of the history as it stood at time ``at_ns``, keyed by step index.
+
+    A state-changing step that was still running then loses its completion time, so it may or may
+    not take effect. Other running steps are dropped.
+    """
     prefix = {}
     for index, step in enumerate(steps):
         if step.complete_ns is not None and step.complete_ns <= at_ns:
             prefix[index] = step
-        elif step.invoke_ns <= at_ns and model.changes(step.action):
+        elif step.invoke_ns <= at_ns and model.changes_state(step.action):
             prefix[index] = replace(step, complete_ns=None)
     return prefix

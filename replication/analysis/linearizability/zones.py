@@ -18,9 +18,9 @@ The initial value is a cluster whose write completed before everything. A write 
 outcome never completes. Unread, it excludes nothing and can be left out; if it was read, its first
 read bounds it.
 
-``contradictions`` checks a history as columns, a million operations in a fraction of a second. A
-row is an acknowledged read, or a write that may have happened. Rows, keys and values are numbered,
-and each value belongs to one write, so a read shows which write it saw.
+``find_zone_violations`` checks a history as columns, a million operations in a fraction of a
+second. A row is an acknowledged read, or a write that may have happened. Rows, keys and values are
+numbered, and each value belongs to one write, so a read shows which write it saw.
 """
 
 from collections.abc import Iterable
@@ -40,18 +40,20 @@ INITIAL_VALUE = -1  # the value of a key before its first write
 
 
 @dataclass(slots=True)
-class Clusters:
-    """One row per value that was written or read."""
+class ValueClusters:
+    """Parallel arrays with one row per cluster: a write and the reads that returned its value."""
 
     key: Ints  # a number per key, from 0
     first: Ints  # the first completion; BEFORE_ALL for the initial value
     last: Ints  # the last invocation
 
 
-def exclusions(clusters: Clusters) -> Ints:
-    """Return pairs (A, B) of clusters that exclude each other, one for each misplaced B.
+def conflicting_zones(clusters: ValueClusters) -> Ints:
+    """Return index pairs (A, B) of clusters that no linearization can put in either order.
 
-    Empty if there are none. B is the one whose zone starts later, or the backward one.
+    A cluster is a write and the reads of its value. Its zone is the interval between its first
+    completion and its last invocation. B is the cluster whose zone starts later, or whose zone is
+    backward (all of its operations overlap). There is one pair for each such B.
     """
     # Only the order of the times matters. As ranks they fit into a range of their own per key.
     times, ranks = np.unique(np.concatenate((clusters.first, clusters.last)), return_inverse=True)
@@ -80,7 +82,10 @@ def exclusions(clusters: Clusters) -> Ints:
 
 @dataclass(slots=True)
 class RegisterColumns:
-    """One row per operation. Keys and values are numbered; the caller keeps their names."""
+    """Register operations as parallel arrays, with one row per operation.
+
+    Keys and values are replaced by numbers. The caller keeps their names.
+    """
 
     key: Ints  # from 0
     value: Ints  # the value written or read; INITIAL_VALUE for reads only
@@ -89,30 +94,35 @@ class RegisterColumns:
     complete: Ints  # NEVER for a write with an unknown outcome
 
     @classmethod
-    def of(cls, rows: Iterable[tuple[int, int, bool, int, int]]) -> "RegisterColumns":
-        """Return columns from (key, value, whether it is a write, invoked, completed)."""
+    def from_rows(cls, rows: Iterable[tuple[int, int, bool, int, int]]) -> "RegisterColumns":
+        """Build the arrays from tuples of (key, value, is write, invoke time, completion time)."""
         columns = np.fromiter(chain.from_iterable(rows), dtype=np.int64).reshape(-1, 5).T
         key, value, write, invoke, complete = np.ascontiguousarray(columns)
         return cls(key, value, write > 0, invoke, complete)
 
 
 @dataclass(slots=True)
-class Contradictions:
-    """Linearizability violations, as row numbers."""
+class ZoneViolations:
+    """The violations that the zone algorithm found, as row indexes into ``RegisterColumns``."""
 
-    nowhere: Ints  # reads of a value that was never written to their key
-    early: Ints  # reads that ended before their write began
-    exclusive: Ints  # pairs of values that exclude each other: (n, 4) rows, two of each value
-    repeated: Ints  # writes of a duplicate value, which cannot be checked
+    unwritten_reads: Ints  # reads of a value that was never written to their key
+    future_reads: Ints  # reads that ended before their write began
+    conflicting_values: (
+        Ints  # pairs of values that exclude each other: (n, 4) rows, two of each value
+    )
+    duplicate_writes: Ints  # writes of a duplicate value, which cannot be checked
 
     @property
     def rows(self) -> list[list[int]]:
-        alone = np.concatenate((self.nowhere, self.early))
-        return [*([row] for row in alone.tolist()), *self.exclusive.tolist()]
+        alone = np.concatenate((self.unwritten_reads, self.future_reads))
+        return [*([row] for row in alone.tolist()), *self.conflicting_values.tolist()]
 
 
-def contradictions(columns: RegisterColumns) -> Contradictions:
-    """Return every contradiction; if there are none, the history is linearizable."""
+def find_zone_violations(columns: RegisterColumns) -> ZoneViolations:
+    """Return all linearizability violations among the register operations in ``columns``.
+
+    If no violation is found, the history is linearizable.
+    """
     values = int(columns.value.max(initial=-1)) + 1
     write_rows = np.flatnonzero(columns.write)
     writer = np.full(values, -1, dtype=np.int64)  # the row that wrote each value
@@ -139,7 +149,7 @@ def contradictions(columns: RegisterColumns) -> Contradictions:
     )
     used, cluster = np.unique(number, return_inverse=True)
     invoke, complete = columns.invoke[rows], columns.complete[rows]
-    clusters = Clusters(
+    clusters = ValueClusters(
         np.empty(len(used), dtype=np.int64),
         np.full(len(used), NEVER, dtype=np.int64),
         np.full(len(used), BEFORE_ALL, dtype=np.int64),
@@ -148,12 +158,12 @@ def contradictions(columns: RegisterColumns) -> Contradictions:
     np.minimum.at(clusters.first, cluster, complete)
     np.maximum.at(clusters.last, cluster, invoke)
     clusters.first[used >= values] = BEFORE_ALL
-    pairs = exclusions(clusters)
-    ends = _rows_at_the_ends(clusters, cluster, invoke, complete, np.unique(pairs))
+    pairs = conflicting_zones(clusters)
+    ends = _zone_boundary_rows(clusters, cluster, invoke, complete, np.unique(pairs))
     exclusive = [
         [int(rows[row]) for member in pair for row in ends[member]] for pair in pairs.tolist()
     ]
-    return Contradictions(
+    return ZoneViolations(
         read_rows[nowhere],
         read_rows[early],
         np.array(exclusive, dtype=np.int64).reshape(len(exclusive), 4),
@@ -161,10 +171,13 @@ def contradictions(columns: RegisterColumns) -> Contradictions:
     )
 
 
-def _rows_at_the_ends(
-    clusters: Clusters, cluster: Ints, invoke: Ints, complete: Ints, wanted: Ints
+def _zone_boundary_rows(
+    clusters: ValueClusters, cluster: Ints, invoke: Ints, complete: Ints, wanted: Ints
 ) -> dict[int, tuple[int, int]]:
-    """Return for each wanted cluster the row that ended first and the row that began last."""
+    """Map each ``wanted`` cluster to the rows of its first-completed and last-invoked operation.
+
+    A cluster is a write and the reads of its value. ``cluster`` gives the cluster of each row.
+    """
     ends: dict[int, tuple[int, int]] = {}
     if len(wanted) == 0:
         return ends

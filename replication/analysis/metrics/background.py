@@ -28,12 +28,12 @@ from replication.analysis.metrics.latency import percentiles_within
 from replication.analysis.metrics.leadership import DOWN, PAUSED, role_periods
 from replication.analysis.records.service import (
     Gossip,
+    GossipUpdate,
     Handoff,
     MemberChange,
     SnapshotInstall,
-    Spread,
 )
-from replication.analysis.view import NEVER, View, Window
+from replication.analysis.view import NEVER, FaultWindow, View
 from replication.history import NodeEvent
 
 # The reported counters in order, by the backends' names.
@@ -48,10 +48,11 @@ _COUNTERS = (
 )
 
 
-def repairs(view: View) -> dict[str, int]:
-    """Return the sum of each counter over all nodes, as far as this backend has it.
+def repair_counters(view: View) -> dict[str, int]:
+    """Return the nodes' repair and coordination counters by name, summed over all nodes.
 
-    A killed node counts from 0 again, so its earlier counts are missing.
+    Counters that no node reports are omitted. A killed node counts from 0 again after its restart,
+    so its earlier counts are missing.
     """
     counters = view.history.counters.values()
     totals = {
@@ -60,16 +61,18 @@ def repairs(view: View) -> dict[str, int]:
         if any(name in of_node for of_node in counters)
     }
     if "false_suspicions" in totals:
-        totals["taken_for_dead"] = len(view.told("peer_suspected"))
+        totals["taken_for_dead"] = len(view.events_named("peer_suspected"))
     if "deletes_undone" in totals:
-        totals["deletes_undone"] = len(view.once(undone_deletes))
-    healed = sum(len(event.fields.get("write_ids", ())) for event in view.told("read_repaired"))
+        totals["deletes_undone"] = len(view.cached(undone_deletes))
+    healed = sum(
+        len(event.fields.get("write_ids", ())) for event in view.events_named("read_repaired")
+    )
     if healed or "read_repairs_sent" in totals:
         totals["versions_healed"] = healed
     return totals
 
 
-def _took(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
+def _task_timing(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
     """Return the interval of a background task, and the client latencies before and during it."""
     history = view.history
     first_fault_ns = min((window.start_ns for window in view.faults), default=history.load_end_ns)
@@ -83,39 +86,43 @@ def _took(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
 
 
 def handoffs(view: View) -> list[Handoff]:
-    """Return a handoff for each recovered node with delivered or refused hints, in time order."""
+    """Return the hinted handoffs to nodes that recovered from a fault, in time order.
+
+    A node is included only if hints for it were delivered or refused.
+    """
     result = [
         handoff
         for window in view.faults
         if (window.fault.takes_down and window.fault.kind != "replace")
         or window.fault.kind == "pause"
         for node in window.fault.nodes
-        for handoff in _handoff_of(view, window, node)
+        for handoff in _node_handoffs(view, window, node)
     ]
     return sorted(result, key=lambda handoff: handoff.start_ns)
 
 
-def _handoff_of(view: View, window: Window, node: str) -> Iterator[Handoff]:
+def _node_handoffs(view: View, window: FaultWindow, node: str) -> Iterator[Handoff]:
     back_ns = window.fault.healed_ns
     if back_ns is None:
         return
     fault_starts_ns = (other.start_ns for other in view.faults if node in other.fault.nodes)
     until_ns = min((start_ns for start_ns in fault_starts_ns if start_ns > back_ns), default=NEVER)
 
-    def told(name: str, since_ns: int) -> list[NodeEvent]:
+    def events_since(name: str, since_ns: int) -> list[NodeEvent]:
         return [
             event
-            for event in view.told(name)
+            for event in view.events_named(name)
             if event.fields.get("target") == node and since_ns <= event.time_ns < until_ns
         ]
 
-    pages = told("hints_delivered", back_ns)
+    pages = events_since("hints_delivered", back_ns)
     refused = Counter(
-        str(event.fields.get("reason") or "") for event in told("hint_refused", window.start_ns)
+        str(event.fields.get("reason") or "")
+        for event in events_since("hint_refused", window.start_ns)
     )
     if pages or refused:
         yield Handoff(
-            **_took(view, back_ns, max((page.time_ns for page in pages), default=back_ns)),
+            **_task_timing(view, back_ns, max((page.time_ns for page in pages), default=back_ns)),
             node=node,
             hints=sum(page.number("hints") for page in pages),
             bytes=sum(page.number("bytes") for page in pages),
@@ -129,23 +136,23 @@ def snapshots(view: View) -> list[SnapshotInstall]:
     """Return every snapshot that was installed since the load began, in order of time."""
     return [
         SnapshotInstall(
-            **_took(view, event.time_ns - event.number("duration_ns"), event.time_ns),
+            **_task_timing(view, event.time_ns - event.number("duration_ns"), event.time_ns),
             node=event.node,
             sender=str(event.fields.get("sender") or ""),
             index=event.number("index"),
             bytes=event.number("bytes"),
-            bytes_sent=_bytes_sent(view, event),
+            bytes_sent=_snapshot_bytes_sent(view, event),
         )
-        for event in view.told("snapshot_installed")
+        for event in view.events_named("snapshot_installed")
         if event.time_ns >= view.history.load_start_ns
     ]
 
 
-def _bytes_sent(view: View, installed: NodeEvent) -> int | None:
-    """Return the bytes sent for a snapshot, as its sender reported afterwards."""
+def _snapshot_bytes_sent(view: View, installed: NodeEvent) -> int | None:
+    """Return how many bytes were sent for a snapshot, or None if its sender did not report it."""
     sizes = (
         event.number("bytes")
-        for event in view.told("snapshot_sent")
+        for event in view.events_named("snapshot_sent")
         if event.node == installed.fields.get("sender")
         and event.fields.get("to") == installed.node
         and event.fields.get("index") == installed.fields.get("index")
@@ -162,12 +169,14 @@ def member_changes(view: View) -> list[MemberChange]:
     changes = []
     for window, (start_ns, until_ns) in zip(done, pairwise(ends), strict=True):
         moved = [
-            event for event in view.told("partitions_moved") if start_ns <= event.time_ns < until_ns
+            event
+            for event in view.events_named("partitions_moved")
+            if start_ns <= event.time_ns < until_ns
         ]
         done_ns = start_ns if window.fault.healed_ns is None else window.fault.healed_ns
         changes.append(
             MemberChange(
-                **_took(view, start_ns, max([done_ns, *(event.time_ns for event in moved)])),
+                **_task_timing(view, start_ns, max([done_ns, *(event.time_ns for event in moved)])),
                 words=window.fault.words,
                 keys=sum(event.number("keys") for event in moved) if moved else None,
                 bytes=sum(event.number("bytes") for event in moved) if moved else None,
@@ -176,12 +185,12 @@ def member_changes(view: View) -> list[MemberChange]:
     return changes
 
 
-SPREADS_MAX = 100
-ORACLE_STEPS = 60_000  # nodes times trials: the mean is exact to 1 %
+GOSSIP_UPDATES_MAX = 100
+PUSH_PULL_SIMULATION_STEPS = 60_000  # nodes times trials: the mean is exact to 1 %
 
 
-def gossip(view: View) -> Gossip | None:
-    """Return how many gossip rounds updates took to spread; None if no node reports any.
+def gossip_report(view: View) -> Gossip | None:
+    """Return how many gossip rounds updates took to spread, or None if no update was observed.
 
     The measured update is that a suspected node is alive, with a higher incarnation (SWIM §4.2).
     Only that node can originate it, and all others learn it by gossip, piggybacked on probes and
@@ -190,17 +199,17 @@ def gossip(view: View) -> Gossip | None:
     history = view.history
     round_ns = history.promises.gossip_round_ns
     learned: dict[str, list[NodeEvent]] = defaultdict(list)  # by the node it is about
-    for event in view.told("incarnation_learned"):
+    for event in view.events_named("incarnation_learned"):
         learned[event.fields["peer"]].append(event)
     refutations = [
         event
-        for event in view.told("incarnation_learned")
+        for event in view.events_named("incarnation_learned")
         if event.node == event.fields["peer"]
         and history.measure_start_ns <= event.time_ns < history.load_end_ns
     ]
     if not refutations or not round_ns:
         return None
-    down_periods = [period for period in view.once(role_periods) if period.role in (DOWN, PAUSED)]
+    down_periods = [period for period in view.cached(role_periods) if period.role in (DOWN, PAUSED)]
     spreads = []
     for event in refutations:
         unreachable = {
@@ -209,7 +218,7 @@ def gossip(view: View) -> Gossip | None:
             if period.start_ns <= event.time_ns < period.end_ns
         }
         living = [node for node in history.nodes if node != event.node and node not in unreachable]
-        spreads.append(_spread(event, learned[event.node], living, round_ns))
+        spreads.append(_measure_gossip_spread(event, learned[event.node], living, round_ns))
     rounds = [spread.rounds for spread in spreads if spread.rounds is not None]
     oracle = push_pull_rounds(len(history.nodes))
     return Gossip(
@@ -222,22 +231,26 @@ def gossip(view: View) -> Gossip | None:
         push_pull_rounds=oracle,
         push_pull_ratio=mean(rounds) / oracle if rounds and oracle else None,
         log2_nodes=log2(len(history.nodes)),
-        spreads=spreads[:SPREADS_MAX],
+        spreads=spreads[:GOSSIP_UPDATES_MAX],
     )
 
 
-def _spread(said: NodeEvent, learned: list[NodeEvent], living: list[str], round_ns: int) -> Spread:
-    incarnation = int(said.fields["incarnation"])
+def _measure_gossip_spread(
+    announcement: NodeEvent, learned: list[NodeEvent], live_nodes: list[str], round_ns: int
+) -> GossipUpdate:
+    incarnation = int(announcement.fields["incarnation"])
     known: dict[str, int] = {}  # a node with a later incarnation knows this one too
     for event in learned:
-        if event.time_ns >= said.time_ns and event.fields["incarnation"] >= incarnation:
+        if event.time_ns >= announcement.time_ns and event.fields["incarnation"] >= incarnation:
             known.setdefault(event.node, event.time_ns)
-    informed = [node for node in living if node in known]
-    spread = Spread(said.node, incarnation, said.time_ns, len(informed), len(living))
-    if living and len(informed) == len(living):
+    informed = [node for node in live_nodes if node in known]
+    spread = GossipUpdate(
+        announcement.node, incarnation, announcement.time_ns, len(informed), len(live_nodes)
+    )
+    if live_nodes and len(informed) == len(live_nodes):
         spread.last = max(informed, key=known.__getitem__)
         spread.ended_ns = known[spread.last]
-        spread.rounds = -((said.time_ns - spread.ended_ns) // round_ns)
+        spread.rounds = -((announcement.time_ns - spread.ended_ns) // round_ns)
     return spread
 
 
@@ -251,10 +264,12 @@ def push_pull_rounds(nodes: int) -> float:
     if nodes < 2:
         return 0.0
     rng = Random(nodes)
-    return mean(_rounds(nodes, rng) for _ in range(max(50, ORACLE_STEPS // nodes)))
+    return mean(
+        _simulate_push_pull(nodes, rng) for _ in range(max(50, PUSH_PULL_SIMULATION_STEPS // nodes))
+    )
 
 
-def _rounds(nodes: int, rng: Random) -> int:
+def _simulate_push_pull(nodes: int, rng: Random) -> int:
     informed = {0}
     rounds = 0
     while len(informed) < nodes:

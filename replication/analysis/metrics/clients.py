@@ -1,12 +1,12 @@
-"""How clients and request routing affected a side's results."""
+"""Explains how client behaviour and request routing affected a system's results."""
 
 from statistics import fmean, median
 
-from replication.analysis.metrics.leadership import disables
+from replication.analysis.metrics.leadership import disables_nodes
 from replication.analysis.view import View
 from replication.errors import QuorumTimeout, QuorumUnreachable
 from replication.history import FaultRecord, Operation, Outcome
-from replication.plan.client_policy import REFUSALS
+from replication.plan.client_policy import REFUSED_REQUESTS
 from replication.protocol import MILLISECOND_NS, Family
 
 # A request is slow if it takes longer than SLOW_FACTOR times the median before the fault plus
@@ -22,18 +22,22 @@ _QUORUM_ERRORS = (QuorumUnreachable.__name__, QuorumTimeout.__name__)
 
 
 def effective_policy(view: View) -> dict[str, str]:
-    """Return the side's client policy, less the handling of quorum refusals if there were none."""
+    """Return the descriptions of how the clients behaved in this run, keyed by topic.
+
+    For a leaderless store, the entry on refused requests is omitted if no request was refused for
+    lack of a quorum.
+    """
     policy = dict(view.history.client_policy)
     refused = any(operation.error == QuorumUnreachable.__name__ for operation in view.operations)
     if view.history.family == Family.LEADERLESS and not refused:
-        policy.pop(REFUSALS, None)
+        policy.pop(REFUSED_REQUESTS, None)
     return policy
 
 
-def causes(view: View) -> list[str]:
-    """Return a sentence for each fault that a quorum store did not mask.
+def explain_unmasked_faults(view: View) -> list[str]:
+    """Return sentences that explain why faults slowed or failed requests despite the quorum.
 
-    A quorum is expected to mask a slow replica, so a reader needs to know when it does not.
+    Readers expect a quorum to hide a slow replica from clients, so exceptions need an explanation.
     """
     if not any(operation.replicas for operation in view.operations):
         return []
@@ -47,14 +51,17 @@ def causes(view: View) -> list[str]:
 
 
 def _strict_quorum_cause(view: View) -> str | None:
-    """Explain why a leaderless store was unavailable for some keys during the faults."""
+    """Return a sentence saying that a strict quorum made requests fail during the faults.
+
+    Return None if the quorum was not strict or only few requests failed for that reason.
+    """
     promises, requests = view.history.promises, view.columns
     if not promises.strict_quorum:
         return None
     during = [
         operation
         for operation, due_ns in zip(requests.operations, requests.intended.tolist(), strict=True)
-        if any(disables(w.fault) and w.start_ns <= due_ns < w.end_ns for w in view.faults)
+        if any(disables_nodes(w.fault) and w.start_ns <= due_ns < w.end_ns for w in view.faults)
     ]
     failed = sum(operation.error in _QUORUM_ERRORS for operation in during)
     if failed <= QUORUM_FAILURES_MIN * len(during):
@@ -79,12 +86,17 @@ def _forwarding_cause(view: View, fault: FaultRecord) -> str | None:
     return (
         f"during the {fault.kind} fault, requests forwarded to a replica of their key took "
         f"{forwarded_ns / MILLISECOND_NS:.0f} ms on average and the others "
-        f"{direct_ns / MILLISECOND_NS:.0f} ms: forwarding adds a round trip that no quorum masks."
+        f"{direct_ns / MILLISECOND_NS:.0f} ms: forwarding adds a round trip "
+        "that a quorum cannot hide."
     )
 
 
 def _mean_latencies_ns(view: View, start_ns: int, end_ns: int) -> tuple[float, float] | None:
-    """Return the means of forwarded and of direct first attempts; None if either has too few."""
+    """Return the mean latencies (forwarded requests, direct requests) in a time interval.
+
+    Only requests that succeeded at the first attempt count. Return None if either group has fewer
+    than ``REQUESTS_MIN`` requests.
+    """
     forwarded: list[int] = []
     direct: list[int] = []
     for operation in view.operations:

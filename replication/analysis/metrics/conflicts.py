@@ -1,4 +1,4 @@
-"""The conflict report of one side: concurrent writes, siblings and lost data.
+"""Builds the conflict report of one system: concurrent writes, siblings and lost data.
 
 Two writes are concurrent if neither writer had seen the other's write. If the store keeps siblings,
 a version exists until a write that had read it completes. A write that begins before that without
@@ -15,81 +15,83 @@ from typing import Any
 
 from replication.analysis.checks import conflicts, convergence
 from replication.analysis.checks.lineage import (
-    Episode,
-    accepted_writes,
-    covered_by,
-    ending,
-    endings,
-    episodes,
-    left,
+    SiblingSet,
+    describe_resolution,
+    effective_write_ids,
+    find_sibling_sets,
+    is_unresolved,
+    replacing_writes,
+    sibling_resolutions,
     undone_deletes,
 )
-from replication.analysis.metrics.background import repairs
-from replication.analysis.metrics.diagrams import space_time
+from replication.analysis.metrics.background import repair_counters
+from replication.analysis.metrics.diagrams import space_time_diagram
 from replication.analysis.metrics.losses import lost_updates, lost_writes, lww_discarded
 from replication.analysis.metrics.staleness import stale_reads
 from replication.analysis.records.data import (
-    AppearedWrite,
     ConcurrentPair,
     Conflict,
     ConflictingKey,
-    ConflictLedger,
+    ConflictReport,
     PairedWrite,
+    UnacknowledgedWrite,
 )
-from replication.analysis.view import NEVER, View, begun, end_ns
+from replication.analysis.view import NEVER, View, by_invocation, end_ns
 from replication.history import Operation, Outcome, SeenVersion
 
-TOLD_MAX = 100  # entries in each list of the report
+LISTED_MAX = 100  # entries in each list of the report
 KEYS_MAX = 10
 OPEN_SETS_POINTS = 300
 # Unreplaced writes tracked per key; beyond that, only the newest are compared.
-STANDING_MAX = 200
-WALK_MAX = 512
+LIVE_VERSIONS_MAX = 200
+CONTEXT_WALK_MAX = 512
 
 
-def ledger(view: View) -> ConflictLedger:
-    sibling_sets = view.once(episodes)
-    vanished_writes = view.once(conflicts.vanished)
-    vanished = [conflicts.told(view, write) for write in vanished_writes]
-    appeared = _appeared(view)
-    set_endings = list(endings(view))
+def build_conflict_report(view: View) -> ConflictReport:
+    sibling_sets = view.cached(find_sibling_sets)
+    vanished_writes = view.cached(conflicts.writes_lost_to_conflicts)
+    vanished = [conflicts.describe_lost_write(view, write) for write in vanished_writes]
+    appeared = _visible_unacknowledged_writes(view)
+    set_endings = list(sibling_resolutions(view))
     worst = _conflicting_keys(view, vanished_writes, appeared)
-    updates = len(view.once(lost_updates)) if conflicts.is_read_modify_write(view) else None
-    return ConflictLedger(
-        concurrent_writes=sum(len(of_key.overlapping) for of_key in view.once(pairs).values()),
-        sibling_sets=len(sibling_sets.kept),
+    updates = len(view.cached(lost_updates)) if conflicts.is_read_modify_write(view) else None
+    return ConflictReport(
+        concurrent_writes=sum(
+            len(of_key.overlapping) for of_key in view.cached(concurrent_pairs_by_key).values()
+        ),
+        sibling_sets=len(sibling_sets.kept_as_siblings),
         siblings_at_end=sum(_has_siblings(view, key) for key in view.by_key),
-        sibling_count_max=max(sibling_sets.largest, 1),
+        sibling_count_max=max(sibling_sets.size_max, 1),
         resolved=sum(
-            episode.resolved_by is not None and not left(view, episode)
-            for episode in sibling_sets.kept
+            episode.resolved_by is not None and not is_unresolved(view, episode)
+            for episode in sibling_sets.kept_as_siblings
         ),
         dropped_by_timestamp=len(sibling_sets.dropped),
-        read_repairs=len(view.told("read_repaired")),
-        lost_count=len(view.once(lost_writes)),
+        read_repairs=len(view.events_named("read_repaired")),
+        lost_count=len(view.cached(lost_writes)),
         lost_update_count=updates,
-        lww_discarded_count=len(view.once(lww_discarded)),
-        vanished=vanished[:TOLD_MAX],
-        vanished_count=len(vanished_writes) if conflicts.can_vanish(view) else None,
+        lww_discarded_count=len(view.cached(lww_discarded)),
+        vanished=vanished[:LISTED_MAX],
+        vanished_count=len(vanished_writes) if conflicts.can_lose_to_conflict(view) else None,
         conflicts=[
             Conflict(
                 episode.key,
                 episode.at_ns,
                 episode.node,
-                [_version(view, version) for version in episode.versions.values()],
-                *ending(view, episode),
+                [_version_record(view, version) for version in episode.versions.values()],
+                *describe_resolution(view, episode),
             )
-            for episode in sibling_sets.found[:TOLD_MAX]
+            for episode in sibling_sets.sets[:LISTED_MAX]
         ],
-        pair_count=sum(of_key.count for of_key in view.once(pairs).values()),
-        pairs=_told_pairs(view),
+        pair_count=sum(of_key.count for of_key in view.cached(concurrent_pairs_by_key).values()),
+        pairs=_earliest_concurrent_pairs(view),
         ended=dict(Counter(way for way, _, _ in set_endings)),
         resolvers=dict(Counter(client for _, client, _ in set_endings if client).most_common()),
         vanished_by_cause=dict(Counter(write.cause for write in vanished).most_common()),
         failed_visible=sum(write.outcome is Outcome.FAIL for write in appeared),
         unknown_visible=sum(write.outcome is Outcome.UNKNOWN for write in appeared),
         appeared=[
-            AppearedWrite(
+            UnacknowledgedWrite(
                 write.write_id or "",
                 write.key,
                 write.outcome.value,
@@ -97,14 +99,16 @@ def ledger(view: View) -> ConflictLedger:
                 write.complete_ns,
                 view.first_seen_ns.get(write.write_id or ""),
             )
-            for write in appeared[:TOLD_MAX]
+            for write in appeared[:LISTED_MAX]
         ],
         worst_keys=worst,
-        open_sets=_open_sets(view, [span for _, _, span in set_endings]),
-        repairs=repairs(view),
+        open_sets=_open_sibling_sets_over_time(view, [span for _, _, span in set_endings]),
+        repairs=repair_counters(view),
         space_time=next(
             (
-                space_time(view, stats.key, *_moment(view, stats.key, vanished_writes))
+                space_time_diagram(
+                    view, stats.key, *_most_notable_anomaly(view, stats.key, vanished_writes)
+                )
                 for stats in worst
             ),
             None,
@@ -112,7 +116,7 @@ def ledger(view: View) -> ConflictLedger:
     )
 
 
-def _appeared(view: View) -> list[Operation]:
+def _visible_unacknowledged_writes(view: View) -> list[Operation]:
     """Return the writes that took effect without an acknowledgement.
 
     Failed writes come first, since they violate a guarantee. Unknown ones may legally take effect.
@@ -126,8 +130,13 @@ def _appeared(view: View) -> list[Operation]:
     return sorted(writes, key=lambda write: (write.outcome is not Outcome.FAIL, write.invoke_ns))
 
 
-def _open_sets(view: View, spans: Sequence[tuple[int, int | None]]) -> list[tuple[int, int]]:
-    """Return how many sibling sets existed, at even intervals."""
+def _open_sibling_sets_over_time(
+    view: View, spans: Sequence[tuple[int, int | None]]
+) -> list[tuple[int, int]]:
+    """Return (time, number of unresolved sibling sets) at evenly spaced times during the run.
+
+    ``spans`` holds each set's (creation time, resolution time or None if never resolved).
+    """
     history = view.history
     start_ns, end_ns = history.load_start_ns, history.settle_end_ns
     if not spans or end_ns <= start_ns:
@@ -140,13 +149,13 @@ def _open_sets(view: View, spans: Sequence[tuple[int, int | None]]) -> list[tupl
 
 
 def _has_siblings(view: View, key: str) -> bool:
-    """Return whether a reader or an owner sees more than one version at the end."""
+    """Return whether ``key`` has several versions in a final read or in a replica's final state."""
     return any(len(read.seen) > 1 for read in view.final_reads.get(key, ())) or any(
-        len(contents.versions) > 1 for contents in view.held.get(key, ())
+        len(contents.versions) > 1 for contents in view.final_contents.get(key, ())
     )
 
 
-def _version(view: View, seen: SeenVersion) -> dict[str, Any]:
+def _version_record(view: View, seen: SeenVersion) -> dict[str, Any]:
     write = view.writes.get(seen.write_id)
     version = {"write_id": seen.write_id, "dot": seen.dot, "tombstone": seen.tombstone}
     if write is None:
@@ -162,22 +171,29 @@ def _version(view: View, seen: SeenVersion) -> dict[str, Any]:
 
 
 @dataclass(slots=True)
-class PairsOfKey:
-    """A key's concurrent pairs: their count, the first few, and writes that overlapped in time."""
+class ConcurrentWritePairs:
+    """Statistics on the pairs of concurrent writes to one key.
+
+    ``count`` is the number of pairs and ``first`` lists the earliest ones. ``overlapping``
+    identifies the acknowledged writes that also overlapped in time.
+    """
 
     count: int = 0
     first: list[tuple[Operation, Operation]] = field(default_factory=list)
     overlapping: set[int] = field(default_factory=set)  # indexes of acknowledged writes
 
 
-def pairs(view: View) -> dict[str, PairsOfKey]:
-    """Return the pairs by key, in order of time; call through ``View.once``."""
-    by_key: dict[str, PairsOfKey] = {}
+def concurrent_pairs_by_key(view: View) -> dict[str, ConcurrentWritePairs]:
+    """Return the pairs of concurrent writes to each key, in time order.
+
+    Call this through ``View.cached``, so that it is computed only once.
+    """
+    by_key: dict[str, ConcurrentWritePairs] = {}
     for key in view.by_key:
-        for one, other in _pairs_of_key(view, key):
-            of_key = by_key.setdefault(key, PairsOfKey())
+        for one, other in _concurrent_write_pairs(view, key):
+            of_key = by_key.setdefault(key, ConcurrentWritePairs())
             of_key.count += 1
-            if of_key.count <= TOLD_MAX:
+            if of_key.count <= LISTED_MAX:
                 of_key.first.append((one, other))
             both = one.outcome is Outcome.OK and other.outcome is Outcome.OK
             if both and one.client != other.client and end_ns(one) >= other.invoke_ns:
@@ -185,31 +201,31 @@ def pairs(view: View) -> dict[str, PairsOfKey]:
     return by_key
 
 
-def _pairs_of_key(view: View, key: str) -> Iterator[tuple[Operation, Operation]]:
+def _concurrent_write_pairs(view: View, key: str) -> Iterator[tuple[Operation, Operation]]:
     keeps_siblings = view.history.promises.keeps_siblings
     current: list[tuple[int, Operation]] = []  # (time of replacement, write)
     for write in view.by_key[key]:
-        if write.write_id not in view.once(accepted_writes):
+        if write.write_id not in view.cached(effective_write_ids):
             continue
-        current = [entry for entry in current if entry[0] >= write.invoke_ns][-STANDING_MAX:]
+        current = [entry for entry in current if entry[0] >= write.invoke_ns][-LIVE_VERSIONS_MAX:]
         if current:
-            seen = _seen_by(view, write, min(other.invoke_ns for _, other in current))
+            seen = _causal_ancestors(view, write, min(other.invoke_ns for _, other in current))
             for _, other in current:
                 # A client has one operation in progress, so its own writes never overlap.
                 if (keeps_siblings or other.client != write.client) and other.write_id not in seen:
                     yield other, write
-        current.append((_replaced_ns(view, write), write))
+        current.append((_concurrent_until_ns(view, write), write))
 
 
-def _seen_by(view: View, write: Operation, since_ns: int) -> set[str]:
-    """Return the ids of the writes in the causal context of ``write``, transitively.
+def _causal_ancestors(view: View, write: Operation, since_ns: int) -> set[str]:
+    """Return the ids of the writes that ``write`` was based on, directly or indirectly.
 
-    Writes before ``since_ns`` are ignored. After ``WALK_MAX`` writes the walk ends, and the rest
-    counts as not seen.
+    The search does not continue past writes that began before ``since_ns``. It stops after
+    ``CONTEXT_WALK_MAX`` writes, so the result may be incomplete.
     """
     seen: set[str] = set()
     waiting = list(write.based_on)
-    while waiting and len(seen) < WALK_MAX:
+    while waiting and len(seen) < CONTEXT_WALK_MAX:
         write_id = waiting.pop()
         if write_id in seen:
             continue
@@ -220,35 +236,41 @@ def _seen_by(view: View, write: Operation, since_ns: int) -> set[str]:
     return seen
 
 
-def _replaced_ns(view: View, write: Operation) -> int:
-    """Return when a write was superseded if siblings are kept, otherwise when it completed."""
+def _concurrent_until_ns(view: View, write: Operation) -> int:
+    """Return the time after which new writes are no longer concurrent with ``write``.
+
+    In a store that keeps siblings, this is when another write replaced it (``NEVER`` if none did).
+    In other stores it is when ``write`` completed.
+    """
     if not view.history.promises.keeps_siblings:
         return end_ns(write)
-    successors = view.once(covered_by).get(write.write_id or "", ())
+    successors = view.cached(replacing_writes).get(write.write_id or "", ())
     return min((end_ns(successor) for successor in successors), default=NEVER)
 
 
-def _told_pairs(view: View) -> list[ConcurrentPair]:
-    """Return the first concurrent pairs, each with both writes and its resolution."""
-    episode_of: dict[str, Episode] = {}
-    for episode in view.once(episodes).found:
+def _earliest_concurrent_pairs(view: View) -> list[ConcurrentPair]:
+    """Return the earliest pairs of concurrent writes, and how each conflict was resolved."""
+    episode_of: dict[str, SiblingSet] = {}
+    for episode in view.cached(find_sibling_sets).sets:
         for write_id in episode.versions:
             episode_of.setdefault(write_id, episode)
-    all_pairs = [pair for of_key in view.once(pairs).values() for pair in of_key.first]
-    all_pairs.sort(key=lambda pair: (begun(pair[1]), pair[0].index))
+    all_pairs = [
+        pair for of_key in view.cached(concurrent_pairs_by_key).values() for pair in of_key.first
+    ]
+    all_pairs.sort(key=lambda pair: (by_invocation(pair[1]), pair[0].index))
     return [
         ConcurrentPair(
             first.key,
-            _paired(first),
-            _paired(second),
+            _paired_write(first),
+            _paired_write(second),
             second.invoke_ns - end_ns(first) if end_ns(first) < second.invoke_ns else None,
-            _became(view, episode_of, first.write_id or "", second.write_id or ""),
+            _describe_resolution(view, episode_of, first.write_id or "", second.write_id or ""),
         )
-        for first, second in all_pairs[:TOLD_MAX]
+        for first, second in all_pairs[:LISTED_MAX]
     ]
 
 
-def _paired(write: Operation) -> PairedWrite:
+def _paired_write(write: Operation) -> PairedWrite:
     return PairedWrite(
         write.write_id or "",
         write.node,
@@ -259,18 +281,20 @@ def _paired(write: Operation) -> PairedWrite:
     )
 
 
-def _became(view: View, episode_of: dict[str, Episode], one: str, other: str) -> str:
+def _describe_resolution(
+    view: View, episode_of: dict[str, SiblingSet], one: str, other: str
+) -> str:
     if view.history.promises.one_order:
         return "totally ordered: one overwrote the other"
-    dropped = view.once(episodes).dropped
+    dropped = view.cached(find_sibling_sets).dropped
     for loser, winner in ((one, other), (other, one)):
         if dropped.get(loser) == winner:
             return f"{loser} discarded by last-write-wins in favour of {winner}"
     episode = episode_of.get(one)
     if episode is not None and other in episode.versions and episode.dropped_by is None:
-        return f"siblings, {ending(view, episode)[0]}"
+        return f"siblings, {describe_resolution(view, episode)[0]}"
     for write_id in (one, other):
-        successors = view.once(covered_by).get(write_id)
+        successors = view.cached(replacing_writes).get(write_id)
         if successors:
             return f"never siblings: {min(successors, key=end_ns).write_id} had replaced {write_id}"
     if dropped.keys() & {one, other}:
@@ -281,68 +305,84 @@ def _became(view: View, episode_of: dict[str, Episode], one: str, other: str) ->
 def _conflicting_keys(
     view: View, vanished: list[Operation], appeared: list[Operation]
 ) -> list[ConflictingKey]:
-    """Return the worst keys first: by lost or resurrected writes, then stale reads and siblings."""
+    """Return statistics for the keys most affected by conflicts, with the worst key first.
+
+    Keys are ranked by lost or resurrected writes, then by stale reads and siblings. ``vanished``
+    are the lost writes, and ``appeared`` are the writes that took effect without an
+    acknowledgement.
+    """
     by_key: dict[str, ConflictingKey] = {}
 
     def of(key: str) -> ConflictingKey:
         return by_key.setdefault(key, ConflictingKey(key))
 
-    for key, of_key in view.once(pairs).items():
+    for key, of_key in view.cached(concurrent_pairs_by_key).items():
         of(key).pairs = of_key.count
-    for episode in view.once(episodes).kept:
+    for episode in view.cached(find_sibling_sets).kept_as_siblings:
         stats = of(episode.key)
         stats.sibling_sets += 1
-        stats.sibling_count_max = max(stats.sibling_count_max, episode.largest)
+        stats.sibling_count_max = max(stats.sibling_count_max, episode.size_max)
     for name, keys in (
         ("vanished", [write.key for write in vanished]),
         ("appeared", [write.key for write in appeared]),
-        ("stale_reads", [read.key for read, _ in view.once(stale_reads)]),
-        ("undone", [event.fields["key"] for event in view.once(undone_deletes)]),
+        ("stale_reads", [read.key for read, _ in view.cached(stale_reads)]),
+        ("undone", [event.fields["key"] for event in view.cached(undone_deletes)]),
     ):
         for key, count in Counter(keys).items():
             setattr(of(key), name, count)
-    for key in view.once(convergence.report).differing_at_end:
+    for key in view.cached(convergence.convergence_report).differing_at_end:
         of(key).differs = True
     # With a total order per key, overlapping puts alone are not a conflict.
     ignored_counts = 1 if view.history.promises.one_order else 0
-    affected = [stats for stats in by_key.values() if any(_suffering(stats)[ignored_counts:])]
-    affected.sort(key=lambda stats: ([-count for count in _suffering(stats)[::-1]], stats.key))
+    affected = [
+        stats
+        for stats in by_key.values()
+        if any(_anomaly_counts_by_severity(stats)[ignored_counts:])
+    ]
+    affected.sort(
+        key=lambda stats: (
+            [-count for count in _anomaly_counts_by_severity(stats)[::-1]],
+            stats.key,
+        )
+    )
     return affected[:KEYS_MAX]
 
 
-def _suffering(each: ConflictingKey) -> tuple[int, ...]:
-    """Return the counts by which keys are ranked, the most severe last."""
+def _anomaly_counts_by_severity(stats: ConflictingKey) -> tuple[int, ...]:
+    """Return a key's anomaly counts, ordered from the least to the most serious kind of anomaly."""
     return (
-        each.pairs,
-        each.sibling_count_max,
-        each.stale_reads,
-        each.appeared,
-        int(each.differs),
-        each.undone,
-        each.vanished,
+        stats.pairs,
+        stats.sibling_count_max,
+        stats.stale_reads,
+        stats.appeared,
+        int(stats.differs),
+        stats.undone,
+        stats.vanished,
     )
 
 
-def _moment(view: View, key: str, vanished: list[Operation]) -> tuple[int, str]:
+def _most_notable_anomaly(view: View, key: str, vanished: list[Operation]) -> tuple[int, str]:
     """Return the time of a key's most notable anomaly, and a caption that describes it."""
-    for event in view.once(undone_deletes):
+    for event in view.cached(undone_deletes):
         if event.fields["key"] == key:
             return event.time_ns, "a deleted version reappeared here"
     for write in vanished:
         if write.key == key:
             return write.invoke_ns, f"{write.write_id} was acknowledged here and then lost"
-    for read, _ in view.once(stale_reads):
+    for read, _ in view.cached(stale_reads):
         if read.key == key:
             return read.invoke_ns, f"{read.client} made a stale read here"
-    key_episodes = [episode for episode in view.once(episodes).found if episode.key == key]
+    key_episodes = [
+        episode for episode in view.cached(find_sibling_sets).sets if episode.key == key
+    ]
     if key_episodes:
-        versions = max(key_episodes, key=lambda episode: episode.largest).versions
+        versions = max(key_episodes, key=lambda episode: episode.size_max).versions
         begins = [
             view.writes[write_id].invoke_ns for write_id in versions if write_id in view.writes
         ]
         at_ns = min(begins, default=view.history.load_start_ns)
         return at_ns, "the key had the most siblings here"
-    paired = view.once(pairs).get(key)
+    paired = view.cached(concurrent_pairs_by_key).get(key)
     if paired is not None:
         return paired.first[0][0].invoke_ns, "the key had two concurrent writes here"
     return view.by_key[key][0].invoke_ns, "the key's replicas differed at the end"

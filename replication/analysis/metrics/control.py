@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from math import sqrt
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.lookup import measure
-from replication.plan.metrics import FIELD, Measure, Unit, find_measure
+from replication.analysis.metrics.lookup import metric_value
+from replication.plan.metrics import PLACEHOLDER, Metric, Unit, find_metric
 
 # Thresholds of run-to-run noise: smaller differences are not attributed to the faults.
 RATIO_MIN = 1.25
@@ -13,27 +13,28 @@ SUCCESS_RATE_DIFFERENCE_MIN = 0.01
 STANDARD_DEVIATIONS_MIN = 2
 
 
-def control_name(name: str) -> str:
+def control_run_name(name: str) -> str:
     """Return the name of the control run of a scenario, or of one of its variants."""
     return f"{name} control" if ":" in name else f"{name}:control"
 
 
-def headline_metrics(template: str, asked: Sequence[str] = ()) -> list[Measure]:
-    """Return the results that a headline states, or else the metrics that the scenario asks for.
+def headline_metrics(template: str, requested: Sequence[str] = ()) -> list[Metric]:
+    """Return the metrics that a headline template reports as results.
 
-    The total in "3 of 500 writes" is not a result, and neither is a value from before the fault.
+    If the template reports none, return the metrics named in ``requested``. Totals, such as the 500
+    in "3 of 500 writes", and baseline values from before the fault do not count as results.
     """
     names = [
         field[1]
-        for field in FIELD.finditer(template)
+        for field in PLACEHOLDER.finditer(template)
         if not template[: field.start()].endswith("} of ") and not field[1].startswith("baseline-")
     ]
-    metrics = (find_measure(name) for name in names or asked)
+    metrics = (find_metric(name) for name in names or requested)
     return list(dict.fromkeys(metric for metric in metrics if metric is not None))
 
 
-def differs(metric: Measure, value: float | None, control: float | None) -> bool:
-    """Return whether a metric differs from its control by more than run-to-run noise."""
+def differs_from_control(metric: Metric, value: float | None, control: float | None) -> bool:
+    """Return whether ``value`` differs from the fault-free control run's by more than noise."""
     if metric.unit is Unit.SHARE:
         return None not in (value, control) and (
             abs((value or 0) - (control or 0)) >= SUCCESS_RATE_DIFFERENCE_MIN
@@ -46,22 +47,34 @@ def differs(metric: Measure, value: float | None, control: float | None) -> bool
     return high >= RATIO_MIN * low
 
 
-def effects(metrics: Sequence[Measure], side: SideFindings, control: SideFindings) -> list[Measure]:
+def affected_metrics(
+    metrics: Sequence[Metric], side: SideFindings, control: SideFindings
+) -> list[Metric]:
     """Return the metrics on which the faults had an effect."""
-    return [m for m in metrics if differs(m, measure(side, m.path), measure(control, m.path))]
+    return [
+        m
+        for m in metrics
+        if differs_from_control(m, metric_value(side, m.path), metric_value(control, m.path))
+    ]
 
 
-def no_effect(metrics: Sequence[Measure], side: SideFindings, control: SideFindings) -> str:
-    """Return the sentence that names the metrics which equal their control; "" if none does."""
+def describe_unaffected_metrics(
+    metrics: Sequence[Metric], side: SideFindings, control: SideFindings
+) -> str:
+    """Return a sentence that names the metrics on which the faults had no effect.
+
+    ``control`` holds the results of the same run without faults. Return "" if every metric was
+    affected or the two runs cannot be compared.
+    """
     if side.problems or control.problems:
         return ""
     busy = side.machine.too_busy or control.machine.too_busy
     comparable = [
         metric
         for metric in metrics
-        if measure(side, metric.path) is not None and (metric.is_of_data or not busy)
+        if metric_value(side, metric.path) is not None and (metric.is_data_metric or not busy)
     ]
-    changed = effects(comparable, side, control)
+    changed = affected_metrics(comparable, side, control)
     unchanged = [f'metric "{metric.label}"' for metric in comparable if metric not in changed]
     if not unchanged:
         return ""

@@ -10,7 +10,7 @@ causes a leader change. A leaderless side has no elections, so its report has fe
 - *first acknowledged write*: the first write to complete in the new term; without an election, the
   first that was invoked after the fault. A response that was in flight at the time of the fault
   does not prove recovery.
-- *back to 95 %*: the service is back to 95 % of its level before the fault (``recovery``).
+- *back to 95 %*: the service is back to 95 % of its level before the fault (``find_recovery``).
 
 **Prediction.** A leader failure is detected when the first follower times out. Each of the k
 followers draws its timeout uniformly from [min, max) when it last hears from the leader (Raft
@@ -34,18 +34,18 @@ import numpy as np
 from numpy.typing import NDArray
 
 from replication.analysis import phrases
-from replication.analysis.checks.durability import dropped_writes
+from replication.analysis.checks.durability import truncated_acknowledged_writes
 from replication.analysis.metrics import diagrams
 from replication.analysis.metrics.latency import nearest_rank
 from replication.analysis.metrics.leadership import (
-    Turn,
-    disables,
-    elections,
-    lasts_at,
-    roles,
-    struck_nodes,
+    RoleChange,
+    affected_nodes,
+    count_elections,
+    disables_nodes,
+    is_active_at,
+    role_history,
 )
-from replication.analysis.metrics.outages import outages
+from replication.analysis.metrics.outages import find_outages
 from replication.analysis.records.service import (
     Failover,
     FailoverPrediction,
@@ -53,21 +53,32 @@ from replication.analysis.records.service import (
     PartitionSide,
     StepName,
 )
-from replication.analysis.view import FAIL, OK, UNKNOWN, Mask, Times, View, Window, end_ns, ended
+from replication.analysis.view import (
+    FAIL,
+    OK,
+    UNKNOWN,
+    FaultWindow,
+    Mask,
+    Times,
+    View,
+    by_completion,
+    end_ns,
+)
 from replication.history import NodeEvent, Operation, Outcome
 
-RATE_NS = 2_000_000_000  # interval before the fault over which the write rate is measured
-PICTURES_MAX = 6  # only the first faults get a diagram; each adds 100 kB to the HTML report
+RATE_WINDOW_NS = 2_000_000_000  # interval before the fault over which the write rate is measured
+DIAGRAMS_MAX = 6  # only the first faults get a diagram; each adds 100 kB to the HTML report
 DROPPED_MAX = 1_000  # ids of dropped writes listed in a report
 
 
-def detection_ns(
-    timeout_min_ns: int, timeout_max_ns: int, unheard_ns: float, followers: int
+def predict_detection_time_ns(
+    timeout_min_ns: int, timeout_max_ns: int, silence_max_ns: float, followers: int
 ) -> tuple[float, float, float]:
-    """Return the failure detection time: its mean, 5th percentile and 95th percentile.
+    """Predict the time to detect a leader failure, as (mean, 5th percentile, 95th percentile).
 
-    The detection time is M - H, where M is the minimum of ``followers`` draws from [min, max) and H
-    is uniform in [0, unheard).
+    The detection time is M - H. M is the shortest of the followers' election timeouts, each drawn
+    uniformly from [``timeout_min_ns``, ``timeout_max_ns``). H is the time since the leader's last
+    message, which is uniform in [0, ``silence_max_ns``).
     """
     width_ns, draws = max(timeout_max_ns - timeout_min_ns, 1e-9), followers + 1
 
@@ -77,33 +88,39 @@ def detection_ns(
         beyond = np.maximum(until - timeout_max_ns, 0)
         return width_ns * (z - (1 - (1 - z) ** draws) / draws) + beyond
 
-    after = np.linspace(timeout_min_ns - unheard_ns, timeout_max_ns, 10_000)
-    cdf = (area(after + unheard_ns) - area(after)) / unheard_ns  # CDF: P(M - H <= t)
+    after = np.linspace(timeout_min_ns - silence_max_ns, timeout_max_ns, 10_000)
+    cdf = (area(after + silence_max_ns) - area(after)) / silence_max_ns  # CDF: P(M - H <= t)
     low_ns, high_ns = np.interp((0.05, 0.95), cdf, after)
-    return timeout_min_ns + width_ns / draws - unheard_ns / 2, float(low_ns), float(high_ns)
+    return timeout_min_ns + width_ns / draws - silence_max_ns / 2, float(low_ns), float(high_ns)
 
 
-def heard_before_ns(heartbeat_ns: int, write_gap_ns: int | None) -> float:
-    """Return the mean time since the leader's last heartbeat or write (see module docstring)."""
+def mean_silence_before_fault_ns(heartbeat_ns: int, write_gap_ns: int | None) -> float:
+    """Return the expected time between the leader's last heartbeat or write and a fault.
+
+    ``write_gap_ns`` is the mean interval between writes, or None if there are no writes. The module
+    docstring describes the model.
+    """
     if write_gap_ns is None:
         return heartbeat_ns / 2
     ratio = write_gap_ns / heartbeat_ns
     return write_gap_ns * (1.0 - ratio * (1.0 - exp(-1.0 / ratio)))
 
 
-def predicted(
-    view: View, at_ns: int, followers: Sequence[str], deaf: bool = False
+def predict_failover(
+    view: View, at_ns: int, followers: Sequence[str], cannot_receive: bool = False
 ) -> FailoverPrediction | None:
-    """Return the predicted time of a failover at ``at_ns``; None without timeouts or followers.
+    """Predict from the election timeouts how long a failover takes after a fault at ``at_ns``.
 
-    ``deaf`` means that the leader can send but not receive. A round of votes takes about as long as
-    a write: one round trip and one fsync. So an election is estimated as the median write latency
-    before the fault, and twice that with pre-votes (dissertation §9.6).
+    Return None if the system would not elect a new leader automatically or has no followers.
+
+    ``cannot_receive`` means that the leader can send but not receive. A round of votes takes about
+    as long as a write: one round trip and one fsync. So an election is estimated as the median
+    write latency before the fault, and twice that with pre-votes (dissertation §9.6).
     """
     election = view.history.promises.election
     if election is None or election.manual or not followers:
         return None
-    resigned_ns = election.resigns_after_ns if deaf else 0
+    resigned_ns = election.resigns_after_ns if cannot_receive else 0
     if resigned_ns is None:
         return None
     # With priorities, a follower waits an extra (max - min) for each node ranked before it.
@@ -111,12 +128,13 @@ def predicted(
     ranks = [names.index(follower) if follower in names else len(names) for follower in followers]
     contenders, longer_ns = ranks.count(min(ranks)), min(ranks) * (high - low)
     low, high = low + longer_ns, high + longer_ns
-    gap_ns = None if deaf else _write_gap_ns(view, at_ns)
-    heard_ns = heard_before_ns(election.heartbeat_ns, gap_ns)
-    round_ns = _median_write_ns(view, at_ns) if election.rounds else None
+    gap_ns = None if cannot_receive else _mean_write_interval_ns(view, at_ns)
+    heard_ns = mean_silence_before_fault_ns(election.heartbeat_ns, gap_ns)
+    round_ns = _median_write_latency_ns(view, at_ns) if election.rounds else None
     unheard_ns = max(round(2 * heard_ns), 1)
     detected_ns, soon_ns, late_ns = (
-        resigned_ns + round(time_ns) for time_ns in detection_ns(low, high, unheard_ns, contenders)
+        resigned_ns + round(time_ns)
+        for time_ns in predict_detection_time_ns(low, high, unheard_ns, contenders)
     )
     return FailoverPrediction(
         detected_ns=detected_ns,
@@ -135,16 +153,16 @@ def predicted(
     )
 
 
-def _write_gap_ns(view: View, before_ns: int) -> int | None:
+def _mean_write_interval_ns(view: View, before_ns: int) -> int | None:
     columns = view.columns
-    begin_ns = max(view.history.load_start_ns, before_ns - RATE_NS)
+    begin_ns = max(view.history.load_start_ns, before_ns - RATE_WINDOW_NS)
     selected = columns.write & columns.ok
     selected &= (columns.complete >= begin_ns) & (columns.complete < before_ns)
     count = int(np.count_nonzero(selected))
     return (before_ns - begin_ns) // count if count else None
 
 
-def _median_write_ns(view: View, before_ns: int) -> int | None:
+def _median_write_latency_ns(view: View, before_ns: int) -> int | None:
     columns = view.columns
     selected = columns.write & columns.ok & (columns.complete < before_ns)
     latencies_ns = np.sort(columns.complete[selected] - columns.invoke[selected])
@@ -152,8 +170,8 @@ def _median_write_ns(view: View, before_ns: int) -> int | None:
 
 
 @dataclass(slots=True)
-class _Case:
-    window: Window
+class _FaultContext:
+    window: FaultWindow
     until_ns: int  # the next fault on the leader, or the end of the history
     leader: str | None = None  # the leader at the time of the fault, if the fault affected it
     term: int = 0
@@ -162,8 +180,8 @@ class _Case:
     def at_ns(self) -> int:
         return self.window.start_ns
 
-    def lasts(self, event: NodeEvent) -> bool:
-        """Return whether an event came after the fault and before the next one."""
+    def covers(self, event: NodeEvent) -> bool:
+        """Return whether an event came after this fault and before the next fault on a leader."""
         return self.at_ns < event.time_ns < self.until_ns
 
 
@@ -172,29 +190,29 @@ def failovers(view: View) -> list[Failover]:
     reports: list[Failover] = []
     cases = []
     for window in view.faults:
-        cases.append(_Case(window, max(view.history.settle_end_ns, window.end_ns)))
-        leader_turn = view.once(roles).leader_at(window.start_ns - 1)
-        if leader_turn is not None and leader_turn.node in struck_nodes(view, window):
+        cases.append(_FaultContext(window, max(view.history.settle_end_ns, window.end_ns)))
+        leader_turn = view.cached(role_history).leader_at(window.start_ns - 1)
+        if leader_turn is not None and leader_turn.node in affected_nodes(view, window):
             cases[-1].leader, cases[-1].term = leader_turn.node, leader_turn.term
     for case, following in pairwise([case for case in cases if case.leader is not None]):
         case.until_ns = following.at_ns
     for case in cases:
-        elected = _elected(view, case)
-        if elected is not None or disables(case.window.fault):
-            reports.append(_ledger(view, case, elected))
-    for report in reports[PICTURES_MAX:]:
+        elected = _new_leader(view, case)
+        if elected is not None or disables_nodes(case.window.fault):
+            reports.append(_build_failover_report(view, case, elected))
+    for report in reports[DIAGRAMS_MAX:]:
         report.picture = None
     return reports
 
 
-def _elected(view: View, case: _Case) -> Turn | None:
+def _new_leader(view: View, case: _FaultContext) -> RoleChange | None:
     if case.leader is None:
         return None
-    turn = view.once(roles).elected_after(case.at_ns, above_term=case.term)
+    turn = view.cached(role_history).elected_after(case.at_ns, above_term=case.term)
     return None if turn is None or turn.at_ns >= case.until_ns else turn
 
 
-def _ledger(view: View, case: _Case, elected: Turn | None) -> Failover:
+def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange | None) -> Failover:
     has_leader, fault = view.history.promises.has_leader, case.window.fault
     report = Failover(fault.number, fault.words)
     report.left_the_leader_alone = has_leader and case.leader is None
@@ -203,57 +221,63 @@ def _ledger(view: View, case: _Case, elected: Turn | None) -> Failover:
         after_ns = None if at_ns is None else at_ns - case.at_ns
         report.steps.append(FailoverStep(name.value, at_ns, after_ns, detail))
 
-    detected = _detected(view, case)
+    detected = _detection_event(view, case)
     if detected is None:
         detail = "not observable from outside the database" if view.history.polled_every_ns else ""
         add(StepName.DETECTED, None, detail)
     else:
-        add(StepName.DETECTED, detected.time_ns, _missed(detected))
+        add(StepName.DETECTED, detected.time_ns, _describe_detection(detected))
     if has_leader and elected is not None:
         add(StepName.ELECTED, elected.at_ns, f"{elected.node} in term {elected.term}")
-        add(StepName.REDIRECTED, *_redirected(view, case, elected))
+        add(StepName.REDIRECTED, *_first_redirect(view, case, elected))
     elif has_leader:
         add(StepName.ELECTED, None)
         add(StepName.REDIRECTED, None)
-    write = _first_write(view, case, elected)
+    write = _first_write_after_fault(view, case, elected)
     at_ns = None if write is None else write.complete_ns
     add(
         StepName.FIRST_WRITE,
         at_ns,
-        f"{write.write_id}{phrases.served(write)}" if write else "",
+        f"{write.write_id}{phrases.describe_serving_nodes(write)}" if write else "",
     )
-    add(StepName.RECOVERED, *recovery(view, case.window, at_ns))
-    _count(view, case, report, max(case.window.end_ns, at_ns or 0))
+    add(StepName.RECOVERED, *find_recovery(view, case.window, at_ns))
+    _count_outcomes(view, case, report, max(case.window.end_ns, at_ns or 0))
     # If the leader was affected, count until the next fault: its return may cause an election too.
     until_ns = case.window.end_ns if case.leader is None else case.until_ns
-    counts = elections(view, case.at_ns, until_ns, case.term)
+    counts = count_elections(view, case.at_ns, until_ns, case.term)
     report.elections, report.pre_votes = counts.elections, counts.pre_votes
     report.split_votes = counts.split_votes
     if case.leader is not None:
         report.terms = counts.terms
-        _follow_old_leader(view, case, case.leader, report)
+        _record_old_leader(view, case, case.leader, report)
         report.old_leader = case.leader
         report.took_the_majority = not fault.sides and case.leader not in fault.nodes
-        report.handed_over = _handed_over(view, detected)
-        if disables(fault) and not _was_silent_before(view, case):
-            affected = struck_nodes(view, case.window)
+        report.handed_over = _was_leadership_transfer(view, detected)
+        if disables_nodes(fault) and not _was_leader_silent_before_fault(view, case):
+            affected = affected_nodes(view, case.window)
             followers = [node for node in view.history.nodes if node not in affected]
-            report.prediction = predicted(view, case.at_ns, followers, fault.deafens)
-    report.picture = diagrams.failover(view, case.at_ns, case.until_ns, report.steps)
+            report.prediction = predict_failover(view, case.at_ns, followers, fault.deafens)
+    report.picture = diagrams.failover_diagram(view, case.at_ns, case.until_ns, report.steps)
     return report
 
 
-def _detected(view: View, case: _Case) -> NodeEvent | None:
+def _detection_event(view: View, case: _FaultContext) -> NodeEvent | None:
     """Return the first event that shows another node detecting the failure."""
     candidacies = [
-        event for event in view.told("election_started") if case.leader not in (None, event.node)
+        event
+        for event in view.events_named("election_started")
+        if case.leader not in (None, event.node)
     ]
-    suspected = [event for event in view.told("peer_suspected") if _suspects(case, event)]
-    events = (event for event in (*candidacies, *suspected) if case.lasts(event))
+    suspected = [
+        event
+        for event in view.events_named("peer_suspected")
+        if _is_suspicion_of_fault(case, event)
+    ]
+    events = (event for event in (*candidacies, *suspected) if case.covers(event))
     return min(events, key=lambda event: (event.time_ns, event.node), default=None)
 
 
-def _suspects(case: _Case, event: NodeEvent) -> bool:
+def _is_suspicion_of_fault(case: _FaultContext, event: NodeEvent) -> bool:
     """Return whether an unaffected node suspects an affected one during the fault."""
     fault, peer = case.window.fault, event.fields.get("peer")
     if event.time_ns > case.window.end_ns and not fault.momentary:
@@ -263,16 +287,19 @@ def _suspects(case: _Case, event: NodeEvent) -> bool:
     return peer in fault.nodes and event.node not in fault.nodes
 
 
-def _missed(event: NodeEvent) -> str:
+def _describe_detection(event: NodeEvent) -> str:
     silence_ns = event.number("silence_ns")
-    silence = f" after {phrases.duration_ns(silence_ns)} of silence" if silence_ns else ""
+    silence = f" after {phrases.format_duration_ns(silence_ns)} of silence" if silence_ns else ""
     if event.name == "peer_suspected":
         return f"{event.node} suspected {event.fields.get('peer')}{silence}"
     return f"{event.node} started an election{silence}"
 
 
-def _redirected(view: View, case: _Case, elected: Turn) -> tuple[int | None, str]:
-    """Return when the first client switched to the new leader, and a text on all clients."""
+def _first_redirect(view: View, case: _FaultContext, elected: RoleChange) -> tuple[int | None, str]:
+    """Return (time when the first client switched to the new leader, description for the report).
+
+    Return (None, "") if no client switched.
+    """
     switched_ns: dict[str, int] = {}  # by client: when it first used the new leader
     for op in view.columns.operations:
         if op.node == elected.node and op.outcome is Outcome.OK:
@@ -282,12 +309,14 @@ def _redirected(view: View, case: _Case, elected: Turn) -> tuple[int | None, str
     if not switched_ns:
         return None, ""
     first = min(switched_ns, key=lambda client: (switched_ns[client], client))
-    last = phrases.moment(view, max(switched_ns.values()))
+    last = phrases.format_time(view, max(switched_ns.values()))
     suffix = f"; {len(switched_ns)} clients by {last}" if len(switched_ns) > 1 else ""
     return switched_ns[first], f"{first} switched to {elected.node}{suffix}"
 
 
-def _first_write(view: View, case: _Case, elected: Turn | None) -> Operation | None:
+def _first_write_after_fault(
+    view: View, case: _FaultContext, elected: RoleChange | None
+) -> Operation | None:
     def proves_recovery(write: Operation) -> bool:
         if elected is None:
             return write.invoke_ns >= case.at_ns
@@ -298,35 +327,38 @@ def _first_write(view: View, case: _Case, elected: Turn | None) -> Operation | N
     columns = view.columns
     later = np.flatnonzero(columns.write & columns.ok & (columns.complete > case.at_ns))
     writes = (columns.operations[index] for index in later.tolist())
-    return min((write for write in writes if proves_recovery(write)), key=ended, default=None)
+    return min(
+        (write for write in writes if proves_recovery(write)), key=by_completion, default=None
+    )
 
 
-def _count(view: View, case: _Case, ledger: Failover, end_ns: int) -> None:
-    """Count the operations in flight or due from the fault to ``end_ns``, and the outages.
+def _count_outcomes(view: View, case: _FaultContext, report: Failover, end_ns: int) -> None:
+    """Store in ``report`` the outcomes of operations during a fault, and the longest outages.
 
-    ``end_ns`` is the end of the fault, or the first acknowledged write if that came later.
+    An operation counts if it was in flight or due between the fault and ``end_ns``. ``end_ns`` is
+    the end of the fault, or the time of the first acknowledged write if that came later.
     """
     columns = view.columns
     inside = (columns.complete >= case.at_ns) & (columns.intended <= end_ns)
 
     def count(among: Mask) -> list[int]:
-        """Return how many were acknowledged, failed, of unknown outcome, and redirected."""
+        """Count the selected operations as [acknowledged, failed, unknown, redirected]."""
         masks = (*(columns.outcome == code for code in (OK, FAIL, UNKNOWN)), columns.redirects > 0)
         return [int(np.count_nonzero(among & mask)) for mask in masks]
 
-    _, ledger.failed, ledger.unknown, ledger.redirected = count(inside)
-    ledger.by_side = [
-        PartitionSide(phrases.listed(side), *count(inside & columns.of(side)))
+    _, report.failed, report.unknown, report.redirected = count(inside)
+    report.by_side = [
+        PartitionSide(phrases.join_names(side), *count(inside & columns.client_mask(side)))
         for side in case.window.fault.sides
     ]
-    ledger.write_outage_ns = _outage(view, case, columns.write)
-    ledger.read_outage_ns = _outage(view, case, ~columns.write)
+    report.write_outage_ns = _longest_outage_ns(view, case, columns.write)
+    report.read_outage_ns = _longest_outage_ns(view, case, ~columns.write)
 
 
-def _outage(view: View, case: _Case, kind: Mask) -> int:
-    """Return the longest outage that includes the fault or began during it."""
+def _longest_outage_ns(view: View, case: _FaultContext, kind: Mask) -> int:
+    """Return the duration of the longest outage that overlaps the fault, or 0 without one."""
     history = view.history
-    all_outages = outages(
+    all_outages = find_outages(
         view, kind & view.columns.measured, history.measure_start_ns, history.load_end_ns
     )
     return max(
@@ -339,36 +371,42 @@ def _outage(view: View, case: _Case, kind: Mask) -> int:
     )
 
 
-def _follow_old_leader(view: View, case: _Case, leader: str, ledger: Failover) -> None:
-    """Record the old leader's truncated entries, and when it followed a newer leader."""
-    restarted_ns = _started_again_ns(view, case)
-    for turn in view.once(roles).turns.get(leader, []):
+def _record_old_leader(view: View, case: _FaultContext, leader: str, report: Failover) -> None:
+    """Store in ``report`` when the old leader rejoined and which log entries it truncated."""
+    restarted_ns = _old_leader_restart_ns(view, case)
+    for turn in view.cached(role_history).changes.get(leader, []):
         later = restarted_ns <= turn.at_ns < case.until_ns and turn.term > case.term
         if later and turn.role == "follower" and turn.leader not in ("", leader):
-            ledger.old_leader_returned_ns = turn.at_ns
-            ledger.old_leader_returned_after_ns = turn.at_ns - case.at_ns
+            report.old_leader_returned_ns = turn.at_ns
+            report.old_leader_returned_after_ns = turn.at_ns - case.at_ns
             break
     truncations = [
-        event for event in view.told("log_truncated") if event.node == leader and case.lasts(event)
+        event
+        for event in view.events_named("log_truncated")
+        if event.node == leader and case.covers(event)
     ]
     dropped = [
-        write.write_id or "" for event in truncations for write in dropped_writes(view, event)
+        write.write_id or ""
+        for event in truncations
+        for write in truncated_acknowledged_writes(view, event)
     ]
-    ledger.truncated_entries = sum(event.number("entries") for event in truncations)
-    ledger.truncated_acknowledged = len(dropped)
-    ledger.dropped_acknowledged = dropped[:DROPPED_MAX]
+    report.truncated_entries = sum(event.number("entries") for event in truncations)
+    report.truncated_acknowledged = len(dropped)
+    report.dropped_acknowledged = dropped[:DROPPED_MAX]
 
 
-def _started_again_ns(view: View, case: _Case) -> int:
+def _old_leader_restart_ns(view: View, case: _FaultContext) -> int:
     """Return when the old leader restarted, or the time of the fault if it did not."""
     fault = case.window.fault
-    started = [event.time_ns for event in view.told("node_started") if event.node == case.leader]
+    started = [
+        event.time_ns for event in view.events_named("node_started") if event.node == case.leader
+    ]
     if not fault.takes_down and fault.kind != "restart":
         return case.at_ns
     return min((at_ns for at_ns in started if at_ns > case.at_ns), default=case.at_ns)
 
 
-def _handed_over(view: View, detected: NodeEvent | None) -> bool:
+def _was_leadership_transfer(view: View, detected: NodeEvent | None) -> bool:
     """Return whether the election came from a leadership transfer rather than a timeout."""
     election = view.history.promises.election
     if detected is None or detected.name != "election_started" or election is None:
@@ -376,31 +414,34 @@ def _handed_over(view: View, detected: NodeEvent | None) -> bool:
     return detected.number("silence_ns") < election.timeout_min_ns
 
 
-def _was_silent_before(view: View, case: _Case) -> bool:
-    """Return whether the timeouts began before the fault.
+def _was_leader_silent_before_fault(view: View, case: _FaultContext) -> bool:
+    """Return whether the leader may have stopped sending heartbeats before this fault.
 
-    They did if the leader was transferring leadership, or was already affected by another fault.
+    That is the case if it was transferring leadership, or was already affected by another fault.
+    The followers' election timeouts then started before the fault.
     """
     return any(
         event.node == case.leader and case.at_ns <= event.time_ns < case.until_ns
-        for event in view.told("leadership_transfer")
+        for event in view.events_named("leadership_transfer")
     ) or any(
         other is not case.window
         and case.leader in other.fault.nodes
-        and lasts_at(other, case.at_ns)
+        and is_active_at(other, case.at_ns)
         for other in view.faults
     )
 
 
-BEFORE_NS_MAX = 2_000_000_000  # length of the baseline interval before the fault
-BEFORE_NS_MIN = 500_000_000
-PROMPT_NS = 500_000_000
+BASELINE_NS_MAX = 2_000_000_000  # length of the baseline interval before the fault
+BASELINE_NS_MIN = 500_000_000
+RECOVERY_WINDOW_NS = 500_000_000
 STEP_NS = 50_000_000
-RECOVERED_SHARE = 0.95
+RECOVERED_FRACTION = 0.95
 
 
-def recovery(view: View, window: Window, from_ns: int | None) -> tuple[int | None, str]:
-    """Return when the service had recovered, not before ``from_ns``, and the evidence as text.
+def find_recovery(view: View, window: FaultWindow, from_ns: int | None) -> tuple[int | None, str]:
+    """Return (time at which the service recovered from a fault, evidence as text).
+
+    The search begins at ``from_ns``.
 
     The service has recovered at the first time from which it reaches 95 % of its baseline, both
     over the next half second and until the fault ends (after the fault: until the next fault or the
@@ -413,44 +454,55 @@ def recovery(view: View, window: Window, from_ns: int | None) -> tuple[int | Non
     The time is None if the service never recovered or there is no baseline.
     """
     history = view.history
-    begin_ns = max(history.load_start_ns, window.start_ns - BEFORE_NS_MAX)
+    begin_ns = max(history.load_start_ns, window.start_ns - BASELINE_NS_MAX)
     before_ns = window.start_ns - begin_ns
-    if before_ns < BEFORE_NS_MIN:
+    if before_ns < BASELINE_NS_MIN:
         return None, "no baseline: the workload ran for less than 0.5 s before the fault"
-    served = _Served(view, window)
+    served = _ServedOperations(view, window)
     due, done = (int(count) for count in served.count(begin_ns, window.start_ns))
     if done == 0:
         return None, "no baseline: no operation was acknowledged just before the fault"
     if from_ns is None:
         return None, ""
-    starts = np.arange(from_ns, history.load_end_ns - PROMPT_NS + 1, STEP_NS)
+    starts = np.arange(from_ns, history.load_end_ns - RECOVERY_WINDOW_NS + 1, STEP_NS)
     enough = np.ones(len(starts), dtype=np.bool_)
-    for ends in (starts + PROMPT_NS, _ends(view, window, starts)):
+    for ends in (starts + RECOVERY_WINDOW_NS, _next_fault_or_end_times_ns(view, window, starts)):
         due_then, done_then = served.count(starts, ends)
         usual = (ends - starts) / before_ns if history.closed_loop else due_then / due
-        enough &= done_then >= RECOVERED_SHARE * done * usual
-    before = f"{_words(view, due, done, before_ns)} before the fault"
+        enough &= done_then >= RECOVERED_FRACTION * done * usual
+    before = f"{_describe_service_level(view, due, done, before_ns)} before the fault"
     if not enough.any():
         return None, f"not recovered when the workload ended; served {before}"
     start_ns = int(starts[np.argmax(enough)])
-    now = _words(view, *(int(count) for count in served.count(start_ns, start_ns + PROMPT_NS)))
-    return start_ns, f"{_waited(window, start_ns)}served {now} in the next 0.5 s, versus {before}"
+    now = _describe_service_level(
+        view, *(int(count) for count in served.count(start_ns, start_ns + RECOVERY_WINDOW_NS))
+    )
+    return (
+        start_ns,
+        f"{_describe_wait_for_healing(window, start_ns)}served {now} in the next 0.5 s, versus "
+        f"{before}",
+    )
 
 
-def _words(view: View, due: int, done: int, duration_ns: int = PROMPT_NS) -> str:
+def _describe_service_level(
+    view: View, due: int, done: int, duration_ns: int = RECOVERY_WINDOW_NS
+) -> str:
     if view.history.closed_loop:
         return f"{done * 1e9 / duration_ns:,.0f}/s"
     return f"{done:,} of {due:,} operations"
 
 
-def _ends(view: View, window: Window, starts: Times) -> Times:
-    """Return, for each start, the next fault injection, heal or end of the load."""
+def _next_fault_or_end_times_ns(view: View, window: FaultWindow, starts: Times) -> Times:
+    """Return, for each time in ``starts``, when the run's conditions change next.
+
+    They change when any fault is injected, when ``window`` ends, and when the workload ends.
+    """
     later = [other.start_ns for other in view.faults]
     edges = np.unique([*later, window.end_ns, view.history.load_end_ns])
     return edges[np.minimum(np.searchsorted(edges, starts, side="right"), len(edges) - 1)]
 
 
-def _waited(window: Window, at_ns: int) -> str:
+def _describe_wait_for_healing(window: FaultWindow, at_ns: int) -> str:
     """Return a prefix such as "not until the fault ended: ", or "" if recovery came earlier."""
     fault = window.fault
     if fault.momentary or fault.healed_ns is None or at_ns < fault.healed_ns - STEP_NS:
@@ -460,13 +512,14 @@ def _waited(window: Window, at_ns: int) -> str:
     return f"not until the {'partition healed' if fault.sides else 'fault ended'}: "
 
 
-class _Served:
-    """The operations of warm-up and load by due time, and whether they were served.
+class _ServedOperations:
+    """Counts how many operations were scheduled in a time interval and how many were served.
 
-    An operation that was blocked until the fault ended is not served, however short the wait.
+    It covers the warm-up and the workload. An operation that was blocked until the fault ended does
+    not count as served, however short its wait was.
     """
 
-    def __init__(self, view: View, window: Window) -> None:
+    def __init__(self, view: View, window: FaultWindow) -> None:
         columns, end_ns = view.columns, window.end_ns
         latency = columns.complete - columns.intended
         before = latency[columns.ok & (columns.complete < window.start_ns)]
@@ -474,10 +527,10 @@ class _Served:
         blocked = (columns.intended < end_ns) & (columns.complete > end_ns) & (latency > usual_ns)
         order = np.argsort(columns.intended, kind="stable")
         self._due = columns.intended[order]
-        served = columns.ok & (latency <= PROMPT_NS) & ~blocked
+        served = columns.ok & (latency <= RECOVERY_WINDOW_NS) & ~blocked
         self._served = np.concatenate(([0], np.cumsum(served[order])))
 
     def count(self, start_ns: Times | int, end_ns: Times | int) -> tuple[Times, Times]:
-        """Return how many were due in [start, end), and how many of them were served."""
+        """Return (operations scheduled in [start, end), how many of those were served)."""
         first, last = np.searchsorted(self._due, start_ns), np.searchsorted(self._due, end_ns)
         return np.asarray(last - first), np.asarray(self._served[last] - self._served[first])

@@ -12,10 +12,14 @@ from operator import attrgetter
 import numpy as np
 from numpy.typing import NDArray
 
-from replication.analysis.metrics.leadership import nodes_on_sides, role_periods
-from replication.analysis.metrics.outages import outages, resolution_ns, served
+from replication.analysis.metrics.leadership import nodes_in_partition, role_periods
+from replication.analysis.metrics.outages import (
+    find_outages,
+    served_mask,
+    shortest_detectable_outage_ns,
+)
 from replication.analysis.records.service import Availability, LatencyPoint, Percentiles, Region
-from replication.analysis.view import FAIL, NEVER, OK, UNKNOWN, Columns, Mask, Times, View
+from replication.analysis.view import FAIL, NEVER, OK, UNKNOWN, Mask, OperationColumns, Times, View
 from replication.history import FaultRecord
 
 POINTS_MAX = 4_000
@@ -23,34 +27,36 @@ _FAILURES_MAX = 1_000  # points reserved for failed operations
 _SLOWEST_MAX = 500  # points reserved for the slowest operations
 
 
-def nearest_rank(ascending: Sequence[int] | Times, share: float) -> int:
-    """Return the smallest value that at least ``share`` of the values do not exceed."""
+def nearest_rank(ascending: Sequence[int] | Times, quantile: float) -> int:
+    """Return the smallest value that at least ``quantile`` of the values do not exceed."""
     assert len(ascending), "a percentile needs at least one value"
     # 0.07 of 100 is 7.000000000000001 in binary, and means rank 7.
-    rank = int(np.ceil(round(share * len(ascending), 9)))
+    rank = int(np.ceil(round(quantile * len(ascending), 9)))
     return int(ascending[max(rank, 1) - 1])
 
 
-def percentiles(view: View, *, writes: bool, of: Collection[str] | None = None) -> Percentiles:
-    """Return the latencies of acknowledged reads or writes after the warm-up (nearest rank).
+def percentiles(view: View, *, writes: bool, clients: Collection[str] | None = None) -> Percentiles:
+    """Return the latency percentiles of acknowledged writes (or reads) after the warm-up.
 
-    ``of`` selects the clients; the default is all.
+    Percentiles use the nearest-rank method. ``clients`` selects the clients; the default is all.
     """
     columns = view.columns
     selected = columns.measured & (columns.write == writes)
-    return latencies(columns, selected if of is None else selected & columns.of(of))
+    return latency_percentiles(
+        columns, selected if clients is None else selected & columns.client_mask(clients)
+    )
 
 
 def percentiles_within(view: View, start_ns: int, end_ns: int) -> Percentiles:
-    """Return the latencies of all operations that were acknowledged in an interval."""
+    """Return the latency percentiles of the operations acknowledged in a time interval."""
     ended = view.columns.complete
-    return latencies(view.columns, (ended >= start_ns) & (ended <= end_ns))
+    return latency_percentiles(view.columns, (ended >= start_ns) & (ended <= end_ns))
 
 
-def latencies(loaded: Columns, chosen: Mask) -> Percentiles:
+def latency_percentiles(columns: OperationColumns, chosen: Mask) -> Percentiles:
     """Return the latency percentiles of the acknowledged requests among ``chosen``."""
-    chosen = chosen & loaded.ok
-    latencies_ns = np.sort(loaded.complete[chosen] - loaded.intended[chosen])
+    chosen = chosen & columns.ok
+    latencies_ns = np.sort(columns.complete[chosen] - columns.intended[chosen])
     if not len(latencies_ns):
         return Percentiles()
     values_ms = [
@@ -73,35 +79,36 @@ def region_clients(view: View) -> dict[str, list[str]]:
     return {name: local for name, local in clients.items() if local}
 
 
-def regions(view: View) -> list[Region]:
-    """Return the latencies of each region with clients; empty without regions."""
+def regional_latencies(view: View) -> list[Region]:
+    """Return read and write latencies per client region; empty if the run has no regions."""
     return [
         Region(
             name,
             len(clients),
-            percentiles(view, writes=False, of=clients),
-            percentiles(view, writes=True, of=clients),
+            percentiles(view, writes=False, clients=clients),
+            percentiles(view, writes=True, clients=clients),
         )
         for name, clients in region_clients(view).items()
     ]
 
 
 def leader_regions(view: View) -> list[str]:
-    """Return the regions of the leader during the load, in order of time."""
+    """Return the regions in which the leader was located during the workload, in time order."""
     history = view.history
     periods = [
         period
-        for period in view.once(role_periods)
+        for period in view.cached(role_periods)
         if period.role == "leader" and period.start_ns < history.load_end_ns and history.regions
     ]
     periods.sort(key=lambda period: period.start_ns)
     return [name for name, _ in groupby(history.regions[period.node] for period in periods)]
 
 
-def lag_share(view: View) -> float | None:
-    """Return the load driver's own lag as a fraction of latency: the worse of p50 and p99.
+def driver_lag_fraction(view: View) -> float | None:
+    """Return the fraction of the measured latency that is the load driver's own sending delay.
 
-    It is relative to the faster of reads and writes; None if nothing completed.
+    The fraction is computed for the median and for p99, and the larger one is returned. It is
+    relative to reads or writes, whichever were faster. Return None if no operation completed.
     """
     driver = view.history.driver
     by_kind = [percentiles(view, writes=writes) for writes in (False, True)]
@@ -128,7 +135,7 @@ def throughput_per_s(view: View) -> float:
 
 
 def latency_points(view: View) -> tuple[list[LatencyPoint], str | None]:
-    """Return the measured operations for the latency plot, and a note on any downsampling.
+    """Return (points of the latency plot, note on downsampling or None if all are included).
 
     Above ``POINTS_MAX``, failures and the slowest operations are kept as far as possible, and the
     others are sampled evenly. An operation that never completed counts until the end of the load.
@@ -140,7 +147,7 @@ def latency_points(view: View) -> tuple[list[LatencyPoint], str | None]:
     order = measured[np.argsort(columns.intended[measured], kind="stable")]
     thinned = None
     if len(order) > POINTS_MAX:
-        order, thinned = _thinned(columns, order, latencies_ns)
+        order, thinned = _downsample(columns, order, latencies_ns)
     shown = (columns.operations[index] for index in order.tolist())
     points = [
         LatencyPoint(due_ns, latency_ns / 1e6, op.outcome.value, op.kind.value, op.index)
@@ -151,15 +158,15 @@ def latency_points(view: View) -> tuple[list[LatencyPoint], str | None]:
     return points, thinned
 
 
-def _thinned(loaded: Columns, order: Times, taken: Times) -> tuple[Times, str]:
-    failed, acknowledged = order[~loaded.ok[order]], order[loaded.ok[order]]
-    shown_failures = _evenly(failed, _FAILURES_MAX)
-    by_latency = acknowledged[np.argsort(taken[acknowledged], kind="stable")]
+def _downsample(columns: OperationColumns, order: Times, latencies_ns: Times) -> tuple[Times, str]:
+    failed, acknowledged = order[~columns.ok[order]], order[columns.ok[order]]
+    shown_failures = _sample_evenly(failed, _FAILURES_MAX)
+    by_latency = acknowledged[np.argsort(latencies_ns[acknowledged], kind="stable")]
     slowest = by_latency[-_SLOWEST_MAX:]
     rest = acknowledged[~np.isin(acknowledged, slowest)]
-    shown = _evenly(rest, POINTS_MAX - len(shown_failures) - len(slowest))
+    shown = _sample_evenly(rest, POINTS_MAX - len(shown_failures) - len(slowest))
     kept = np.concatenate((shown_failures, slowest, shown))
-    kept = kept[np.argsort(loaded.intended[kept], kind="stable")]
+    kept = kept[np.argsort(columns.intended[kept], kind="stable")]
     text = (
         f"{len(kept):,} of {len(order):,} operations shown: {len(shown_failures):,} of "
         f"{len(failed):,} not acknowledged, the {len(slowest):,} slowest, and an even sample of "
@@ -168,7 +175,7 @@ def _thinned(loaded: Columns, order: Times, taken: Times) -> tuple[Times, str]:
     return kept, text
 
 
-def _evenly(indexes: Times, count: int) -> Times:
+def _sample_evenly(indexes: Times, count: int) -> Times:
     """Return at most ``count`` of the indexes, evenly spaced."""
     count = min(count, len(indexes))
     return indexes[np.arange(count, dtype=np.int64) * len(indexes) // count]
@@ -193,10 +200,10 @@ def availability(view: View) -> dict[str, Availability]:
         # An operation that waited for healing was not served by its side.
         during &= ~columns.ok | (columns.complete <= end_ns)
         for title, clients in partition_sides(view, fault).items():
-            on_side = during & columns.of(clients)
+            on_side = during & columns.client_mask(clients)
             groups.append((f" of {title} during fault {fault.number}", on_side, start_ns, end_ns))
     return {
-        kind + suffix: _group(view, kind + suffix, mask & among, start_ns, end_ns)
+        kind + suffix: _group_availability(view, kind + suffix, mask & among, start_ns, end_ns)
         for suffix, among, start_ns, end_ns in groups
         for kind, mask in (("reads", ~columns.write), ("writes", columns.write))
     }
@@ -205,12 +212,12 @@ def availability(view: View) -> dict[str, Availability]:
 def partition_sides(view: View, fault: FaultRecord) -> dict[str, list[str]]:
     """Return the clients on each side of a partition, by the name of the side."""
     sides = zip(_side_names(view, fault), fault.sides, strict=True)
-    return {name: _clients(view, fault, side) for name, side in sides}
+    return {name: _side_clients(view, fault, side) for name, side in sides}
 
 
 def _side_names(view: View, fault: FaultRecord) -> list[str]:
     """Name the sides of a partition: "the majority" (over half the nodes), "the minority", etc."""
-    nodes = nodes_on_sides(view, fault)
+    nodes = nodes_in_partition(view, fault)
     large = [2 * len(set(side) & nodes) > len(nodes) for side in fault.sides]
     if True not in large:
         return [f"side {number}" for number in range(1, len(large) + 1)]
@@ -222,8 +229,11 @@ def _side_names(view: View, fault: FaultRecord) -> list[str]:
     ]
 
 
-def _clients(view: View, fault: FaultRecord, side: Sequence[str]) -> list[str]:
-    """Return the clients of a side, by default those of its nodes."""
+def _side_clients(view: View, fault: FaultRecord, side: Sequence[str]) -> list[str]:
+    """Return the clients on one side of a network partition.
+
+    If the fault does not list any clients, each client is on the side of its home node.
+    """
     homes = view.history.clients
     named = any(name in homes for members in fault.sides for name in members)
     return [
@@ -233,7 +243,9 @@ def _clients(view: View, fault: FaultRecord, side: Sequence[str]) -> list[str]:
     ]
 
 
-def _group(view: View, name: str, mask: Mask, start_ns: int, end_ns: int) -> Availability:
+def _group_availability(
+    view: View, name: str, mask: Mask, start_ns: int, end_ns: int
+) -> Availability:
     columns = view.columns
     intended, complete, outcome = (
         columns.intended[mask],
@@ -244,20 +256,23 @@ def _group(view: View, name: str, mask: Mask, start_ns: int, end_ns: int) -> Ava
     result = Availability(name, ok, fail, unknown, due=len(intended))
     if len(intended):
         result.ok_share = ok / len(intended)
-        longest = max(outages(view, mask, start_ns, end_ns), key=_duration_ns, default=None)
+        longest = max(find_outages(view, mask, start_ns, end_ns), key=_duration_ns, default=None)
         result.longest_outage_ns = 0 if longest is None else longest.duration_ns
         result.outage_start_ns = None if longest is None else longest.start_ns
-        result.outage_resolution_ns = resolution_ns(view, mask, start_ns, end_ns)
-        result.unserved = int(np.count_nonzero(mask & ~view.once(served)))
-        result.buckets = _buckets(view, complete, outcome)
+        result.outage_resolution_ns = shortest_detectable_outage_ns(view, mask, start_ns, end_ns)
+        result.unserved = int(np.count_nonzero(mask & ~view.cached(served_mask)))
+        result.buckets = _outcome_buckets(view, complete, outcome)
         result.unavailable_buckets = sum(not ok and any(rest) for ok, *rest in result.buckets)
     return result
 
 
-def _buckets(view: View, complete: Times, outcome: NDArray[np.int8]) -> list[tuple[int, int, int]]:
-    """Return (ok, fail, unknown) per 100 ms after the warm-up, by the end of the operations.
+def _outcome_buckets(
+    view: View, complete: Times, outcome: NDArray[np.int8]
+) -> list[tuple[int, int, int]]:
+    """Count operations as (ok, fail, unknown) for each 100 ms interval after the warm-up.
 
-    Operations that ended after the load, or never, are in the last buckets.
+    An operation counts in the interval in which it completed. Operations that completed after the
+    workload ended, or never, count in the last intervals.
     """
     origin_ns, load_end_ns = view.history.measure_start_ns, view.history.load_end_ns
     ended = np.where(complete == NEVER, load_end_ns, complete)

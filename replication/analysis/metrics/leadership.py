@@ -28,22 +28,22 @@ from replication.analysis.records.service import (
     LeasePeriod,
     RolePeriod,
     SplitBrain,
-    StandbyNote,
+    StandbyEvent,
 )
-from replication.analysis.view import View, Window, end_ns, ended
+from replication.analysis.view import FaultWindow, View, by_completion, end_ns
 from replication.history import FaultRecord, NodeEvent, Operation, Outcome
 
 DOWN = "down"
 PAUSED = "paused"
-DISABLING = ("restart", "pause", "partition")  # besides faults that take nodes down
-ASKED = ("transfer", "leave")  # operator requests that make a leader hand over
+DISABLING_FAULTS = ("restart", "pause", "partition")  # besides faults that take nodes down
+HANDOVER_FAULTS = ("transfer", "leave")  # operator requests that make a leader hand over
 LOST_MAX = 1_000
-_SHOWN_AS = {"pre_candidate": "candidate", "learner": "follower", "unspecified": "follower"}
+_DISPLAYED_ROLES = {"pre_candidate": "candidate", "learner": "follower", "unspecified": "follower"}
 
 
 @dataclass(slots=True)
-class Turn:
-    """A role period: from ``at_ns`` on, a node has ``role`` in ``term``, by its own report."""
+class RoleChange:
+    """A node's report that it has ``role`` in ``term`` from the time ``at_ns`` on."""
 
     node: str
     at_ns: int
@@ -53,57 +53,67 @@ class Turn:
 
 
 @dataclass(slots=True)
-class Roles:
-    """The role periods of every node in time order; a stopped node has the role ``down``."""
+class RoleHistory:
+    """The role changes of every node in time order; a stopped node has the role ``down``."""
 
-    turns: dict[str, list[Turn]]
+    changes: dict[str, list[RoleChange]]
 
-    def at(self, node: str, at_ns: int) -> Turn | None:
-        """Return the role period of ``node`` at ``at_ns``; None before its first report."""
-        turns = self.turns.get(node, [])
+    def at(self, node: str, at_ns: int) -> RoleChange | None:
+        """Return the last role change of ``node`` up to ``at_ns``, or None if it had none yet."""
+        turns = self.changes.get(node, [])
         index = bisect_right(turns, at_ns, key=lambda turn: turn.at_ns)
         return turns[index - 1] if index else None
 
-    def leader_at(self, at_ns: int) -> Turn | None:
-        """Return the role period of the live leader with the highest term, even if paused."""
-        present = (self.at(node, at_ns) for node in self.turns)
+    def leader_at(self, at_ns: int) -> RoleChange | None:
+        """Return the role change of the node that was leader at ``at_ns``, or None if none was.
+
+        Among several leaders, the one with the highest term is chosen. A paused leader still
+        counts.
+        """
+        present = (self.at(node, at_ns) for node in self.changes)
         leading = (turn for turn in present if turn is not None and turn.role == "leader")
         return max(leading, key=lambda turn: (turn.term, turn.node), default=None)
 
-    def elections(self) -> list[Turn]:
-        """Return every role period of a leader, in time order."""
-        leaders = (turn for turns in self.turns.values() for turn in turns if turn.role == "leader")
+    def elections(self) -> list[RoleChange]:
+        """Return the role changes in which a node became leader, in time order."""
+        leaders = (
+            turn for turns in self.changes.values() for turn in turns if turn.role == "leader"
+        )
         return sorted(leaders, key=lambda turn: (turn.at_ns, turn.node))
 
-    def elected_after(self, at_ns: int, above_term: int) -> Turn | None:
+    def elected_after(self, at_ns: int, above_term: int) -> RoleChange | None:
         """Return the first leader elected after ``at_ns`` in a term above ``above_term``."""
         later = (turn for turn in self.elections() if turn.at_ns > at_ns and turn.term > above_term)
         return next(later, None)
 
 
-def roles(view: View) -> Roles:
-    """Return the role periods of every node; call through ``View.once``."""
-    turns: dict[str, list[Turn]] = defaultdict(list, {node: [] for node in view.history.nodes})
+def role_history(view: View) -> RoleHistory:
+    """Return the role changes of every node. Call this through ``View.cached``."""
+    turns: dict[str, list[RoleChange]] = defaultdict(
+        list, {node: [] for node in view.history.nodes}
+    )
     for event in view.events:
         match event.name:
             case "role_changed":
                 role, leader = (str(event.fields.get(name) or "") for name in ("role", "leader"))
-                turn = Turn(event.node, event.time_ns, role, event.number("term"), leader)
+                turn = RoleChange(event.node, event.time_ns, role, event.number("term"), leader)
                 turns[event.node].append(turn)
             case "node_started":
-                turns[event.node].append(Turn(event.node, event.time_ns, _role_at_start(view), 0))
+                turns[event.node].append(
+                    RoleChange(event.node, event.time_ns, _role_at_start(view), 0)
+                )
             case "node_stopping":
-                turns[event.node].append(Turn(event.node, event.time_ns, DOWN, 0))
+                turns[event.node].append(RoleChange(event.node, event.time_ns, DOWN, 0))
     for window in view.faults:
         if window.fault.takes_down or window.fault.kind == "restart":
             for node in window.fault.nodes:
-                turns[node].append(Turn(node, window.start_ns, DOWN, 0))
+                turns[node].append(RoleChange(node, window.start_ns, DOWN, 0))
     for node_turns in turns.values():
         node_turns.sort(key=lambda turn: turn.at_ns)
         # A node that stops or starts reports no term: it still has its last one.
         for before, turn in pairwise(node_turns):
             turn.term = turn.term or before.term
-    return Roles(turns)
+    return RoleHistory(turns)
 
 
 def _role_at_start(view: View) -> str:
@@ -111,16 +121,19 @@ def _role_at_start(view: View) -> str:
 
 
 def role_periods(view: View) -> list[RolePeriod]:
-    """Return the roles of every node during the load; call through ``View.once``."""
+    """Return the time intervals in which each node had each role, from the start of the workload.
+
+    Call this through ``View.cached``, so that it is computed only once.
+    """
     history = view.history
     start_ns, end_ns = history.load_start_ns, max(history.settle_end_ns, history.load_end_ns)
     joins = [window.start_ns for window in view.faults if window.fault.kind in ("join", "replace")]
     periods: list[RolePeriod] = []
     for node in history.nodes:
-        turns = view.once(roles).turns.get(node, [])
+        turns = view.cached(role_history).changes.get(node, [])
         # A spare node reports nothing before it joins.
         spare = bool(joins and turns) and joins[0] < turns[0].at_ns
-        initial = Turn(node, start_ns, DOWN if spare else _role_at_start(view), 0)
+        initial = RoleChange(node, start_ns, DOWN if spare else _role_at_start(view), 0)
         pauses = [
             window
             for window in view.faults
@@ -129,9 +142,9 @@ def role_periods(view: View) -> list[RolePeriod]:
         edges_ns = {start_ns, end_ns, *(turn.at_ns for turn in turns)}
         edges_ns.update(at_ns for pause in pauses for at_ns in (pause.start_ns, pause.end_ns))
         for begin, end in pairwise(sorted(at for at in edges_ns if start_ns <= at <= end_ns)):
-            turn = view.once(roles).at(node, begin) or initial
+            turn = view.cached(role_history).at(node, begin) or initial
             paused = any(pause.start_ns <= begin < pause.end_ns for pause in pauses)
-            role = PAUSED if paused else _SHOWN_AS.get(turn.role, turn.role)
+            role = PAUSED if paused else _DISPLAYED_ROLES.get(turn.role, turn.role)
             last = periods[-1] if periods else None
             if last and (last.node, last.role, last.term) == (node, role, turn.term):
                 last.end_ns = end
@@ -140,71 +153,78 @@ def role_periods(view: View) -> list[RolePeriod]:
     return periods
 
 
-def nodes_on_sides(view: View, fault: FaultRecord) -> set[str]:
-    """Return the nodes that a partition divides; a spare or a bridge may be on no side."""
+def nodes_in_partition(view: View, fault: FaultRecord) -> set[str]:
+    """Return the nodes that belong to any side of a network partition.
+
+    A spare node, or a node that bridges the sides, may belong to none.
+    """
     return {node for node in view.history.nodes if any(node in side for side in fault.sides)}
 
 
-def disables(fault: FaultRecord) -> bool:
+def disables_nodes(fault: FaultRecord) -> bool:
     """Return whether the fault stops, restarts, pauses or partitions its nodes."""
-    return fault.takes_down or fault.kind in DISABLING
+    return fault.takes_down or fault.kind in DISABLING_FAULTS
 
 
-def struck_nodes(view: View, window: Window) -> list[str]:
+def affected_nodes(view: View, window: FaultWindow) -> list[str]:
     """Return the nodes that a fault affects; in a partition, those outside the majority.
 
     In a leader-based system, a fault that leaves no majority affects all nodes.
     """
-    if view.history.promises.has_leader and _takes_the_majority(view, window):
+    if view.history.promises.has_leader and _removes_majority(view, window):
         return list(view.history.nodes)
-    return _hit(view, window.fault)
+    return _directly_affected_nodes(view, window.fault)
 
 
-def _takes_the_majority(view: View, window: Window) -> bool:
+def _removes_majority(view: View, window: FaultWindow) -> bool:
     """Return whether the nodes had a majority before the fault and have none during it."""
-    if not disables(window.fault):
+    if not disables_nodes(window.fault):
         return False
     already_down = {
         node
         for other in view.faults
-        if other is not window and disables(other.fault) and lasts_at(other, window.start_ns)
-        for node in _hit(view, other.fault)
+        if other is not window
+        and disables_nodes(other.fault)
+        and is_active_at(other, window.start_ns)
+        for node in _directly_affected_nodes(view, other.fault)
     }
     size = len(view.history.nodes)
-    both = already_down.union(_hit(view, window.fault))
+    both = already_down.union(_directly_affected_nodes(view, window.fault))
     return 2 * (size - len(already_down)) > size >= 2 * (size - len(both))
 
 
-def lasts_at(window: Window, at_ns: int) -> bool:
-    """Return whether a fault affects its nodes at a moment; a momentary one never does."""
+def is_active_at(window: FaultWindow, at_ns: int) -> bool:
+    """Return whether a fault is in effect at ``at_ns``; always False for instantaneous faults."""
     return not window.fault.momentary and window.start_ns <= at_ns < window.end_ns
 
 
-def _hit(view: View, fault: FaultRecord) -> list[str]:
+def _directly_affected_nodes(view: View, fault: FaultRecord) -> list[str]:
     if not fault.sides:
         return fault.nodes
-    nodes = nodes_on_sides(view, fault)
+    nodes = nodes_in_partition(view, fault)
     apart = (nodes.intersection(side) for side in fault.sides)
     return sorted(nodes.difference(*(side for side in apart if 2 * len(side) > len(nodes))))
 
 
-def elections(view: View, start_ns: int, end_ns: int, last_term: int) -> Leadership:
+def count_elections(view: View, start_ns: int, end_ns: int, last_term: int) -> Leadership:
     """Count the elections between ``start_ns`` and ``end_ns``; ``last_term`` is the prior term."""
     candidacies = [
-        event for event in view.told("election_started") if start_ns < event.time_ns < end_ns
+        event
+        for event in view.events_named("election_started")
+        if start_ns < event.time_ns < end_ns
     ]
     started_terms = [
         event.number("term") for event in candidacies if not event.fields.get("pre_vote")
     ]
     reported_terms = [
         event.number("term")
-        for event in view.told("role_changed")
+        for event in view.events_named("role_changed")
         if start_ns < event.time_ns < end_ns
     ]
-    turns = view.once(roles).elections()
+    turns = view.cached(role_history).elections()
     return Leadership(
         elections=len(started_terms),
-        needless=sum(_is_needless(view, event) for event in candidacies),
+        needless=sum(_is_unnecessary_election(view, event) for event in candidacies),
         pre_votes=len(candidacies) - len(started_terms),
         split_votes=len(set(started_terms) - {turn.term for turn in turns}),
         terms=max([0, *(term - last_term for term in started_terms + reported_terms)]),
@@ -217,46 +237,52 @@ def leadership(view: View) -> Leadership | None:
     history = view.history
     if not history.promises.has_leader:
         return None
-    turns = [turn for node_turns in view.once(roles).turns.values() for turn in node_turns]
+    turns = [
+        turn for node_turns in view.cached(role_history).changes.values() for turn in node_turns
+    ]
     before = max((turn.term for turn in turns if turn.at_ns <= history.load_start_ns), default=0)
-    return elections(view, history.load_start_ns, history.load_end_ns, before)
+    return count_elections(view, history.load_start_ns, history.load_end_ns, before)
 
 
-def _is_needless(view: View, event: NodeEvent) -> bool:
-    leaders = [turn for turn in view.once(roles).elections() if turn.at_ns < event.time_ns]
+def _is_unnecessary_election(view: View, event: NodeEvent) -> bool:
+    leaders = [turn for turn in view.cached(role_history).elections() if turn.at_ns < event.time_ns]
     if event.fields.get("pre_vote") or not leaders:
         return False
     # A transfer names no node: it applies to the current leader.
     return not any(
-        (window.fault.kind == "transfer" or leaders[-1].node in struck_nodes(view, window))
+        (window.fault.kind == "transfer" or leaders[-1].node in affected_nodes(view, window))
         for window in view.faults
-        if (disables(window.fault) or window.fault.kind in ASKED)
-        and window.meets(leaders[-1].at_ns, event.time_ns)
+        if (disables_nodes(window.fault) or window.fault.kind in HANDOVER_FAULTS)
+        and window.overlaps(leaders[-1].at_ns, event.time_ns)
     )
 
 
-def leases(view: View) -> list[LeasePeriod]:
+def lease_periods(view: View) -> list[LeasePeriod]:
     periods: list[LeasePeriod] = []
     active: dict[str, LeasePeriod] = {}
-    for event in view.told("lease_changed"):
+    for event in view.events_named("lease_changed"):
         # Later events are those of the cluster being stopped.
         if event.time_ns > view.history.settle_end_ns:
             break
         before = active.pop(event.node, None)
         if before is not None:
-            _end(view, before, event)
+            _end_lease(view, before, event)
         if event.fields.get("held"):
             active[event.node] = LeasePeriod(event.node, event.number("term"), event.time_ns)
             periods.append(active[event.node])
     for lease in active.values():
-        _end(view, lease, None)
+        _end_lease(view, lease, None)
     return periods
 
 
-def _end(view: View, lease: LeasePeriod, event: NodeEvent | None) -> None:
-    """Record the end of a lease, if any: its node stopped, or reported the next lease change."""
+def _end_lease(view: View, lease: LeasePeriod, event: NodeEvent | None) -> None:
+    """Set the end time of ``lease`` and the reason, if the lease ended.
+
+    It ends when its node stops or at ``event``, the node's next lease change (None if there is
+    none).
+    """
     until_ns = view.history.settle_end_ns if event is None else event.time_ns
-    for turn in view.once(roles).turns.get(lease.node, []):
+    for turn in view.cached(role_history).changes.get(lease.node, []):
         if turn.role == DOWN and lease.start_ns < turn.at_ns <= until_ns:
             lease.end_ns, lease.why = turn.at_ns, "the node stopped"
             return
@@ -265,14 +291,14 @@ def _end(view: View, lease: LeasePeriod, event: NodeEvent | None) -> None:
         lease.end_ns, lease.why = event.time_ns, str(event.fields.get("reason") or renewed)
 
 
-def standbys(view: View) -> list[StandbyNote]:
+def standby_events(view: View) -> list[StandbyEvent]:
     """Return the primaries' reports on their standbys since the load began, in time order.
 
     A primary that stops waiting for standbys acknowledges writes that are on one disk only.
     """
     history = view.history
     return [
-        StandbyNote(event.node, event.time_ns, phrases.event(event))
+        StandbyEvent(event.node, event.time_ns, phrases.describe_event(event))
         for event in view.events
         if event.name in ("replication_changed", "acknowledgement_changed")
         and history.load_start_ns <= event.time_ns <= history.settle_end_ns
@@ -280,15 +306,15 @@ def standbys(view: View) -> list[StandbyNote]:
 
 
 def split_brains(view: View) -> list[SplitBrain]:
-    """Return every pair of leaders that acknowledged at the same time, in order of time."""
+    """Return each period in which two leaders both acknowledged writes, in time order."""
     promises = view.history.promises
     if not promises.has_leader or promises.forwards:
         return []  # the responding node need not be the leader
     acknowledged: dict[tuple[str, int], list[Operation]] = {}  # key: (node, term); sorted by end
-    for write in sorted(view.writes.values(), key=ended):
+    for write in sorted(view.writes.values(), key=by_completion):
         if write.outcome is Outcome.OK and write.node is not None:
             acknowledged.setdefault((write.node, write.term or 0), []).append(write)
-    lost_ids = {write.write_id for write in view.once(lost_writes)}
+    lost_ids = {write.write_id for write in view.cached(lost_writes)}
     overlaps = []
     for (old, old_term), old_writes in acknowledged.items():
         for (new, new_term), new_writes in acknowledged.items():

@@ -1,4 +1,4 @@
-"""Looks up and formats the metrics of a side.
+"""Looks up and formats the metrics in the findings of one system.
 
 A metric is addressed by a dotted path through the findings: field names, keys and positions::
 
@@ -25,76 +25,80 @@ from replication.analysis.checks import CHECKS
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.transactions.isolation import Level
 from replication.plan.metrics import (
-    MEASURES,
+    METRICS,
     Unit,
-    find_measure,
-    measure_path,
-    suggest_measure,
+    find_metric,
+    metric_path,
+    suggest_metric,
     unit_ns,
 )
-from replication.plan.problems import closest
+from replication.plan.problems import closest_name
 from replication.protocol import MILLISECOND_NS
 from replication.wording import amounts
 
-COUNT, GREATEST = "count", "*"
+COUNT, MAXIMUM = "count", "*"
 NO_OUTAGE = "no outage"
 _NUMBERS = (int, float, bool)
 
-_hints = cache(get_type_hints)  # needed for every expectation of every scenario
+_type_hints = cache(get_type_hints)  # needed for every expectation of every scenario
 
 
 def measure_problem(path: str) -> str | None:
-    """Return an error message for a metric name or path; None if it can resolve to a number.
+    """Validate a metric name or path: return an error message, or None if it is valid.
 
-    Keys of mappings are unknown before a run, except the names of checks.
+    A valid path leads to a number in the findings. Dictionary keys in the path are not validated,
+    because they are unknown before a run. The names of checks are the exception.
     """
     kind: Any = SideFindings
     walked: list[str] = []
-    parts = measure_path(path).split(".")
-    if len(parts) == 1 and _field_name(parts[0], _hints(SideFindings)) is None:
-        return f"unknown metric {path!r}{suggest_measure(path)}"
+    parts = metric_path(path).split(".")
+    if len(parts) == 1 and _field_name(parts[0], _type_hints(SideFindings)) is None:
+        return f"unknown metric {path!r}{suggest_metric(path)}"
     for part in parts:
-        kind = _without_none(kind)
+        kind = _unwrap_optional(kind)
         where = f"'{'.'.join(walked)}'" if walked else "the top level of the findings"
         if get_origin(kind) is list:
             element = get_args(kind)[0]
-            named = isinstance(element, type) and "name" in _hints(element)
-            if part not in (COUNT, GREATEST) and not named and not part.lstrip("-").isdigit():
+            named = isinstance(element, type) and "name" in _type_hints(element)
+            if part not in (COUNT, MAXIMUM) and not named and not part.lstrip("-").isdigit():
                 return f"{where} is a list: expected a position, '*' or '{COUNT}', not {part!r}"
             kind = int if part == COUNT else element
         elif get_origin(kind) is dict:
             checks = [check.name for check in CHECKS]
             if walked == ["findings"] and part not in checks:
-                return f"{part!r} is not a check{_suggestion(part, checks)}"
+                return f"{part!r} is not a check{_did_you_mean_suffix(part, checks)}"
             kind = get_args(kind)[1]
         elif is_dataclass(kind) and isinstance(kind, type):
-            hints = _hints(kind)
+            hints = _type_hints(kind)
             name = _field_name(part, hints)
             if name is None:
-                return f"{where} has no field {part!r}{_suggestion(part, list(hints))}"
+                return f"{where} has no field {part!r}{_did_you_mean_suffix(part, list(hints))}"
             kind = hints[name]
         else:
-            return f"{where} is a single value; remove the rest of the path"
+            return f"{where} is a single value; remove the rest of the metric path"
         walked.append(part)
-    kind = _without_none(kind)
+    kind = _unwrap_optional(kind)
     if kind is Any or (isinstance(kind, type) and issubclass(kind, _NUMBERS)):
         return None
-    return f"{path!r} is text or a group of metrics; expected the path of a number"
+    return f"{path!r} is text or a group of metrics; a metric path must lead to a number"
 
 
-def _without_none(kind: Any) -> Any:
+def _unwrap_optional(kind: Any) -> Any:
     if get_origin(kind) in (Union, UnionType):
         return next(member for member in get_args(kind) if member is not NoneType)
     return kind
 
 
-def _suggestion(part: str, known: Sequence[str]) -> str:
-    close = closest(part, known)
+def _did_you_mean_suffix(part: str, known: Sequence[str]) -> str:
+    close = closest_name(part, known)
     return f"; did you mean {close!r}?" if close else f"; expected one of {', '.join(known)}"
 
 
 def _field_name(part: str, known: Mapping[str, Any]) -> str | None:
-    """Return the field named by ``part``, where ``x_ms`` also matches ``x_ns``."""
+    """Return the name in ``known`` that the path segment ``part`` refers to, or None if none.
+
+    A segment ``x_ms`` also matches a field ``x_ns``.
+    """
     if part in known:
         return part
     in_ns = f"{part.removesuffix('_ms')}_ns"
@@ -103,116 +107,132 @@ def _field_name(part: str, known: Mapping[str, Any]) -> str | None:
 
 @dataclass(slots=True)
 class SeedMedians(SideFindings):
-    """One side over several seeds: metrics are medians, all else is that of its worst run."""
+    """The combined findings of one system over runs with several seeds.
+
+    ``metric_value`` returns the median over ``runs``. The other fields are those of the worst run.
+    """
 
     runs: Sequence[SideFindings] = ()
 
 
-def over_seeds(runs: Sequence[SideFindings]) -> SideFindings:
-    """Return the findings that summarise several runs of one side."""
+def combine_seeds(runs: Sequence[SideFindings]) -> SideFindings:
+    """Combine the findings of one system's runs with different seeds, so metrics are medians."""
     if len(runs) == 1:
         return runs[0]
 
-    def gravity(run: SideFindings) -> tuple[bool, bool, int, int]:
+    def severity_key(run: SideFindings) -> tuple[bool, bool, int, int]:
         violated = sum(finding.verdict is Verdict.VIOLATED for finding in run.findings.values())
         return bool(run.problems), run.machine.too_busy, [*Verdict].index(run.verdict), violated
 
-    worst = max(runs, key=gravity)
+    worst = max(runs, key=severity_key)
     return SeedMedians(**{f.name: getattr(worst, f.name) for f in fields(worst)}, runs=runs)
 
 
-def measure(side: SideFindings, name: str) -> float | None:
+def metric_value(side: SideFindings, name: str) -> float | None:
     """Return the value of a metric, by name or path; None if this run does not have it."""
     if isinstance(side, SeedMedians):
-        return median(per_seed) if (per_seed := values(side, name)) else None
-    return _follow(side, measure_path(name).split("."))
+        return median(per_seed) if (per_seed := values_per_seed(side, name)) else None
+    return _follow_path(side, metric_path(name).split("."))
 
 
-def values(side: SideFindings, name: str) -> list[float]:
-    """Return the value of a metric in each of the side's runs that has it."""
+def values_per_seed(side: SideFindings, name: str) -> list[float]:
+    """Return a metric's value for each seed, skipping the runs that lack the metric."""
     runs = side.runs if isinstance(side, SeedMedians) else [side]
-    return [value for run in runs if (value := measure(run, name)) is not None]
+    return [value for run in runs if (value := metric_value(run, name)) is not None]
 
 
 def is_lower_bound(side: SideFindings, name: str) -> bool:
-    """Return whether the metric depends on censored samples, so its true value is greater."""
-    group, _, statistic = measure_path(name).partition(".")
+    """Return whether a metric is only a lower bound, because some writes never fully replicated."""
+    group, _, statistic = metric_path(name).partition(".")
     lag = side.replication_lag
     return group == "replication_lag" and lag is not None and statistic in lag.lower_bounds
 
 
-def row(side: SideFindings) -> dict[str, Any]:
-    """Return the side's identity, verdict and every metric by name; durations are milliseconds."""
+def metrics_row(side: SideFindings) -> dict[str, Any]:
+    """Return one system's results as a flat record: seed, name, verdict and every metric.
+
+    Durations are in milliseconds.
+    """
     result: dict[str, Any] = {"seed": side.seed, "side": side.family, "system": side.title}
     result["verdict"] = side.verdict.value
-    for metric in MEASURES:
-        value, unit = measure(side, metric.path), unit_ns(metric.path)
+    for metric in METRICS:
+        value, unit = metric_value(side, metric.path), unit_ns(metric.path)
         result[metric.name] = value * unit / MILLISECOND_NS if value is not None and unit else value
     return result
 
 
-def _follow(here: Any, parts: Sequence[str]) -> float | None:
+def _follow_path(root: Any, parts: Sequence[str]) -> float | None:
     for number, part in enumerate(parts):
-        if part == GREATEST:
-            results = (_follow(item, parts[number + 1 :]) for item in here)
+        if part == MAXIMUM:
+            results = (_follow_path(item, parts[number + 1 :]) for item in root)
             return max((value for value in results if value is not None), default=None)
-        here = _step(here, part)
-        if here is None:
+        root = _select_child(root, part)
+        if root is None:
             return None
-    return float(here) if isinstance(here, _NUMBERS) else None
+    return float(root) if isinstance(root, _NUMBERS) else None
 
 
-def _step(here: Any, part: str) -> Any:
-    if isinstance(here, list):
+def _select_child(parent: Any, part: str) -> Any:
+    if isinstance(parent, list):
         if part == COUNT:
-            return len(here)
+            return len(parent)
         if not part.lstrip("-").isdigit():
             return next(
-                (item for item in here if spelled(getattr(item, "name", "")) == spelled(part)), None
+                (
+                    item
+                    for item in parent
+                    if path_segment(getattr(item, "name", "")) == path_segment(part)
+                ),
+                None,
             )
         position = int(part)
-        return here[position] if -len(here) <= position < len(here) else None
-    if isinstance(here, Mapping):
-        wanted = spelled(part)
-        return next((value for name, value in here.items() if spelled(str(name)) == wanted), None)
-    if not is_dataclass(here):
+        return parent[position] if -len(parent) <= position < len(parent) else None
+    if isinstance(parent, Mapping):
+        wanted = path_segment(part)
+        return next(
+            (value for name, value in parent.items() if path_segment(str(name)) == wanted), None
+        )
+    if not is_dataclass(parent):
         return None
-    name = _field_name(part, {field.name: None for field in fields(here)})
+    name = _field_name(part, {field.name: None for field in fields(parent)})
     if name is None:
         return None
-    value = getattr(here, name)
+    value = getattr(parent, name)
     return value / 1e6 if name != part and value is not None else value
 
 
-def spelled(name: str) -> str:
+def path_segment(name: str) -> str:
     """Return a name as it is spelled in a metric path."""
     return re.sub("[ .-]", "_", name)
 
 
-_WRITTEN: Mapping[Unit, Callable[[float], str]] = {
-    Unit.SHARE: amounts.share,
-    Unit.COUNT: lambda value: amounts.count(round(value)),
-    Unit.RATE: amounts.rate,
-    Unit.BYTES: amounts.byte_count,
-    Unit.NUMBER: amounts.number,
-    Unit.LEVEL: lambda value: Level(int(value)).words,
+_FORMATTERS: Mapping[Unit, Callable[[float], str]] = {
+    Unit.SHARE: amounts.format_percentage,
+    Unit.COUNT: lambda value: amounts.format_count(round(value)),
+    Unit.RATE: amounts.format_rate,
+    Unit.BYTES: amounts.format_bytes,
+    Unit.NUMBER: amounts.format_number,
+    Unit.LEVEL: lambda value: Level(int(value)).display_name,
 }
 
 
-def written(name: str, value: float | None) -> str:
+def format_metric(name: str, value: float | None) -> str:
     """Format the value of a metric, given by name or path, the same way for every report."""
     if value is None:
         return amounts.DASH
-    metric = find_measure(name)
+    metric = find_metric(name)
     if not value and metric is not None and metric.is_outage:
         return NO_OUTAGE
     if unit := unit_ns(name):
-        return amounts.duration_ns(value * unit)
+        return amounts.format_duration_ns(value * unit)
     if metric is None:
-        return amounts.number(value) if value % 1 else amounts.count(round(value))
-    return _WRITTEN[metric.unit](value)
+        return amounts.format_number(value) if value % 1 else amounts.format_count(round(value))
+    return _FORMATTERS[metric.unit](value)
 
 
-def have_other_disks(sides: Iterable[SideFindings]) -> bool:
-    """Return whether only some sides had simulated disks, making latencies incomparable."""
+def have_mixed_disks(sides: Iterable[SideFindings]) -> bool:
+    """Return whether some systems ran on simulated disks and others on real ones.
+
+    Their latencies are then not comparable.
+    """
     return len({side.simulated_disks for side in sides}) > 1

@@ -6,7 +6,7 @@
 - **Discarded by last-write-wins**: the store kept a conflicting version with a higher timestamp.
 
 The kinds are disjoint. ``checks.durability`` and ``checks.conflicts`` find the writes. Call the
-public functions through ``View.once``; they return operations in order of acknowledgement.
+public functions through ``View.cached``; they return operations in order of acknowledgement.
 """
 
 from bisect import bisect_left, bisect_right
@@ -15,25 +15,25 @@ from dataclasses import dataclass
 from itertools import accumulate
 
 from replication.analysis.checks import conflicts, durability, elements
-from replication.analysis.checks.lineage import took_effect_again
-from replication.analysis.verdicts import reads_show_writes
-from replication.analysis.view import View, end_ns, ended
+from replication.analysis.checks.lineage import reapplied_writes
+from replication.analysis.verdicts import versions_identify_writes
+from replication.analysis.view import View, by_completion, end_ns
 from replication.history import Operation, Outcome
 
 
 def lost_writes(view: View) -> list[Operation]:
     """Return the acknowledged writes that the store dropped; a lower bound."""
-    return view.once(_classify).lost
+    return view.cached(_classify_lost_writes).lost
 
 
 def lost_updates(view: View) -> list[Operation]:
     """Return the acknowledged updates of counters, sets and lists that another client overwrote."""
-    return view.once(_classify).overwritten
+    return view.cached(_classify_lost_writes).overwritten
 
 
 def lww_discarded(view: View) -> list[Operation]:
     """Return the acknowledged writes that last-write-wins discarded."""
-    return view.once(_classify).discarded
+    return view.cached(_classify_lost_writes).discarded
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,88 +43,99 @@ class _Losses:
     discarded: list[Operation]
 
 
-def _classify(view: View) -> _Losses:
+def _classify_lost_writes(view: View) -> _Losses:
     losses = _Losses([], [], [])
-    if not view.once(reads_show_writes):
+    if not view.cached(versions_identify_writes):
         return losses
     promises = view.history.promises
     by_timestamp = not (promises.one_order or promises.keeps_siblings)
-    missing = {write.index: write for write in view.once(durability.lost_writes)}
+    missing = {write.index: write for write in view.cached(durability.lost_writes)}
     for write in missing.values():
-        outranked = by_timestamp and _is_outranked(view, write)
+        outranked = by_timestamp and _lost_to_higher_timestamp(view, write)
         (losses.discarded if outranked else losses.lost).append(write)
-    for write in view.once(conflicts.vanished):
+    for write in view.cached(conflicts.writes_lost_to_conflicts):
         if write.index not in missing:
             missing[write.index] = write
-            _kind_of_conflict(view, losses, write).append(write)
-    if promises.keeps_siblings and elements.counts(view):
-        merged = _merged_increments(view)
+            _loss_list_for_conflict(view, losses, write).append(write)
+    if promises.keeps_siblings and elements.is_counter_workload(view):
+        merged = _increments_lost_in_merges(view)
         losses.overwritten.extend(write for write in merged if write.index not in missing)
     for writes in (losses.lost, losses.overwritten, losses.discarded):
-        writes.sort(key=ended)
+        writes.sort(key=by_completion)
     return losses
 
 
-def _kind_of_conflict(view: View, losses: _Losses, write: Operation) -> list[Operation]:
-    """Return the list for a write that was replaced by one that had not read it."""
+def _loss_list_for_conflict(view: View, losses: _Losses, write: Operation) -> list[Operation]:
+    """Return the list in ``losses`` (lost, overwritten or discarded) to which ``write`` belongs.
+
+    ``write`` was replaced by another write whose client had not read it.
+    """
     promises = view.history.promises
     if promises.keeps_siblings:
         return losses.lost  # the store had to keep it as a sibling
     if promises.one_order:
         # A compare-and-set cannot overwrite a value that it did not expect.
-        return losses.lost if elements.only_swaps(view) else losses.overwritten
-    if not view.final_versions(write.key) and not conflicts.clock_decides(view):
+        return losses.lost if elements.uses_only_cas(view) else losses.overwritten
+    if not view.final_versions(write.key) and not conflicts.uses_last_write_wins(view):
         return losses.lost  # no version won
-    by_clients = conflicts.is_read_modify_write(view) and not elements.only_swaps(view)
-    return losses.overwritten if by_clients and view.once(_races)(write) else losses.discarded
+    by_clients = conflicts.is_read_modify_write(view) and not elements.uses_only_cas(view)
+    return (
+        losses.overwritten
+        if by_clients and view.cached(_build_update_race_predicate)(write)
+        else losses.discarded
+    )
 
 
-def _is_outranked(view: View, write: Operation) -> bool:
-    """Return whether an earlier write survived ``write`` because its timestamp is higher."""
+def _lost_to_higher_timestamp(view: View, write: Operation) -> bool:
+    """Return whether ``write`` lost to an earlier write that has a higher timestamp."""
     stamps = [version.timestamp_ns for version in view.final_versions(write.key) or ()]
     winner_ns = max(filter(None, stamps), default=None)
     if winner_ns is None:
         return False
-    own_ns = view.once(_timestamps).get(write.write_id)
+    own_ns = view.cached(_lww_timestamps_by_write_id).get(write.write_id)
     if own_ns is not None:
         return own_ns <= winner_ns
     # The write was never observed: its timestamp is the wall time, unless a clock was wrong.
     skewed = any(
-        window.fault.kind == "clock" and window.meets(write.invoke_ns, end_ns(write))
+        window.fault.kind == "clock" and window.overlaps(write.invoke_ns, end_ns(write))
         for window in view.faults
     )
     wall_start_ns = view.history.wall_start_ns
     return skewed or (wall_start_ns > 0 and winner_ns >= wall_start_ns + write.invoke_ns)
 
 
-def _timestamps(view: View) -> dict[str | None, int]:
-    """Return the timestamps that reads and nodes reported, for writes that have only one."""
+def _lww_timestamps_by_write_id(view: View) -> dict[str | None, int]:
+    """Return the last-write-wins timestamp of each write id, as reported by reads and nodes.
+
+    Writes that were applied more than once are omitted, because they have several timestamps.
+    """
     stamps: dict[str | None, int] = {}
-    for event in view.told("version_dropped"):
+    for event in view.events_named("version_dropped"):
         for role in ("dropped", "winner"):
             version = event.fields.get(role) or {}
             if version.get("timestamp_ns"):
                 stamps[version["write_id"]] = int(version["timestamp_ns"])
     for read in view.operations:
         stamps.update((seen.write_id, seen.timestamp_ns) for seen in read.seen if seen.timestamp_ns)
-    for write_id in view.once(took_effect_again):
+    for write_id in view.cached(reapplied_writes):
         stamps.pop(write_id, None)
     return stamps
 
 
-def _races(view: View) -> Callable[[Operation], bool]:
-    """Return a test of whether a write overlapped a surviving read-modify-write of its key.
+def _build_update_race_predicate(view: View) -> Callable[[Operation], bool]:
+    """Return a function that tells whether a write raced with another update of the same key.
 
-    That is the only way to lose an update on a single node, so any other loss is due to
-    replication. Writes on different sides of a partition conflict whenever they are made, so they
-    do not count as a race.
+    A write raced if it overlapped in time with a read-modify-write whose result survived. That is
+    the only way to lose an update on a single node, so any other loss is due to replication. Writes
+    on different sides of a partition conflict whatever their timing, so they do not count as a
+    race.
     """
     starts: dict[str, list[int]] = {}
     latest_ends: dict[str, list[int]] = {}
     spans_by_key: dict[str, list[tuple[int, int, int]]] = {}  # start, end, operation index
     for key, operations in view.by_key.items():
         final_ids = {version.write_id for version in view.final_versions(key) or ()}
-        surviving = final_ids | conflicts.built_upon(view, final_ids)
+        surviving = final_ids | conflicts.ancestor_writes(view, final_ids)
         last_read_ns: dict[str, int] = {}
         spans = spans_by_key[key] = []
         for operation in operations:
@@ -143,14 +154,14 @@ def _races(view: View) -> Callable[[Operation], bool]:
         last = bisect_right(starts[write.key], end_ns(write))
         return any(
             until_ns >= write.invoke_ns
-            and not conflicts.partitioned(view, write, view.by_index[index])
+            and not conflicts.were_separated_by_partition(view, write, view.by_index[index])
             for _, until_ns, index in spans_by_key[write.key][first:last]
         )
 
     return overlaps
 
 
-def _merged_increments(view: View) -> list[Operation]:
+def _increments_lost_in_merges(view: View) -> list[Operation]:
     """Return the acknowledged increments that clients dropped by merging sibling counters.
 
     A client continues from the greatest sibling, so the final value n rests on one chain of writes
@@ -159,7 +170,7 @@ def _merged_increments(view: View) -> list[Operation]:
     dropped: list[Operation] = []
     for key, operations in view.by_key.items():
         finals = view.final_versions(key)
-        writes = sorted((write for write in operations if write.kind.is_write), key=_count)
+        writes = sorted((write for write in operations if write.kind.is_write), key=_counter_value)
         # By write id: the acknowledged writes in its chain, and its predecessor.
         chains: dict[str | None, tuple[int, str | None]] = {}
         for write in writes:
@@ -168,15 +179,17 @@ def _merged_increments(view: View) -> list[Operation]:
                 (
                     (chains[base.write_id][0], base.write_id)
                     for base in bases
-                    if _count(base) == _count(write) - 1
+                    if _counter_value(base) == _counter_value(write) - 1
                 ),
                 default=(0, None),
             )
             chains[write.write_id] = length + (write.outcome is Outcome.OK), base_id
-        heads = [write for write in view.sources(finals or ()) if write.write_id in chains]
+        heads = [write for write in view.source_writes(finals or ()) if write.write_id in chains]
         if not heads:
             continue
-        link = max(heads, key=lambda write: (_count(write), chains[write.write_id][0])).write_id
+        link = max(
+            heads, key=lambda write: (_counter_value(write), chains[write.write_id][0])
+        ).write_id
         counted = set()
         while link is not None:
             counted.add(link)
@@ -189,6 +202,6 @@ def _merged_increments(view: View) -> list[Operation]:
     return dropped
 
 
-def _count(write: Operation) -> int:
+def _counter_value(write: Operation) -> int:
     """Return the counter value that ``write`` stored."""
     return int(write.value) if write.value and write.value.isdecimal() else 0

@@ -1,4 +1,4 @@
-"""Outages: intervals in which requests were due and none of them was served.
+"""Finds outages: intervals in which requests were scheduled but none of them was served.
 
 A request is *served* if it is acknowledged, or rejected for its content (a failed compare-and-set).
 An interval between two served requests is an outage if all of the following hold:
@@ -20,7 +20,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from replication.analysis.metrics.leadership import roles
+from replication.analysis.metrics.leadership import role_history
 from replication.analysis.view import Mask, Times, View
 
 RESOLUTION_NS_MIN = 50_000_000  # shorter stalls are common on a healthy machine
@@ -44,10 +44,11 @@ class Outage:
 
 
 def normal_latency_ns(view: View) -> Times:
-    """Return for each request of ``view.columns`` the latency above which it is overdue.
+    """Return, for each request in ``view.columns``, the highest latency that counts as normal.
 
-    That is 1.5 times the 90th percentile of the acknowledged requests of its kind and region before
-    the first fault, or of the whole run if there were fewer than ten. Call through ``View.once``.
+    The limit is 1.5 times the 90th percentile latency of the acknowledged requests of the same kind
+    and region before the first fault. If there were fewer than ten such requests, the whole run is
+    used. Call this through ``View.cached``.
     """
     requests, regions = view.columns, view.history.regions
     latency_ns = requests.complete - requests.intended
@@ -56,7 +57,9 @@ def normal_latency_ns(view: View) -> Times:
         healthy &= requests.complete < view.faults[0].start_ns
     normal_ns = np.zeros(len(latency_ns), dtype=np.int64)
     for region in {regions.get(client) for client in requests.clients}:
-        local = requests.of(client for client in requests.clients if regions.get(client) == region)
+        local = requests.client_mask(
+            client for client in requests.clients if regions.get(client) == region
+        )
         for group in (local & requests.write, local & ~requests.write):
             baseline = group & healthy
             if np.count_nonzero(baseline) < BASELINE_REQUESTS_MIN:
@@ -67,40 +70,45 @@ def normal_latency_ns(view: View) -> Times:
     return normal_ns
 
 
-def resolution_ns(view: View, selected: Mask, start_ns: int, end_ns: int) -> int:
-    """Return the shortest outage that the ``selected`` requests of an interval can show."""
+def shortest_detectable_outage_ns(view: View, selected: Mask, start_ns: int, end_ns: int) -> int:
+    """Return the duration of the shortest outage that the ``selected`` requests can detect."""
     count = max(1, int(np.count_nonzero(selected)))
     return max(
         RESOLUTION_NS_MIN,
         RESOLUTION_ARRIVALS * (end_ns - start_ns) // count,
-        int(view.once(normal_latency_ns)[selected].max(initial=0) / NORMAL_LATENCY_FACTOR),
+        int(view.cached(normal_latency_ns)[selected].max(initial=0) / NORMAL_LATENCY_FACTOR),
     )
 
 
-def outages(view: View, selected: Mask, start_ns: int, end_ns: int) -> list[Outage]:
+def find_outages(view: View, selected: Mask, start_ns: int, end_ns: int) -> list[Outage]:
     """Return the outages of the ``selected`` requests in an interval, in order of time."""
     if not selected.any():
         return []
-    shortest_ns = resolution_ns(view, selected, start_ns, end_ns)
-    requests = _Requests(view, selected)
+    shortest_ns = shortest_detectable_outage_ns(view, selected, start_ns, end_ns)
+    requests = _OutageDetector(view, selected)
     # No request was waiting after the last completion.
     end_ns = max(start_ns, min(end_ns, int(requests.complete.max())))
     edges = np.concatenate(([start_ns], requests.complete[requests.served], [end_ns]))
     edges = np.sort(np.clip(edges, start_ns, end_ns))
     long_gaps = np.flatnonzero(np.diff(edges) >= shortest_ns)
-    candidates = (requests.outage(int(edges[gap]), int(edges[gap + 1])) for gap in long_gaps)
+    candidates = (
+        requests.outage_between(int(edges[gap]), int(edges[gap + 1])) for gap in long_gaps
+    )
     return [outage for outage in candidates if outage and outage.duration_ns >= shortest_ns]
 
 
-def served(view: View) -> Mask:
-    """Return which requests of ``view.columns`` were served; call through ``View.once``."""
+def served_mask(view: View) -> Mask:
+    """Return a boolean mask of the requests in ``view.columns`` that were served.
+
+    Call this through ``View.cached``, so that it is computed only once.
+    """
     requests = view.columns
     rejected = (operation.error in _REJECTED_FOR_CONTENT for operation in requests.operations)
     return requests.ok | np.fromiter(rejected, dtype=np.bool_, count=len(requests.ok))
 
 
-class _Requests:
-    """The selected requests, sorted by due time."""
+class _OutageDetector:
+    """A selection of requests, sorted by scheduled start time, in which outages are searched."""
 
     def __init__(self, view: View, selected: Mask) -> None:
         columns = view.columns
@@ -108,12 +116,12 @@ class _Requests:
         order = order[np.argsort(columns.intended[order], kind="stable")]
         self._view = view
         self._due = columns.intended[order]
-        self._normal_ns = view.once(normal_latency_ns)[order]
+        self._normal_ns = view.cached(normal_latency_ns)[order]
         self._clients = np.unique(columns.client[order])
         self.complete = columns.complete[order]
-        self.served = view.once(served)[order]
+        self.served = view.cached(served_mask)[order]
 
-    def outage(self, last_served_ns: int, next_served_ns: int) -> Outage | None:
+    def outage_between(self, last_served_ns: int, next_served_ns: int) -> Outage | None:
         """Return the outage between two served requests, None if there was none."""
         deadline = self._due + self._normal_ns
         unserved = np.flatnonzero(
@@ -128,7 +136,7 @@ class _Requests:
         confirmed = (
             self._has_election(outage)
             or self._blocks_all_clients(outage)
-            or self._coincidence(unserved, outage) < COINCIDENCE_MAX
+            or self._coincidence_probability(unserved, outage) < COINCIDENCE_MAX
         )
         return outage if confirmed else None
 
@@ -145,11 +153,11 @@ class _Requests:
         history = self._view.history
         return history.promises.has_leader and any(
             outage.start_ns < election.at_ns <= outage.end_ns + history.polled_every_ns
-            for election in self._view.once(roles).elections()
+            for election in self._view.cached(role_history).elections()
         )
 
     def _blocks_all_clients(self, outage: Outage) -> bool:
-        """Return whether a closed loop had no client left that could have been served."""
+        """Return whether all clients of a closed-loop workload waited or failed in the outage."""
         if not self._view.history.closed_loop:
             return False
         columns, middle_ns = self._view.columns, (outage.start_ns + outage.end_ns) // 2
@@ -158,8 +166,11 @@ class _Requests:
         failed &= columns.intended < outage.end_ns
         return bool(np.isin(self._clients, columns.client[waiting | failed]).all())
 
-    def _coincidence(self, unserved: Times, outage: Outage) -> float:
-        """Return the probability of so many unserved requests in a row, given their neighbours."""
+    def _coincidence_probability(self, unserved: Times, outage: Outage) -> float:
+        """Return the probability that this many consecutive requests went unserved by chance.
+
+        It is estimated from the failure rate of the requests just before and after the outage.
+        """
         first, following = int(unserved[0]), int(np.searchsorted(self._due, outage.end_ns))
         probabilities = []
         for side in (

@@ -9,9 +9,10 @@ _QUANTILES = {"p50_ms": 0.5, "p99_ms": 0.99, "max_ms": 1.0}
 
 
 def replication_lag(samples: LagSamples) -> ReplicationLag | None:
-    """Return the distribution of the samples, None without any.
+    """Return the percentiles of the replication lag samples, or None if there are no samples.
 
-    A censored write counts with its lower bound, since leaving it out would hide the worst lags.
+    A write that had not reached all replicas by the end counts with its lag so far. Leaving it out
+    would hide the worst lags.
     """
     lags_ns = sorted([*samples.complete_ns, *samples.censored_ns])
     if not lags_ns:

@@ -26,20 +26,27 @@ from replication.history import Operation, Outcome
 
 
 @dataclass(slots=True)
-class _Tenure:
-    """The successful operations of one tenure, in order of invocation."""
+class _LeaderTenure:
+    """The successful operations that one leader served without a restart, role or term change.
+
+    Both lists are in order of invocation.
+    """
 
     writes: list[Operation] = field(default_factory=list)
     reads: list[Operation] = field(default_factory=list)
 
     def survived_until_ns(self, survivors: Collection[str]) -> int:
-        """Return when the last surviving write began, or -1 if none is known."""
+        """Return when the last write listed in ``survivors`` began, or -1 if there is none."""
         return max(
             (write.invoke_ns for write in self.writes if write.write_id in survivors), default=-1
         )
 
     def surviving_reads(self, survivors: Collection[str]) -> list[Operation]:
-        """Return the reads between the first acknowledgement and the last surviving write."""
+        """Return the reads that saw a leader state which was not rolled back later.
+
+        These are the reads after the first acknowledged write and before the last write in
+        ``survivors``.
+        """
         since_ns = min(map(end_ns, self.writes))
         until_ns = self.survived_until_ns(survivors)
         return [
@@ -47,12 +54,15 @@ class _Tenure:
         ]
 
 
-def rolled_back(view: View, lost: Collection[str | None]) -> list[Operation]:
-    """Return the rolled-back writes that are not among the write ids already known as ``lost``."""
+def rolled_back_writes(view: View, lost: Collection[str | None]) -> list[Operation]:
+    """Return the acknowledged writes that a failover or a crash rolled back.
+
+    ``lost`` holds the ids of writes that are already known to be lost; those are not returned.
+    """
     promises = view.history.promises
     if not (promises.one_order and promises.has_leader) or promises.forwards:
         return []  # the node that answers need not be the leader
-    tenures = _tenures(view)
+    tenures = _group_by_leader_tenure(view)
     if len(tenures) < 2:
         return []
     survivors, reads = _surviving_history(view, tenures)
@@ -68,17 +78,22 @@ def rolled_back(view: View, lost: Collection[str | None]) -> list[Operation]:
                 witnesses = (
                     read for read in reads.get(write.key, ()) if read.index not in own_reads
                 )
-                if write.invoke_ns <= first_loss_ns and not _is_missed(view, write, witnesses):
+                if write.invoke_ns <= first_loss_ns and not _is_missed_by_later_read(
+                    view, write, witnesses
+                ):
                     continue
                 inferred.append(write)
             first_loss_ns = min(first_loss_ns, end_ns(write))
     return inferred
 
 
-def _tenures(view: View) -> list[_Tenure]:
-    """Group operations by tenure, omitting those whose tenure is ambiguous."""
-    boundaries = _boundaries(view)
-    tenures: dict[tuple[str, int], _Tenure] = {}
+def _group_by_leader_tenure(view: View) -> list[_LeaderTenure]:
+    """Group successful operations by tenure: the uninterrupted period of the leader that served.
+
+    Operations that cannot be assigned to exactly one tenure are omitted.
+    """
+    boundaries = _tenure_boundaries(view)
+    tenures: dict[tuple[str, int], _LeaderTenure] = {}
     for operation in view.operations:
         # A repeated write may have taken effect in an earlier attempt, at another node.
         if operation.outcome is not Outcome.OK or operation.node is None or operation.repeats:
@@ -87,7 +102,7 @@ def _tenures(view: View) -> list[_Tenure]:
         period = bisect_left(times, operation.turned_ns or operation.invoke_ns)
         if period != bisect_left(times, end_ns(operation)):
             continue
-        tenure = tenures.setdefault((operation.node, period), _Tenure())
+        tenure = tenures.setdefault((operation.node, period), _LeaderTenure())
         if operation.kind.is_write:
             tenure.writes.append(operation)
         elif operation.transaction is None:  # a transaction may read from an older snapshot
@@ -95,11 +110,11 @@ def _tenures(view: View) -> list[_Tenure]:
     return [tenure for tenure in tenures.values() if tenure.writes]
 
 
-def _boundaries(view: View) -> dict[str, list[int]]:
+def _tenure_boundaries(view: View) -> dict[str, list[int]]:
     """Return, for each node, the sorted times at which its log may have been truncated."""
     times: dict[str, list[int]] = {}
     for name in ("role_changed", "node_started", "log_truncated"):
-        for event in view.told(name):
+        for event in view.events_named(name):
             times.setdefault(event.node, []).append(event.time_ns)
     for window in view.faults:
         if window.fault.takes_down or window.fault.momentary:
@@ -116,9 +131,9 @@ def _boundaries(view: View) -> dict[str, list[int]]:
 
 
 def _surviving_history(
-    view: View, tenures: list[_Tenure]
+    view: View, tenures: list[_LeaderTenure]
 ) -> tuple[set[str], dict[str, list[Operation]]]:
-    """Return the ids of the writes known to have survived, and the surviving reads by key."""
+    """Return what was never rolled back: (ids of the writes, the reads grouped by key)."""
     survivors = set(view.final_ids)
     while True:
         reads = [read for tenure in tenures for read in tenure.surviving_reads(survivors)]
@@ -132,12 +147,12 @@ def _surviving_history(
     return survivors, by_key
 
 
-def _is_missed(view: View, write: Operation, reads: Iterator[Operation]) -> bool:
-    """Return whether a read that began after the acknowledgement returned an older state."""
-    lineage = view.once(Lineage)
+def _is_missed_by_later_read(view: View, write: Operation, reads: Iterator[Operation]) -> bool:
+    """Return whether any of ``reads`` began after ``write`` was acknowledged yet missed it."""
+    lineage = view.cached(Lineage)
     return any(
         read.invoke_ns > end_ns(write)
-        and lineage.lacks(read, write)
-        and not lineage.may_be_back(read)
+        and lineage.misses_write(read, write)
+        and not lineage.returns_reapplied_write(read)
         for read in reads
     )

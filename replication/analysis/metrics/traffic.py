@@ -13,10 +13,10 @@ def bytes_between_regions(view: View) -> int:
     for op in view.operations:
         if op.node is not None and region.get(op.client) != region.get(op.node):
             total += len(op.value or "")
-            total += sum(_length(view, seen) for seen in op.seen)
+            total += sum(_value_length(view, seen) for seen in op.seen)
     return total
 
 
-def _length(view: View, seen: SeenVersion) -> int:
+def _value_length(view: View, seen: SeenVersion) -> int:
     written = view.writes.get(seen.write_id)
     return len(seen.value or (written.value if written else None) or "")

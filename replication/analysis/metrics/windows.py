@@ -17,9 +17,13 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from replication.analysis.checks.lineage import episodes
-from replication.analysis.metrics.latency import latencies, partition_sides, region_clients
-from replication.analysis.metrics.leadership import disables
+from replication.analysis.checks.lineage import find_sibling_sets
+from replication.analysis.metrics.latency import (
+    latency_percentiles,
+    partition_sides,
+    region_clients,
+)
+from replication.analysis.metrics.leadership import disables_nodes
 from replication.analysis.metrics.outages import normal_latency_ns
 from replication.analysis.metrics.staleness import stale_reads
 from replication.analysis.records.windows import (
@@ -31,8 +35,8 @@ from replication.analysis.records.windows import (
     WindowMetrics,
     window_name,
 )
-from replication.analysis.verdicts import reads_show_writes
-from replication.analysis.view import FAIL, UNKNOWN, Mask, View, begun
+from replication.analysis.verdicts import versions_identify_writes
+from replication.analysis.view import FAIL, UNKNOWN, Mask, View, by_invocation
 from replication.history import FaultRecord, Operation
 
 Interval = tuple[int, int]  # [start, end) in nanoseconds
@@ -48,16 +52,21 @@ class _Fault:
 
 
 def fault_windows(view: View) -> list[WindowMetrics]:
-    """Return the metrics of every window and group of clients; empty without faults."""
-    faults = _faults(view)
+    """Return the metrics before, during and after each fault, for each group of clients.
+
+    The list is empty if the run had no faults.
+    """
+    faults = _measured_faults(view)
     if not faults:
         return []
     history = view.history
-    busy = _merged(fault.interval for fault in faults)
+    busy = _merge_intervals(fault.interval for fault in faults)
     healed = [history.measure_start_ns, *(end_ns for _, end_ns in busy)]
     injected = [*(start_ns for start_ns, _ in busy), history.load_end_ns]
     quiet = list(zip(healed, injected, strict=True))
-    recorder = _Recorder(view, _merged(fault.interval for fault in faults if fault.blocks))
+    recorder = _FaultWindowMetricsCalculator(
+        view, _merge_intervals(fault.interval for fault in faults if fault.blocks)
+    )
     partitions = [fault.sides for fault in faults if fault.sides]
     # Sides are comparable across faults only if every partition divides the clients alike.
     common = partitions[0] if partitions and all(s == partitions[0] for s in partitions) else {}
@@ -69,7 +78,7 @@ def fault_windows(view: View) -> list[WindowMetrics]:
     return metrics
 
 
-def _faults(view: View) -> list[_Fault]:
+def _measured_faults(view: View) -> list[_Fault]:
     history = view.history
 
     def measured(start_ns: int, end_ns: int) -> Interval:
@@ -79,8 +88,8 @@ def _faults(view: View) -> list[_Fault]:
         _Fault(
             window.fault.number,
             measured(window.start_ns, window.end_ns),
-            disables(window.fault),
-            _sides(view, window.fault),
+            disables_nodes(window.fault),
+            _partition_groups(view, window.fault),
         )
         for window in view.faults
     ]
@@ -90,8 +99,11 @@ def _faults(view: View) -> list[_Fault]:
     return [fault for fault in faults if fault.interval[0] < fault.interval[1]]
 
 
-def _sides(view: View, fault: FaultRecord) -> Groups:
-    """Return the clients of the "minority side" and so on, without sides that have none."""
+def _partition_groups(view: View, fault: FaultRecord) -> Groups:
+    """Return the clients on each side of a partition, keyed by names such as "minority side".
+
+    Sides without clients are omitted.
+    """
     return {
         f"{name.removeprefix('the ')} side" if name.startswith("the ") else name: clients
         for name, clients in partition_sides(view, fault).items()
@@ -99,7 +111,7 @@ def _sides(view: View, fault: FaultRecord) -> Groups:
     }
 
 
-def _merged(intervals: Iterable[Interval]) -> list[Interval]:
+def _merge_intervals(intervals: Iterable[Interval]) -> list[Interval]:
     merged: list[Interval] = []
     for start_ns, end_ns in sorted(intervals):
         if merged and start_ns <= merged[-1][1]:
@@ -110,29 +122,29 @@ def _merged(intervals: Iterable[Interval]) -> list[Interval]:
 
 
 def _conflicting_writes(view: View) -> Iterator[Operation]:
-    """Yield every write of a sibling set except its first.
+    """Yield the writes that became a sibling of an earlier write to the same key.
 
     A conflict counts when it is written, since replicas may only detect it after a partition heals.
     """
-    for episode in view.once(episodes).kept:
-        yield from sorted(view.sources(episode.versions.values()), key=begun)[1:]
+    for episode in view.cached(find_sibling_sets).kept_as_siblings:
+        yield from sorted(view.source_writes(episode.versions.values()), key=by_invocation)[1:]
 
 
-class _Recorder:
-    """Computes the metrics of windows from per-request masks."""
+class _FaultWindowMetricsCalculator:
+    """Computes request metrics for the time windows before, during and after faults."""
 
     def __init__(self, view: View, blocking: Sequence[Interval]) -> None:
         self._view = view
         self._requests = requests = view.columns
-        overdue = requests.complete - requests.intended > view.once(normal_latency_ns)
+        overdue = requests.complete - requests.intended > view.cached(normal_latency_ns)
         self._late = np.zeros(len(overdue), dtype=np.bool_)
         for interval in blocking:
             outlasted = self._due_in([interval]) & (requests.complete > interval[1])
             self._late |= requests.ok & overdue & outlasted
         self._stale: Mask | None = None
         self._conflicting: Mask | None = None
-        if view.once(reads_show_writes):
-            self._stale = self._mask(read for read, _ in view.once(stale_reads))
+        if view.cached(versions_identify_writes):
+            self._stale = self._mask(read for read, _ in view.cached(stale_reads))
             self._conflicting = self._mask(_conflicting_writes(view))
 
     def windows(
@@ -143,11 +155,14 @@ class _Recorder:
         after: Sequence[Interval],
         sides: Groups,
     ) -> Iterator[WindowMetrics]:
-        """Yield the three periods for all clients, for each region and for each side."""
+        """Yield the metrics before, during and after a fault for each group of clients.
+
+        The groups are all clients, each region, and each side of a partition in ``sides``.
+        """
         groups = {ALL_CLIENTS: self._requests.clients, **region_clients(self._view), **sides}
         for name, clients in groups.items():
             for period, intervals in ((BEFORE, before), (DURING, during), (AFTER, after)):
-                selected = self._due_in(intervals) & self._requests.of(clients)
+                selected = self._due_in(intervals) & self._requests.client_mask(clients)
                 if period == BEFORE:
                     selected &= self._requests.complete < intervals[-1][1]
                 yield WindowMetrics(
@@ -158,23 +173,27 @@ class _Recorder:
                     duration_ns=sum(end_ns - start_ns for start_ns, end_ns in intervals),
                     reads=self._outcomes(selected & ~self._requests.write),
                     writes=self._outcomes(selected & self._requests.write),
-                    stale_reads=None if self._stale is None else _count(selected & self._stale),
+                    stale_reads=None
+                    if self._stale is None
+                    else _count_true(selected & self._stale),
                     conflicts=(
-                        None if self._conflicting is None else _count(selected & self._conflicting)
+                        None
+                        if self._conflicting is None
+                        else _count_true(selected & self._conflicting)
                     ),
                 )
 
     def _outcomes(self, selected: Mask) -> RequestMetrics:
         requests = self._requests
-        due, ok = _count(selected), _count(selected & requests.ok & ~self._late)
+        due, ok = _count_true(selected), _count_true(selected & requests.ok & ~self._late)
         return RequestMetrics(
             due,
             ok,
-            late=_count(selected & self._late),
-            fail=_count(selected & (requests.outcome == FAIL)),
-            unknown=_count(selected & (requests.outcome == UNKNOWN)),
+            late=_count_true(selected & self._late),
+            fail=_count_true(selected & (requests.outcome == FAIL)),
+            unknown=_count_true(selected & (requests.outcome == UNKNOWN)),
             ok_share=ok / due if due else None,
-            latency=latencies(requests, selected),
+            latency=latency_percentiles(requests, selected),
         )
 
     def _due_in(self, intervals: Sequence[Interval]) -> Mask:
@@ -190,5 +209,5 @@ class _Recorder:
         return np.fromiter((op.index in indexes for op in requests), np.bool_, len(requests))
 
 
-def _count(mask: Mask) -> int:
+def _count_true(mask: Mask) -> int:
     return int(np.count_nonzero(mask))

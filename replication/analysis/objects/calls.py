@@ -1,4 +1,4 @@
-"""Operations recorded by external tools, and their descriptions for witnesses."""
+"""The ``Call`` type for operations in external history files, and phrases that describe calls."""
 
 import re
 from collections.abc import Callable, Hashable, Iterable
@@ -7,15 +7,19 @@ from operator import attrgetter
 from typing import Any, TypeAlias
 
 from replication.analysis.findings import Witness
-from replication.analysis.linearizability.models import UNREAD
+from replication.analysis.linearizability.models import NO_RESULT
 from replication.analysis.linearizability.search import Action
-from replication.analysis.objects.values import in_words
+from replication.analysis.objects.values import format_value
 from replication.history import Outcome
 
 
 @dataclass(slots=True)
 class Call:
-    """One operation. In a file without timestamps, times are positions: only order counts."""
+    """One operation of a history recorded by an external tool.
+
+    If the file has no timestamps, the times are positions in the file, and only their order
+    matters.
+    """
 
     process: str | None  # None: the file names no process
     name: str  # action name in the model; "refused": a compare-and-set whose comparison failed
@@ -33,29 +37,32 @@ class Call:
         return Action(self.name, self.argument, self.result)
 
     @property
-    def reads(self) -> bool:
+    def is_completed_read(self) -> bool:
         """Whether this is a completed read with a result to check."""
-        return self.name == "read" and self.result is not UNREAD and self.complete_ns is not None
+        return self.name == "read" and self.result is not NO_RESULT and self.complete_ns is not None
 
     @property
-    def dequeues(self) -> bool:
+    def is_completed_dequeue(self) -> bool:
         """Whether this is a successful dequeue; a result of None means an empty queue."""
         return self.name == "dequeue" and self.outcome is Outcome.OK
 
 
 @dataclass(slots=True)
-class Calls:
+class CallHistory:
     calls: list[Call] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)  # skipped records, with the reason
-    start: Any = None  # initial value of an object, if the format defines one
+    initial_value: Any = None  # initial value of an object, if the format defines one
 
 
-begun: Callable[[Call], tuple[int, int]] = attrgetter("invoke_ns", "line")  # sort key
-Told: TypeAlias = Callable[[], Witness]  # builds the witness of a violation on demand
+by_invocation: Callable[[Call], tuple[int, int]] = attrgetter("invoke_ns", "line")  # sort key
+LazyWitness: TypeAlias = Callable[[], Witness]  # builds the witness of a violation on demand
 
 
-def witness(text: str, shown: Iterable[Call]) -> Witness:
-    """Return a witness of the calls in ``shown``, which begins with the violating call."""
+def build_witness(text: str, shown: Iterable[Call]) -> Witness:
+    """Return a witness with the description ``text`` and the calls in ``shown`` as evidence.
+
+    The first call in ``shown`` must be the one that exposes the violation.
+    """
     first, *others = {id(call): call for call in shown}.values()
     return Witness(
         text,
@@ -65,9 +72,9 @@ def witness(text: str, shown: Iterable[Call]) -> Witness:
     )
 
 
-def first_sentence(found: Witness) -> str:
+def first_sentence(witness: Witness) -> str:
     """Return the first sentence of a witness: the violation without its explanation."""
-    return re.split(r"\. (?=[A-Z0-9\"\[{:])", found.words, maxsplit=1)[0].rstrip(".")
+    return re.split(r"\. (?=[A-Z0-9\"\[{:])", witness.words, maxsplit=1)[0].rstrip(".")
 
 
 _VERBS = {
@@ -84,41 +91,48 @@ _VERBS = {
 }
 
 
-def told(call: Call, *, had: bool = False, what: str | None = None) -> str:
-    """Describe a call: 'process 3 read 5 from "x" (lines 17, 20)'; with ``had``, "had read".
+def describe_call(call: Call, *, past_perfect: bool = False, value_text: str | None = None) -> str:
+    """Describe a call, as in 'process 3 read 5 from "x" (lines 17, 20)'.
 
-    ``what`` replaces the value in the text, for values that are too long to show.
+    With ``past_perfect``, the verb is in the past perfect ("had read"). ``value_text`` replaces the
+    value in the text, for values that are too long to show.
     """
-    verb = _VERBS.get(call.name, ("ran", "run"))[had]
+    verb = _VERBS.get(call.name, ("ran", "run"))[past_perfect]
     if call.name in ("acquire", "release"):
-        action = f"{verb}{on('', call) or ' the lock'}"
+        action = f"{verb}{key_phrase('', call) or ' the lock'}"
     elif call.name in ("cas", "refused"):
-        expected, new = map(in_words, call.argument)
-        action = f"{verb}{on('', call) or ' the value'} from {expected} to {new}"
+        expected, new = map(format_value, call.argument)
+        action = f"{verb}{key_phrase('', call) or ' the value'} from {expected} to {new}"
     else:
         returns_value = call.name in ("read", "dequeue")
-        value = what or in_words(call.result if returns_value else call.argument)
-        action = f"{verb} {value}{on(' from' if returns_value else ' to', call)}"
+        value = value_text or format_value(call.result if returns_value else call.argument)
+        action = f"{verb} {value}{key_phrase(' from' if returns_value else ' to', call)}"
         if call.name == "write" and call.argument is None:
-            action = f"deleted{on('', call) or ' the value'}"
+            action = f"deleted{key_phrase('', call) or ' the value'}"
     unknown = "" if call.complete_ns is not None else ", outcome unknown"
-    return f"{who(call)} {'had ' if had else ''}{action} ({lines(call)}{unknown})"
+    return (
+        f"{describe_process(call)} {'had ' if past_perfect else ''}{action} "
+        f"({format_line_numbers(call)}{unknown})"
+    )
 
 
-def who(call: Call) -> str:
+def describe_process(call: Call) -> str:
     return "a client" if call.process is None else f"process {call.process}"
 
 
-def lines(call: Call) -> str:
-    """Return "lines 17, 20"; an operation with one record has one line."""
+def format_line_numbers(call: Call) -> str:
+    """Format the call's line numbers in the history file, as "lines 17, 20" or "line 17"."""
     if call.end_line is None or call.end_line == call.line:
         return f"line {call.line}"
     return f"lines {call.line}, {call.end_line}"
 
 
-def on(words: str, call: Call) -> str:
-    """Return ' from "x"' for " from", or "" if the history has only one object."""
-    return "" if call.key is None else f"{words} {in_words(call.key)}"
+def key_phrase(preposition: str, call: Call) -> str:
+    """Return ``preposition`` followed by the call's key, as in ' from "x"'.
+
+    Returns "" if the call has no key, because the history has only one object.
+    """
+    return "" if call.key is None else f"{preposition} {format_value(call.key)}"
 
 
 def ended_before(one: Call | None, other: Call) -> bool:

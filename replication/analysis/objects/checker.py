@@ -1,4 +1,4 @@
-"""Checks a history from any tool against the model of its objects."""
+"""Checks an external history against the model of its data type, such as a register or a set."""
 
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Sequence
@@ -7,22 +7,32 @@ from itertools import islice
 from typing import Any
 
 from replication.analysis.findings import Coverage, Finding, Verdict
-from replication.analysis.linearizability.models import MODELS, UNREAD
+from replication.analysis.linearizability.models import MODELS, NO_RESULT
 from replication.analysis.linearizability.search import Budget
 from replication.analysis.objects import counters, lists, queues, registers, search, sets
-from replication.analysis.objects.calls import Call, Calls, Told, first_sentence
-from replication.analysis.objects.levels import LEVELS, LINEARIZABLE, Levels, levels_of
-from replication.analysis.objects.model_inference import exact, models_for, refuse_misfit, starts_of
-from replication.analysis.objects.values import in_words
-from replication.analysis.phrases import listed, plural
-from replication.analysis.verdicts import WITNESSES_MAX, conclude_file
+from replication.analysis.objects.calls import Call, CallHistory, LazyWitness, first_sentence
+from replication.analysis.objects.levels import (
+    LEVELS,
+    LINEARIZABLE,
+    LevelVerdicts,
+    check_weaker_levels,
+)
+from replication.analysis.objects.model_inference import (
+    initial_values,
+    matching_models,
+    require_matching_model,
+    to_exact_decimals,
+)
+from replication.analysis.objects.values import format_value
+from replication.analysis.phrases import join_names, pluralize
+from replication.analysis.verdicts import WITNESSES_MAX, finalize_external_history_finding
 from replication.history import Outcome
 
 _NO_EVIDENCE = "no read completed, so the effects of the writes cannot be checked"
-_FOUND = {
+_LEVEL_SUMMARIES = {
     Verdict.VALID: "every read satisfies this level, though not real-time order",
-    Verdict.VIOLATED: "some reads violate this level",
-    Verdict.UNKNOWN: "the history is inconclusive for this level",
+    Verdict.VIOLATED: "some reads violate this consistency level",
+    Verdict.UNKNOWN: "the check could not decide whether this consistency level holds",
 }
 
 
@@ -31,8 +41,8 @@ class ObjectFinding(Finding):
     levels: dict[str, Verdict] = field(default_factory=dict)  # if it is not linearizable
 
 
-def judge_calls(
-    history: Calls,
+def check_calls(
+    history: CallHistory,
     model: str | None,
     initial: Any,
     budget: Budget | None = None,
@@ -41,43 +51,46 @@ def judge_calls(
 ) -> Finding:
     """Check whether the history is linearizable, or satisfies the weaker ``level``.
 
-    The finding's ``violations`` counts objects. ``model`` defaults to the simplest that matches the
-    operations. Raises ConfigError if it does not match them.
+    The finding's ``violations`` is the number of objects (keys) with a violation. ``model``
+    defaults to the simplest model that supports the history's operations. Raises ConfigError if the
+    given model does not support them.
     """
     if model is None:
-        model = models_for(history.calls)[0]
+        model = matching_models(history.calls)[0]
     else:
-        refuse_misfit(history.calls, model)
-    starts = starts_of(model, initial, history.calls)
-    calls, notes = _known(history.calls, model, starts)
+        require_matching_model(history.calls, model)
+    starts = initial_values(model, initial, history.calls)
+    calls, notes = _mark_nil_reads_unknown(history.calls, model, starts)
     if model == "counter":
-        calls, starts = exact(calls, starts)
+        calls, starts = to_exact_decimals(calls, starts)
     by_key: defaultdict[Hashable, list[Call]] = defaultdict(list)
     for call in calls:
         by_key[call.key].append(call)
-    violations, undecided = _judge(by_key, model, starts, budget or Budget())
-    finding = _finding(calls, model, len(by_key), violations, undecided)
+    violations, undecided = _check_objects(by_key, model, starts, budget or Budget())
+    finding = _build_finding(calls, model, len(by_key), violations, undecided)
     if finding.verdict is not Verdict.VALID:
-        weaker = levels_of(calls, model, starts)
+        weaker = check_weaker_levels(calls, model, starts)
         weaker.verdicts[LINEARIZABLE] = finding.verdict
         finding.levels = {name: weaker.verdicts[name] for name in LEVELS if name in weaker.verdicts}
         if weaker.note:
             finding.coverage.notes.append(f"weaker levels cannot be checked: {weaker.note}")
         if level != LINEARIZABLE:
-            _go_by(finding, weaker, level, model)
+            _report_weaker_level(finding, weaker, level, model)
     finding.coverage.notes += [*history.notes, *notes]
-    caveats = [] if any(map(_shows_something, calls)) else [_NO_EVIDENCE]
-    concluded = conclude_file(finding, caveats)
+    caveats = [] if any(map(_observes_state, calls)) else [_NO_EVIDENCE]
+    concluded = finalize_external_history_finding(finding, caveats)
     if concluded.reason:
         concluded.summary = concluded.reason
     return concluded
 
 
-def _go_by(finding: ObjectFinding, weaker: Levels, level: str, model: str) -> None:
+def _report_weaker_level(
+    finding: ObjectFinding, weaker: LevelVerdicts, level: str, model: str
+) -> None:
     """Rewrite the finding to report on ``level``, which is weaker than linearizability."""
     finding.title = f"{level.replace('-', ' ').capitalize()} as {model}"
     finding.verdict = weaker.verdicts.get(level, Verdict.UNKNOWN)
-    finding.summary = _FOUND[finding.verdict]
+    finding.summary = _LEVEL_SUMMARIES[finding.verdict]
     if finding.verdict is not Verdict.VIOLATED:
         finding.witnesses, finding.violations = [], 0
     elif level in weaker.witnesses:
@@ -86,19 +99,20 @@ def _go_by(finding: ObjectFinding, weaker: Levels, level: str, model: str) -> No
         finding.summary = first_sentence(finding.witnesses[0])
 
 
-def _shows_something(call: Call) -> bool:
-    return call.reads or (
+def _observes_state(call: Call) -> bool:
+    return call.is_completed_read or (
         call.name not in ("read", "write", "add", "append", "enqueue")
         and call.outcome is not Outcome.UNKNOWN
     )
 
 
-def _known(
+def _mark_nil_reads_unknown(
     calls: list[Call], model: str, starts: dict[Hashable, Any]
 ) -> tuple[list[Call], list[str]]:
-    """Return the calls with impossible nil results marked UNREAD, and a note if there were any.
+    """Mark reads that returned nil as having no result, if nil is not a valid value.
 
-    If no object can be nil, a read that returned nil carries no information.
+    Returns the updated calls, and notes for the user about any such reads. For lists and sets, nil
+    is read as an empty collection instead.
     """
     if model in ("append", "set"):
         return [replace(call, result=()) if call.result is None else call for call in calls], []
@@ -112,34 +126,40 @@ def _known(
         )
     else:
         nullable = True
-    unknown = 0 if nullable else sum(call.reads and call.result is None for call in calls)
+    unknown = (
+        0 if nullable else sum(call.is_completed_read and call.result is None for call in calls)
+    )
     if not unknown:
         return calls, []
-    known = [replace(call, result=UNREAD) if call.result is None else call for call in calls]
+    known = [replace(call, result=NO_RESULT) if call.result is None else call for call in calls]
     return known, [
-        f"{plural(unknown, 'read')} returned nil, which is not a valid value here, so the result "
+        f"{pluralize(unknown, 'read')} returned nil, which is not a valid value here, so the "
+        "result "
         "is treated as unknown"
     ]
 
 
-def _judge(
+def _check_objects(
     by_key: dict[Hashable, list[Call]], model: str, starts: dict[Hashable, Any], budget: Budget
-) -> tuple[dict[Hashable, Told], list[Hashable]]:
-    """Return the linearizability violations by key, and the undecided keys."""
-    violations: dict[Hashable, Told] = {}
+) -> tuple[dict[Hashable, LazyWitness], list[Hashable]]:
+    """Check each key for linearizability.
+
+    Returns the violation of each key that has one, and the keys that could not be decided.
+    """
+    violations: dict[Hashable, LazyWitness] = {}
     to_search: dict[Hashable, list[Call]] = {}
     if model in ("register", "cas-register"):
         unique: dict[Hashable, list[Call]] = {}
         for key, calls in by_key.items():
-            (unique if registers.is_told_by_reads(calls, starts[key]) else to_search)[key] = calls
-        violations = registers.judge(unique, starts)
+            (unique if registers.has_unique_writes(calls, starts[key]) else to_search)[key] = calls
+        violations = registers.check_registers(unique, starts)
         for key, calls in to_search.items():
-            violation = registers.from_nowhere(calls, starts[key])
+            violation = registers.find_read_of_unwritten_value(calls, starts[key])
             if violation is not None:
                 violations[key] = violation
     else:
         for key, calls in by_key.items():
-            decided, violation = _in_line(calls, model, starts[key])
+            decided, violation = _check_without_search(calls, model, starts[key])
             if violation is not None:
                 violations[key] = violation
             elif not decided:
@@ -149,49 +169,56 @@ def _judge(
         for key, calls in to_search.items()
         if key not in violations
     }
-    models = {key: MODELS[model].make(starts[key]) for key in searched}
-    more, undecided = search.judge(searched, models, budget)
+    models = {key: MODELS[model].create(starts[key]) for key in searched}
+    more, undecided = search.check_by_search(searched, models, budget)
     return violations | more, undecided
 
 
-def _in_line(calls: list[Call], model: str, start: Any) -> tuple[bool, Told | None]:
-    """Check one object in linear time; return whether that was conclusive, and any violation."""
+def _check_without_search(
+    calls: list[Call], model: str, start: Any
+) -> tuple[bool, LazyWitness | None]:
+    """Check one object for linearizability with a linear-time algorithm, if its type has one.
+
+    Returns whether the check was conclusive, and the violation or None.
+    """
     if model == "counter":
-        return counters.judge([call for call in calls if call.outcome is not Outcome.FAIL], start)
+        return counters.check_counter(
+            [call for call in calls if call.outcome is not Outcome.FAIL], start
+        )
     if model == "set":
-        return sets.judge(calls, start or ())
+        return sets.check_set(calls, start or ())
     if model in ("queue", "fifo-queue"):
-        return queues.judge(calls, start or (), in_order=model == "fifo-queue")
+        return queues.check_queue(calls, start or (), in_order=model == "fifo-queue")
     is_string = isinstance(start, str) or any(isinstance(call.result, str) for call in calls)
     if model == "append" and not is_string and all(call.name != "write" for call in calls):
-        return lists.judge(calls, start or ())
+        return lists.check_list(calls, start or ())
     return False, None
 
 
-def _finding(
+def _build_finding(
     calls: Sequence[Call],
     model: str,
     objects: int,
-    bad: dict[Hashable, Told],
+    violations: dict[Hashable, LazyWitness],
     undecided: Sequence[Hashable],
 ) -> ObjectFinding:
     names = Counter(
         call.name
         for call in calls
-        if (call.name != "read" or call.reads)
+        if (call.name != "read" or call.is_completed_read)
         and (call.outcome is not Outcome.FAIL or call.name == "refused")
     )
     outcomes = Counter(call.outcome.value for call in calls)
-    operations = plural(names.total(), "operation")
-    witnesses = [explain() for explain in islice(bad.values(), WITNESSES_MAX)]
+    operations = pluralize(names.total(), "operation")
+    witnesses = [explain() for explain in islice(violations.values(), WITNESSES_MAX)]
     coverage = Coverage(names.total(), dict(outcomes), dict(names), objects)
-    if bad:
+    if violations:
         verdict = Verdict.VIOLATED
         summary = first_sentence(witnesses[0])
         if objects > 1:
-            keys = listed([in_words(key) for key in bad])
+            keys = join_names([format_value(key) for key in violations])
             coverage.notes.append(
-                f"{len(bad):,} of {objects:,} keys are not linearizable: {keys}"
+                f"{len(violations):,} of {objects:,} keys are not linearizable: {keys}"
                 + (f"; {len(undecided):,} undecided" if undecided else "")
             )
     elif undecided:
@@ -210,6 +237,6 @@ def _finding(
         summary,
         coverage,
         witnesses,
-        len(bad),
+        len(violations),
         counts={"objects": objects, "undecided": len(undecided)},
     )

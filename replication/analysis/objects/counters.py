@@ -17,61 +17,85 @@ from heapq import heappop, heappush
 from itertools import accumulate
 
 from replication.analysis.findings import Witness
-from replication.analysis.objects.calls import Call, Told, begun, ended_before, lines, told, witness
-from replication.analysis.objects.values import in_words
+from replication.analysis.objects.calls import (
+    Call,
+    LazyWitness,
+    build_witness,
+    by_invocation,
+    describe_call,
+    ended_before,
+    format_line_numbers,
+)
+from replication.analysis.objects.values import format_value
 from replication.analysis.view import NEVER
 
 _BEGINS, _ENDS = 0, 1  # at equal times invocations sort first: intervals are closed
 
 
-def judge(calls: Sequence[Call], start: float) -> tuple[bool, Told | None]:
-    """Return whether the check was conclusive, and the linearizability violation if any."""
+def check_counter(calls: Sequence[Call], start: float) -> tuple[bool, LazyWitness | None]:
+    """Check a counter with the initial value ``start`` for linearizability, without a search.
+
+    Returns whether the check was conclusive, and the violation or None.
+    """
     additions = [call for call in calls if call.name == "add" and call.argument]
-    reads = [call for call in calls if call.reads]
-    violation = _outside(additions, reads, start)
+    reads = [call for call in calls if call.is_completed_read]
+    violation = _find_out_of_bounds_read(additions, reads, start)
     amounts = {addition.argument for addition in additions}
     if violation is not None or len(amounts) > 1:
         return violation is not None, violation
-    return True, _by_count(additions, reads, start, amounts.pop() if amounts else 1)
+    return True, _check_equal_increments(additions, reads, start, amounts.pop() if amounts else 1)
 
 
-def _outside(additions: Sequence[Call], reads: Sequence[Call], start: float) -> Told | None:
-    """Return a violation if a read is outside the bounds that hold for every order."""
-    increments = _Sums([addition for addition in additions if addition.argument > 0])
-    decrements = _Sums([addition for addition in additions if addition.argument < 0])
+def _find_out_of_bounds_read(
+    additions: Sequence[Call], reads: Sequence[Call], start: float
+) -> LazyWitness | None:
+    """Return a violation if a read's result is too low or too high for any order of additions."""
+    increments = _AdditionPrefixSums([addition for addition in additions if addition.argument > 0])
+    decrements = _AdditionPrefixSums([addition for addition in additions if addition.argument < 0])
     if not any(addition.argument < 0 for addition in additions):
-        violation = _sinking(reads)
+        violation = _find_decreasing_read(reads)
         if violation is not None:
             return violation
     for read in reads:
         assert read.complete_ns is not None, "a read with a result has completed"
-        lower = start + increments.ended(read.invoke_ns) + decrements.begun(read.complete_ns)
-        upper = start + increments.begun(read.complete_ns) + decrements.ended(read.invoke_ns)
+        lower = (
+            start
+            + increments.completed_before(read.invoke_ns)
+            + decrements.invoked_by(read.complete_ns)
+        )
+        upper = (
+            start
+            + increments.invoked_by(read.complete_ns)
+            + decrements.completed_before(read.invoke_ns)
+        )
         if not lower <= read.result <= upper:
-            return partial(_impossible, read, lower, upper)
+            return partial(_out_of_bounds_witness, read, lower, upper)
     return None
 
 
-def _sinking(reads: Sequence[Call]) -> Told | None:
-    """Return a violation if a read returned less than one that completed before it began."""
+def _find_decreasing_read(reads: Sequence[Call]) -> LazyWitness | None:
+    """Return a violation if a read returned less than a read that completed before it began."""
     ended = deque(sorted(reads, key=lambda read: read.complete_ns or 0))
     highest: Call | None = None
-    for read in sorted(reads, key=begun):
+    for read in sorted(reads, key=by_invocation):
         while ended and ended_before(ended[0], read):
             other = ended.popleft()
             highest = other if highest is None or other.result > highest.result else highest
         if highest is not None and read.result < highest.result:
-            return partial(_sank, read, highest)
+            return partial(_decreasing_read_witness, read, highest)
     return None
 
 
-def _sank(read: Call, most: Call) -> Witness:
-    text = f"{told(read)}, although {told(most, had=True)} before that and nothing was subtracted."
-    return witness(text, [read, most])
+def _decreasing_read_witness(read: Call, most: Call) -> Witness:
+    text = (
+        f"{describe_call(read)}, although {describe_call(most, past_perfect=True)} "
+        "before that and nothing was subtracted."
+    )
+    return build_witness(text, [read, most])
 
 
-class _Sums:
-    """Prefix sums of additions, by invocation time and by completion time."""
+class _AdditionPrefixSums:
+    """Prefix sums for looking up how much had been added to a counter by a given time."""
 
     def __init__(self, additions: Sequence[Call]) -> None:
         self._begun = sorted((call.invoke_ns, call.argument) for call in additions)
@@ -81,26 +105,32 @@ class _Sums:
         self._begun_sums = [0, *accumulate(amount for _, amount in self._begun)]
         self._ended_sums = [0, *accumulate(amount for _, amount in self._ended)]
 
-    def begun(self, at_ns: int) -> float:
+    def invoked_by(self, at_ns: int) -> float:
         """Return the sum of the additions invoked at or before ``at_ns``."""
         return self._begun_sums[bisect_right(self._begun, at_ns, key=lambda entry: entry[0])]
 
-    def ended(self, at_ns: int) -> float:
+    def completed_before(self, at_ns: int) -> float:
         """Return the sum of the additions completed before ``at_ns``."""
         return self._ended_sums[bisect_left(self._ended, at_ns, key=lambda entry: entry[0])]
 
 
-def _impossible(read: Call, least: float, most: float) -> Witness:
+def _out_of_bounds_witness(read: Call, least: float, most: float) -> Witness:
     if read.result > most:
-        text = f"{told(read)}, but the additions invoked by then allow at most {in_words(most)}."
+        text = (
+            f"{describe_call(read)}, but the additions invoked "
+            f"by then allow at most {format_value(most)}."
+        )
     else:
-        text = f"{told(read)}, but the completed additions require at least {in_words(least)}."
-    return witness(text, [read])
+        text = (
+            f"{describe_call(read)}, but the completed "
+            f"additions require at least {format_value(least)}."
+        )
+    return build_witness(text, [read])
 
 
-def _by_count(
+def _check_equal_increments(
     additions: Sequence[Call], reads: Sequence[Call], start: float, amount: float
-) -> Told | None:
+) -> LazyWitness | None:
     events = [(call.invoke_ns, _BEGINS, number) for number, call in enumerate(additions)]
     events += [
         (call.complete_ns, _ENDS, number)
@@ -125,35 +155,36 @@ def _by_count(
         read = reads[-1 - number]
         wanted, remainder = divmod(read.result - start, amount)
         if remainder:
-            return partial(_no_multiple, read, amount)
+            return partial(_unreachable_sum_witness, read, amount)
         if kind == _BEGINS and count > wanted:
-            return partial(_too_low, read, start + count * amount)
+            return partial(_read_too_low_witness, read, start + count * amount)
         while kind == _ENDS and count < wanted:
             while pending and counted[pending[0][1]]:
                 heappop(pending)
             if not pending:
-                return partial(_too_high, read, start + count * amount)
+                return partial(_read_too_high_witness, read, start + count * amount)
             counted[heappop(pending)[1]], count = True, count + 1
     return None
 
 
-def _no_multiple(read: Call, amount: float) -> Witness:
-    return witness(
-        f"{told(read)}, although every addition had the amount {in_words(amount)}.", [read]
+def _unreachable_sum_witness(read: Call, amount: float) -> Witness:
+    return build_witness(
+        f"{describe_call(read)}, although every addition had the amount {format_value(amount)}.",
+        [read],
     )
 
 
-def _too_low(read: Call, least: float) -> Witness:
+def _read_too_low_witness(read: Call, least: float) -> Witness:
     text = (
-        f"{told(read)}, although earlier reads and completed additions require at least "
-        f"{in_words(least)}."
+        f"{describe_call(read)}, although earlier reads and completed additions require at least "
+        f"{format_value(least)}."
     )
-    return witness(text, [read])
+    return build_witness(text, [read])
 
 
-def _too_high(read: Call, most: float) -> Witness:
+def _read_too_high_witness(read: Call, most: float) -> Witness:
     text = (
-        f"{told(read)}, but given the earlier reads, the sum was at most "
-        f"{in_words(most)} ({lines(read)})."
+        f"{describe_call(read)}, but given the earlier reads, the sum was at most "
+        f"{format_value(most)} ({format_line_numbers(read)})."
     )
-    return witness(text, [read])
+    return build_witness(text, [read])

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from graphlib import CycleError, TopologicalSorter
 from typing import Any
 
-from replication.analysis.objects.calls import Call, begun, ended_before
+from replication.analysis.objects.calls import Call, by_invocation, ended_before
 from replication.analysis.view import NEVER
 from replication.history import Outcome
 
@@ -19,20 +19,24 @@ OPERATIONS_MAX = 40_000  # the bitsets of this many take 400 MB
 ELEMENTS_MAX = 5_000_000
 
 
-class UntoldError(Exception):
+class UnknownCausalOrderError(Exception):
     """The causal order cannot be derived from the reads. The message gives the reason."""
 
 
-class FromNowhereError(Exception):
+class UnwrittenValueError(Exception):
     """A read returned a value that was never written."""
 
 
 @dataclass(slots=True)
-class Graph:
-    """Causal graph. Operations are numbered in invocation order, followed by join nodes."""
+class CausalGraph:
+    """The graph of causal dependencies between the calls of an external history.
+
+    The first nodes are the calls, in invocation order. The remaining nodes are auxiliary join
+    nodes, each of which stands for all calls that one process had completed by some time.
+    """
 
     calls: list[Call]
-    before: dict[int, list[int]]  # direct predecessors
+    predecessors: dict[int, list[int]]  # direct predecessors
     seen: dict[int, int] = field(default_factory=dict)  # by read: the writes it observed
     writes: dict[Hashable, int] = field(default_factory=dict)  # by key
     groups: dict[Hashable, list[int]] = field(default_factory=dict)  # the same, by process
@@ -43,24 +47,33 @@ class Graph:
     past: list[int] = field(default_factory=list)
     future: list[int] = field(default_factory=list)
 
-    def close(self) -> list[int] | None:
-        """Compute every operation's causal past and future, or return the operations of a cycle."""
+    def compute_closure(self) -> list[int] | None:
+        """Compute the causal past and future of every operation.
+
+        Returns None on success. If the dependencies form a cycle, returns the operations of that
+        cycle.
+        """
         try:
-            order = [*TopologicalSorter(self.before).static_order()]
+            order = [*TopologicalSorter(self.predecessors).static_order()]
         except CycleError as error:
             cycle: list[int] = error.args[1]
             return [node for node in cycle[1:] if node < len(self.calls)]
-        after: dict[int, list[int]] = {node: [] for node in self.before}
-        for node, before in self.before.items():
+        after: dict[int, list[int]] = {node: [] for node in self.predecessors}
+        for node, before in self.predecessors.items():
             for predecessor in before:
                 after[predecessor].append(node)
-        self.past = self._handed_on(order, after)
-        self.future = self._handed_on(reversed(order), self.before)
+        self.past = self._propagate_reachability(order, after)
+        self.future = self._propagate_reachability(reversed(order), self.predecessors)
         return None
 
-    def _handed_on(self, order: Iterable[int], to: Mapping[int, Sequence[int]]) -> list[int]:
-        """Return, per node, the bitset of operations that reach it along the edges ``to``."""
-        reached_by = [0] * len(self.before)
+    def _propagate_reachability(
+        self, order: Iterable[int], to: Mapping[int, Sequence[int]]
+    ) -> list[int]:
+        """Return for each node the bitset of the operations from which it is reachable.
+
+        ``to`` maps each node to its successors, and ``order`` is a topological order of the nodes.
+        """
+        reached_by = [0] * len(self.predecessors)
         for node in order:
             bits = reached_by[node]
             if node < len(self.calls):
@@ -71,66 +84,76 @@ class Graph:
                 reached_by[successor] |= bits
         return reached_by
 
-    def first_of_each(self, key: Hashable, some: int) -> Iterator[int]:
-        """Yield each process's first write to ``key`` that is in the bitset ``some``."""
+    def first_write_per_process(self, key: Hashable, bitset: int) -> Iterator[int]:
+        """Yield each process's first write to ``key`` that is in ``bitset``."""
         for process_writes in self.groups[key]:
-            bits = some & process_writes
+            bits = bitset & process_writes
             if bits:
                 yield (bits & -bits).bit_length() - 1
 
-    def last_of_each(self, key: Hashable, some: int) -> Iterator[int]:
+    def last_write_per_process(self, key: Hashable, bitset: int) -> Iterator[int]:
         for process_writes in self.groups[key]:
-            bits = some & process_writes
+            bits = bitset & process_writes
             if bits:
                 yield bits.bit_length() - 1
 
 
-def numbers(some: int) -> Iterator[int]:
-    """Yield the operation numbers in a bitset."""
-    while some:
-        lowest = some & -some
+def bitset_members(bitset: int) -> Iterator[int]:
+    """Yield the positions of the set bits in ``bitset``, lowest first."""
+    while bitset:
+        lowest = bitset & -bitset
         yield lowest.bit_length() - 1
-        some ^= lowest
+        bitset ^= lowest
 
 
-def graph_of(calls: Sequence[Call], starts: dict[Hashable, Any], *, many: bool) -> Graph:
+def build_causal_graph(
+    calls: Sequence[Call], starts: dict[Hashable, Any], *, is_collection: bool
+) -> CausalGraph:
     """Return the graph of the operations that took effect, with process and reads-from edges.
 
-    With ``many``, a read observes many writes, as for a set. Raises UntoldError if a read does not
-    identify its writes or the history is too large, and FromNowhereError if a read returned a value
-    that was never written.
+    With ``is_collection``, a read observes many writes, as for a set. Raises UnknownOrderError if a
+    read does not identify its writes or the history is too large, and UnwrittenValueError if a read
+    returned a value that was never written.
     """
-    if many and sum(len(call.result) for call in calls if call.reads) > ELEMENTS_MAX:
-        raise UntoldError(f"the reads return more than {ELEMENTS_MAX:,} elements in total")
-    writers = _writers(calls)
-    initial = {key: {*(start or ())} if many else {start} for key, start in starts.items()}
-    observed = {id(call): [*_shown(call, writers, initial, many)] for call in calls}
+    if (
+        is_collection
+        and sum(len(call.result) for call in calls if call.is_completed_read) > ELEMENTS_MAX
+    ):
+        raise UnknownCausalOrderError(
+            f"the reads return more than {ELEMENTS_MAX:,} elements in total"
+        )
+    writers = _writes_by_value(calls)
+    initial = {key: {*(start or ())} if is_collection else {start} for key, start in starts.items()}
+    observed = {
+        id(call): [*_observed_writes(call, writers, initial, is_collection)] for call in calls
+    }
     seen = {id(write) for writes in observed.values() for write in writes}
     effective = sorted(
         (
             call
             for call in calls
-            if call.reads or (_writes(call) and (call.outcome is Outcome.OK or id(call) in seen))
+            if call.is_completed_read
+            or (_is_write(call) and (call.outcome is Outcome.OK or id(call) in seen))
         ),
-        key=begun,
+        key=by_invocation,
     )
     if len(effective) > OPERATIONS_MAX:
-        raise UntoldError(f"there are more than {OPERATIONS_MAX:,} operations")
+        raise UnknownCausalOrderError(f"the history has more than {OPERATIONS_MAX:,} operations")
     number = {id(call): node for node, call in enumerate(effective)}
-    graph = Graph(effective, {node: [] for node in range(len(effective))})
-    _add_processes(graph)
+    graph = CausalGraph(effective, {node: [] for node in range(len(effective))})
+    _add_process_order(graph)
     groups: defaultdict[Hashable, defaultdict[Any, int]] = defaultdict(lambda: defaultdict(int))
     last: dict[tuple[Any, Hashable], int] = {}  # by process and key, its last read
     for node, call in enumerate(effective):
-        graph.seen[node] = _together(number[id(write)] for write in observed[id(call)])
+        graph.seen[node] = _to_bitset(number[id(write)] for write in observed[id(call)])
         new_writes, earlier = graph.seen[node], last.get((call.process, call.key))
         if earlier is not None and call.process and ended_before(effective[earlier], call):
             new_writes &= ~graph.seen[earlier]  # already implied by the edge from the earlier read
-        graph.before[node] += numbers(new_writes)
+        graph.predecessors[node] += bitset_members(new_writes)
         if new_writes or earlier is None:
             last[call.process, call.key] = node
         groups[call.key]  # creates the entry even for a key without writes
-        if _writes(call):
+        if _is_write(call):
             # A write that timed out is not ordered before later operations of its process.
             group = call.process if call.outcome is Outcome.OK and call.process else node
             groups[call.key][group] |= 1 << node
@@ -140,58 +163,67 @@ def graph_of(calls: Sequence[Call], starts: dict[Hashable, Any], *, many: bool) 
     return graph
 
 
-def _together(some: Iterable[int]) -> int:
-    """Return operation numbers as a bitset."""
+def _to_bitset(nodes: Iterable[int]) -> int:
+    """Return an integer in which the bit at each position in ``nodes`` is set."""
     bits = bytearray()
-    for node in some:
+    for node in nodes:
         if node >> 3 >= len(bits):
             bits.extend(bytes((node >> 3) + 1 - len(bits)))
         bits[node >> 3] |= 1 << (node & 7)
     return int.from_bytes(bits, "little")
 
 
-def _writes(call: Call) -> bool:
+def _is_write(call: Call) -> bool:
     return call.name in ("write", "cas", "add", "append")
 
 
-def _writers(calls: Sequence[Call]) -> dict[tuple[Hashable, Hashable], Call]:
-    """Return the write of each (key, value)."""
+def _writes_by_value(calls: Sequence[Call]) -> dict[tuple[Hashable, Hashable], Call]:
+    """Map each (key, value) pair to the call that wrote it.
+
+    Raises UnknownOrderError if a value was written twice or a compare-and-set was refused.
+    """
     writers: dict[tuple[Hashable, Hashable], Call] = {}
     for call in calls:
         if call.name == "refused":
-            raise UntoldError("a refused compare-and-set does not reveal the value that it found")
-        if _writes(call) and call.outcome is not Outcome.FAIL:
+            raise UnknownCausalOrderError(
+                "a refused compare-and-set does not reveal the value that it found"
+            )
+        if _is_write(call) and call.outcome is not Outcome.FAIL:
             value = call.argument[1] if call.name == "cas" else call.argument
             if writers.setdefault((call.key, value), call) is not call:
-                raise UntoldError("some values were written more than once")
+                raise UnknownCausalOrderError("some values were written more than once")
     return writers
 
 
-def _shown(
+def _observed_writes(
     call: Call,
     writers: dict[tuple[Hashable, Hashable], Call],
-    held: dict[Hashable, set[Any]],
-    many: bool,
+    initial: dict[Hashable, set[Any]],
+    is_collection: bool,
 ) -> Iterator[Call]:
     """Yield the writes that an operation observed."""
     if call.name == "cas" and call.outcome is Outcome.OK:
         values: Any = (call.argument[0],)
-    elif call.reads:
-        values = call.result if many else (call.result,)
+    elif call.is_completed_read:
+        values = call.result if is_collection else (call.result,)
     else:
         return
     for value in values:
         write = writers.get((call.key, value))
-        if (write is None) is (value not in held[call.key]):
+        if (write is None) is (value not in initial[call.key]):
             raise (
-                UntoldError("an initial value was written again") if write else (FromNowhereError)
+                UnknownCausalOrderError(
+                    "a write stored a value that equals its key's initial value"
+                )
+                if write
+                else (UnwrittenValueError)
             )
         if write is not None:
             yield write
 
 
-def _add_processes(graph: Graph) -> None:
-    """Order each operation after those of its process that completed before it was invoked.
+def _add_process_order(graph: CausalGraph) -> None:
+    """Add edges so that each call follows the calls that its process had completed before.
 
     One join node represents all operations completed up to a given time, which keeps the number of
     edges small.
@@ -207,10 +239,10 @@ def _add_processes(graph: Graph) -> None:
         at = 0
         for node in nodes:
             while ends[ended[at]] < graph.calls[node].invoke_ns:
-                new = len(graph.before)
+                new = len(graph.predecessors)
                 graph.joins[new] = joined, ended[at]
-                graph.before[new] = [ended[at]] if joined is None else [joined, ended[at]]
+                graph.predecessors[new] = [ended[at]] if joined is None else [joined, ended[at]]
                 joined, at = new, at + 1
             if joined is not None:
                 graph.joined[node] = joined
-                graph.before[node].append(joined)
+                graph.predecessors[node].append(joined)

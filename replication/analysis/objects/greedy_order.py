@@ -1,21 +1,24 @@
-"""Greedy search, without backtracking, for an order of register operations that fits all reads."""
+"""Greedy search for a total order of register operations that explains every read."""
 
 from collections import Counter
 from graphlib import TopologicalSorter
 from heapq import heapify, heappop, heappush
 
-from replication.analysis.objects.graph import Graph
+from replication.analysis.objects.graph import CausalGraph
 from replication.history import Outcome
 
 
-def explains(graph: Graph) -> bool:
-    """Return whether a greedy order, close to real time, satisfies the graph and every read.
+def finds_valid_order_greedily(graph: CausalGraph) -> bool:
+    """Return whether a greedy search finds a total order that fits the graph and every read.
 
     Operations are placed one at a time; one that does not fit yet is retried after the next
     operation on its key. A write fits once all reads of the value that it overwrites are placed.
     """
     calls = graph.calls
-    reads = [call.reads or (call.name == "cas" and call.outcome is Outcome.OK) for call in calls]
+    reads = [
+        call.is_completed_read or (call.name == "cas" and call.outcome is Outcome.OK)
+        for call in calls
+    ]
     source = [
         graph.seen[node].bit_length() - 1 if graph.seen[node] else None
         for node in range(len(calls))
@@ -29,7 +32,7 @@ def explains(graph: Graph) -> bool:
             return False
         return calls[node].name == "read" or unread[key, current[key]] == reads[node]
 
-    sorter = TopologicalSorter(graph.before)
+    sorter = TopologicalSorter(graph.predecessors)
     sorter.prepare()
     ready = [*sorter.get_ready()]
     heapify(ready)

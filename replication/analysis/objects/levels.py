@@ -10,9 +10,9 @@ Enea, Guerraoui and Hamza, "On verifying causal consistency", POPL 2017). The vi
   the order of each process.
 
 A register read misses a write if it returns a value that causally precedes that write. A list or
-set read misses the elements that it lacks. Real time matters only for *convergence* (``EQUAL``):
-after all writes have completed, all processes read the same value. Linearizable histories also
-converge.
+set read misses the elements that it lacks. Real time matters only for *convergence*
+(``CONVERGENCE``): after all writes have completed, all processes read the same value. Linearizable
+histories also converge.
 """
 
 from collections import defaultdict
@@ -21,26 +21,32 @@ from itertools import pairwise
 from typing import Any
 
 from replication.analysis.findings import Verdict, Witness
-from replication.analysis.objects.calls import Call, begun, told, who, witness
-from replication.analysis.objects.graph import (
-    FromNowhereError,
-    Graph,
-    UntoldError,
-    graph_of,
-    numbers,
+from replication.analysis.objects.calls import (
+    Call,
+    build_witness,
+    by_invocation,
+    describe_call,
+    describe_process,
 )
-from replication.analysis.objects.greedy_order import explains
+from replication.analysis.objects.graph import (
+    CausalGraph,
+    UnknownCausalOrderError,
+    UnwrittenValueError,
+    bitset_members,
+    build_causal_graph,
+)
+from replication.analysis.objects.greedy_order import finds_valid_order_greedily
 from replication.history import Outcome
 
 LINEARIZABLE, SEQUENTIAL, CAUSAL = "linearizable", "sequential", "causal"
-SESSIONS, EQUAL = "session-guarantees", "equal-in-the-end"
-LEVELS = (EQUAL, SESSIONS, CAUSAL, SEQUENTIAL, LINEARIZABLE)
-_MANY = ("append", "set")
+SESSIONS, CONVERGENCE = "session-guarantees", "equal-in-the-end"
+LEVELS = (CONVERGENCE, SESSIONS, CAUSAL, SEQUENTIAL, LINEARIZABLE)
+_COLLECTION_MODELS = ("append", "set")
 _ROUNDS_MAX = 12
-_CIRCLE_MAX = 6
+_CYCLE_SHOWN_MAX = 6
 
 
-class Levels:
+class LevelVerdicts:
     """The verdict for each consistency level, and a witness for each violation."""
 
     def __init__(self) -> None:
@@ -48,56 +54,58 @@ class Levels:
         self.witnesses: dict[str, Witness] = {}
         self.note = ""  # why weaker levels are unknown
 
-    def broke(self, name: str, found: Witness) -> None:
-        """Record a violation of a level and of all stronger levels that imply it."""
-        above = [name] if name == EQUAL else [*LEVELS[LEVELS.index(name) : -1]]
+    def record_violation(self, name: str, found: Witness) -> None:
+        """Mark the consistency level ``name`` and all levels that imply it as violated."""
+        above = [name] if name == CONVERGENCE else [*LEVELS[LEVELS.index(name) : -1]]
         for level in above:
             if self.verdicts.get(level) is not Verdict.VIOLATED:
                 self.verdicts[level], self.witnesses[level] = Verdict.VIOLATED, found
 
 
-def levels_of(calls: Sequence[Call], model: str, starts: dict[Hashable, Any]) -> Levels:
+def check_weaker_levels(
+    calls: Sequence[Call], model: str, starts: dict[Hashable, Any]
+) -> LevelVerdicts:
     """Check the weaker consistency levels of a history that is not linearizable."""
-    levels = Levels()
-    _look_at_the_end(levels, calls, model)
-    if model not in (*_MANY, "register", "cas-register"):
+    levels = LevelVerdicts()
+    _check_convergence(levels, calls, model)
+    if model not in (*_COLLECTION_MODELS, "register", "cas-register"):
         return levels
     try:
-        graph = graph_of(calls, starts, many=model in _MANY)
-    except UntoldError as error:
+        graph = build_causal_graph(calls, starts, is_collection=model in _COLLECTION_MODELS)
+    except UnknownCausalOrderError as error:
         levels.note = str(error)
         return levels
-    except FromNowhereError:
+    except UnwrittenValueError:
         for name in (SESSIONS, CAUSAL, SEQUENTIAL):
             levels.verdicts[name] = Verdict.VIOLATED
         return levels
-    cycle = graph.close()
+    cycle = graph.compute_closure()
     if cycle is not None:
         levels.verdicts[SESSIONS] = Verdict.UNKNOWN  # with a cycle, "newer" is undefined
-        levels.broke(CAUSAL, _circular(graph, cycle))
+        levels.record_violation(CAUSAL, _cycle_witness(graph, cycle))
         return levels
     for name in (SESSIONS, CAUSAL):
         levels.verdicts[name] = Verdict.VALID
-    misses = _misses_of_set if model in _MANY else _misses_of_register
-    for name, known in ((SESSIONS, _sessions(graph)), (CAUSAL, graph.past)):
-        missing = next(_missing(graph, known, misses), None)
+    misses = _missed_set_writes if model in _COLLECTION_MODELS else _missed_register_writes
+    for name, known in ((SESSIONS, _session_dependencies(graph)), (CAUSAL, graph.past)):
+        missing = next(_reads_missing_writes(graph, known, misses), None)
         if missing is not None:
-            levels.broke(name, _missed(graph, *missing))
+            levels.record_violation(name, _missed_write_witness(graph, *missing))
             return levels
-    reversed_ = _reversed(graph) if model == "append" else None
+    reversed_ = _find_reordered_elements(graph) if model == "append" else None
     if reversed_ is not None:
-        levels.broke(CAUSAL, reversed_)
+        levels.record_violation(CAUSAL, reversed_)
         return levels
-    _look_for_an_order(levels, graph, model)
+    _check_sequential(levels, graph, model)
     return levels
 
 
-def _sessions(graph: Graph) -> list[int]:
-    """Return, per operation, the writes that the four session guarantees require it to see."""
+def _session_dependencies(graph: CausalGraph) -> list[int]:
+    """Return for each operation the bitset of writes that session guarantees require it to see."""
     all_writes = sum(graph.writes.values())
 
     def through(own: list[int]) -> list[int]:
-        """Return, per operation, the union of ``own`` over its process's completed operations."""
+        """For each operation, combine the bitsets ``own`` of its process's earlier operations."""
         unions: dict[int | None, int] = {None: 0}
         for node, (earlier, operation) in graph.joins.items():
             unions[node] = unions[earlier] | own[operation]
@@ -110,7 +118,7 @@ def _sessions(graph: Graph) -> list[int]:
     dependencies = []
     for node in range(len(graph.calls)):
         writes = 0
-        for write in numbers(graph.seen[node] & ~made_or_read[node]):
+        for write in bitset_members(graph.seen[node] & ~made_or_read[node]):
             writes |= made_or_read[write]
         dependencies.append(writes)
     inherited = through(dependencies)
@@ -120,46 +128,59 @@ def _sessions(graph: Graph) -> list[int]:
     ]
 
 
-_Misses = Callable[[Graph, int, int], int]
+_MissedWrites = Callable[[CausalGraph, int, int], int]
 
 
-def _misses_of_set(graph: Graph, node: int, known: int) -> int:
+def _missed_set_writes(graph: CausalGraph, node: int, known: int) -> int:
     return known & graph.writes[graph.calls[node].key] & ~graph.seen[node]
 
 
-def _misses_of_register(graph: Graph, node: int, known: int) -> int:
-    """Return the known writes that follow the observed one; all if it read the initial value."""
+def _missed_register_writes(graph: CausalGraph, node: int, known: int) -> int:
+    """Return the bitset of the writes in ``known`` that the register read ``node`` missed.
+
+    These are the writes to its key that causally follow the write that it observed. If it read the
+    initial value, it missed all known writes to its key.
+    """
     newer = known & graph.writes[graph.calls[node].key]
     source = graph.seen[node]
     return newer & graph.future[source.bit_length() - 1] if source else newer
 
 
-def _missing(graph: Graph, known: list[int], misses: _Misses) -> Iterator[tuple[int, int]]:
-    """Yield (read, last missed write) for each read that misses a write."""
+def _reads_missing_writes(
+    graph: CausalGraph, known: list[int], misses: _MissedWrites
+) -> Iterator[tuple[int, int]]:
+    """Yield the graph nodes (read, last missed write) for each read that misses a write.
+
+    ``known`` gives for each operation the bitset of writes that it is required to see.
+    """
     for node, call in enumerate(graph.calls):
-        if call.reads or (call.name == "cas" and call.outcome is Outcome.OK):
+        if call.is_completed_read or (call.name == "cas" and call.outcome is Outcome.OK):
             missed = misses(graph, node, known[node])
             if missed:
                 yield node, missed.bit_length() - 1
 
 
-def _missed(graph: Graph, node: int, missed: int) -> Witness:
+def _missed_write_witness(graph: CausalGraph, node: int, missed: int) -> Witness:
     read, write = graph.calls[node], graph.calls[missed]
     if read.process is not None and read.process == write.process:
-        text = f"{told(read)}, although {told(write, had=True)} itself before that."
+        text = (
+            f"{describe_call(read)}, although "
+            f"{describe_call(write, past_perfect=True)} itself before that."
+        )
     else:
         text = (
-            f"{told(read)}, although {told(write, had=True)} and {who(read)} had seen an "
+            f"{describe_call(read)}, although {describe_call(write, past_perfect=True)} and "
+            f"{describe_process(read)} had seen an "
             "operation that depends on it."
         )
-    return witness(text, [read, write])
+    return build_witness(text, [read, write])
 
 
-def _reversed(graph: Graph) -> Witness | None:
-    """Return a witness if a list read has an element before one that it causally depends on."""
-    adders = _adders(graph)
+def _find_reordered_elements(graph: CausalGraph) -> Witness | None:
+    """Return a witness if a list was read with its elements out of causal order, or else None."""
+    adders = _nodes_by_element(graph)
     checked: dict[Hashable, tuple[Any, ...]] = {}
-    for read in sorted(filter(_reads, graph.calls), key=lambda call: -len(call.result)):
+    for read in sorted(filter(_is_completed_read, graph.calls), key=lambda call: -len(call.result)):
         if checked.get(read.key, ())[: len(read.result)] == read.result:
             continue
         checked[read.key], known = read.result, 0
@@ -170,62 +191,73 @@ def _reversed(graph: Graph) -> Witness | None:
             if known >> node & 1:
                 add = graph.calls[node]
                 text = (
-                    f"{told(read)}, although an earlier element causally depends on a later one: "
+                    f"{describe_call(read)}, although an earlier "
+                    "element causally depends on a later one: "
                 )
-                return witness(f"{text}{told(add)}.", [read, add])
+                return build_witness(f"{text}{describe_call(add)}.", [read, add])
             known |= graph.past[node]
     return None
 
 
-def _reads(call: Call) -> bool:
-    return call.reads
+def _is_completed_read(call: Call) -> bool:
+    return call.is_completed_read
 
 
-def _adders(graph: Graph) -> dict[tuple[Hashable, Hashable], int]:
-    """Return the node that added each element, by key and element."""
+def _nodes_by_element(graph: CausalGraph) -> dict[tuple[Hashable, Hashable], int]:
+    """Map each (key, element) pair to the graph node of the call that added the element."""
     return {
-        (call.key, call.argument): node for node, call in enumerate(graph.calls) if not call.reads
+        (call.key, call.argument): node
+        for node, call in enumerate(graph.calls)
+        if not call.is_completed_read
     }
 
 
-def _circular(graph: Graph, circle: Sequence[int]) -> Witness:
-    shown = [graph.calls[node] for node in circle[:_CIRCLE_MAX]]
-    rest = f"; and {len(circle) - len(shown)} more" if len(circle) > len(shown) else ""
+def _cycle_witness(graph: CausalGraph, cycle: Sequence[int]) -> Witness:
+    shown = [graph.calls[node] for node in cycle[:_CYCLE_SHOWN_MAX]]
+    rest = f"; and {len(cycle) - len(shown)} more" if len(cycle) > len(shown) else ""
     text = (
         "Given each process's own order, these operations form a cycle, in which each must "
-        f"precede the next: {'; '.join(map(told, shown))}{rest}."
+        f"precede the next: {'; '.join(map(describe_call, shown))}{rest}."
     )
-    return witness(text, shown)
+    return build_witness(text, shown)
 
 
-def _look_for_an_order(found: Levels, graph: Graph, model: str) -> None:
-    """Check sequential consistency: directly for lists and sets, by inference for registers."""
-    if model in _MANY:
-        _order_of_elements(graph, in_order=model == "append")
-        cycle = graph.close()
-        found.verdicts[SEQUENTIAL] = Verdict.VALID
+def _check_sequential(levels: LevelVerdicts, graph: CausalGraph, model: str) -> None:
+    """Check sequential consistency and record the verdict in ``levels``.
+
+    Reads of lists and sets reveal the order directly. For registers, the order has to be inferred.
+    """
+    if model in _COLLECTION_MODELS:
+        _add_collection_order_edges(graph, in_order=model == "append")
+        cycle = graph.compute_closure()
+        levels.verdicts[SEQUENTIAL] = Verdict.VALID
         if cycle is not None:
-            found.broke(SEQUENTIAL, _circular(graph, cycle))
+            levels.record_violation(SEQUENTIAL, _cycle_witness(graph, cycle))
         return
-    found.verdicts[SEQUENTIAL] = Verdict.UNKNOWN
+    levels.verdicts[SEQUENTIAL] = Verdict.UNKNOWN
     for _ in range(_ROUNDS_MAX):
-        if not _infer(graph):
-            if explains(graph):
-                found.verdicts[SEQUENTIAL] = Verdict.VALID
+        if not _add_implied_edges(graph):
+            if finds_valid_order_greedily(graph):
+                levels.verdicts[SEQUENTIAL] = Verdict.VALID
             return
-        cycle = graph.close()
+        cycle = graph.compute_closure()
         if cycle is not None:
-            found.broke(SEQUENTIAL, _circular(graph, cycle))
+            levels.record_violation(SEQUENTIAL, _cycle_witness(graph, cycle))
             return
 
 
-def _order_of_elements(graph: Graph, *, in_order: bool) -> None:
-    """Order each read before the writes that it lacks, and appends by their list position."""
-    adders = _adders(graph)
+def _add_collection_order_edges(graph: CausalGraph, *, in_order: bool) -> None:
+    """Add edges that order each read of a list or set before the additions that it lacks.
+
+    With ``in_order``, appends are also ordered by their positions in each list that was read.
+    """
+    adders = _nodes_by_element(graph)
     for node, call in enumerate(graph.calls):
-        if call.reads:
-            for write in graph.first_of_each(call.key, graph.writes[call.key] & ~graph.seen[node]):
-                graph.before[write].append(node)
+        if call.is_completed_read:
+            for write in graph.first_write_per_process(
+                call.key, graph.writes[call.key] & ~graph.seen[node]
+            ):
+                graph.predecessors[write].append(node)
             if in_order:
                 observed = [
                     adders[call.key, element]
@@ -233,37 +265,40 @@ def _order_of_elements(graph: Graph, *, in_order: bool) -> None:
                     if (call.key, element) in adders
                 ]
                 for earlier, later in pairwise(observed):
-                    graph.before[later].append(earlier)
+                    graph.predecessors[later].append(earlier)
 
 
-def _infer(graph: Graph) -> bool:
-    """Add the edges that the current order implies for registers; return whether any are new.
+def _add_implied_edges(graph: CausalGraph) -> bool:
+    """Add the ordering edges that register reads imply, and return whether any were added.
 
     A write that precedes a read also precedes the write that the read observed. A write that
     follows the observed write also follows the read.
     """
     edges: list[tuple[int, int]] = []
     for node, call in enumerate(graph.calls):
-        if not call.reads and call.name != "cas":
+        if not call.is_completed_read and call.name != "cas":
             continue
         writes, source = graph.writes[call.key] & ~(1 << node), graph.seen[node]
         later = writes
         if source:
             observed = source.bit_length() - 1
             earlier = graph.past[node] & writes & ~source & ~graph.past[observed]
-            edges += ((write, observed) for write in graph.last_of_each(call.key, earlier))
+            edges += (
+                (write, observed) for write in graph.last_write_per_process(call.key, earlier)
+            )
             later = writes & graph.future[observed]
         unordered = later & ~graph.future[node]
-        edges += ((node, write) for write in graph.first_of_each(call.key, unordered))
+        edges += ((node, write) for write in graph.first_write_per_process(call.key, unordered))
     for predecessor, successor in edges:
-        graph.before[successor].append(predecessor)
+        graph.predecessors[successor].append(predecessor)
     return bool(edges)
 
 
-def _look_at_the_end(found: Levels, calls: Sequence[Call], model: str) -> None:
-    """Check convergence: compare each process's last read, if it began after all writes ended.
+def _check_convergence(levels: LevelVerdicts, calls: Sequence[Call], model: str) -> None:
+    """Check that all processes read the same final value, and record the verdict in ``levels``.
 
-    A write that timed out may still take effect, so its value is ignored.
+    The last read of each process is compared, provided that it began after all writes had ended. A
+    write that timed out may still take effect, so its value is ignored.
     """
     by_key: defaultdict[Hashable, list[Call]] = defaultdict(list)
     for call in calls:
@@ -275,33 +310,40 @@ def _look_at_the_end(found: Levels, calls: Sequence[Call], model: str) -> None:
         ended_ns = max((write.complete_ns or 0 for write in writes), default=0)
         indeterminate = {write.argument for write in writes if write.complete_ns is None}
         last: dict[str, Call] = {}
-        for read in sorted(key_calls, key=begun):
-            if read.reads and read.process is not None and read.invoke_ns > ended_ns:
+        for read in sorted(key_calls, key=by_invocation):
+            if read.is_completed_read and read.process is not None and read.invoke_ns > ended_ns:
                 last[read.process] = read
-        if model not in (*_MANY, "register", "cas-register") and (
+        if model not in (*_COLLECTION_MODELS, "register", "cas-register") and (
             indeterminate or model != "counter"
         ):
             continue
-        by_result = {_settled(read.result, indeterminate, model): read for read in last.values()}
-        by_result.pop(_OPEN, None)
+        by_result = {
+            _result_without_unknown_writes(read.result, indeterminate, model): read
+            for read in last.values()
+        }
+        by_result.pop(_INDEFINITE, None)
         if len(by_result) > 1:
             one, other, *_ = by_result.values()
-            text = f"After all writes had ended, {told(one)}, but {told(other)}."
-            found.broke(EQUAL, witness(text, [one, other]))
+            text = f"After all writes had ended, {describe_call(one)}, but {describe_call(other)}."
+            levels.record_violation(CONVERGENCE, build_witness(text, [one, other]))
             return
         if len(last) > 1:
-            found.verdicts[EQUAL] = Verdict.VALID
+            levels.verdicts[CONVERGENCE] = Verdict.VALID
 
 
-_OPEN = object()
+_INDEFINITE = object()
 
 
-def _settled(result: Any, open_: set[Hashable], model: str) -> Hashable:
-    """Return a read's result without indeterminate writes; ``_OPEN`` if it is such a value."""
-    if model in _MANY:
+def _result_without_unknown_writes(result: Any, indefinite: set[Hashable], model: str) -> Hashable:
+    """Remove from a read's result the values of writes whose outcome is unknown.
+
+    For a list or set, the elements in ``indefinite`` are dropped. A single value that is in
+    ``indefinite`` is replaced by the marker ``_INDEFINITE``.
+    """
+    if model in _COLLECTION_MODELS:
         return (
-            frozenset(result) - open_
+            frozenset(result) - indefinite
             if model == "set"
-            else tuple(element for element in result if element not in open_)
+            else tuple(element for element in result if element not in indefinite)
         )
-    return _OPEN if result in open_ else result
+    return _INDEFINITE if result in indefinite else result

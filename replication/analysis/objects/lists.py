@@ -10,16 +10,23 @@ from itertools import groupby
 from typing import Any
 
 from replication.analysis.findings import Witness
-from replication.analysis.objects.calls import Call, Told, told, witness
-from replication.analysis.objects.elements import Added, contradiction, read_of
-from replication.analysis.objects.real_time import Placing
-from replication.analysis.objects.values import in_words
+from replication.analysis.objects.calls import Call, LazyWitness, build_witness, describe_call
+from replication.analysis.objects.elements import (
+    ElementAdditionIndex,
+    describe_element_read,
+    real_time_witness,
+)
+from replication.analysis.objects.real_time import Linearization
+from replication.analysis.objects.values import format_value
 
 
-def judge(calls: Sequence[Call], start: Sequence[Any]) -> tuple[bool, Told | None]:
-    """Return whether the check was conclusive, and the linearizability violation if any."""
-    added = Added(calls, "append", start)
-    violation = added.from_nowhere()
+def check_list(calls: Sequence[Call], start: Sequence[Any]) -> tuple[bool, LazyWitness | None]:
+    """Check a list with the initial elements ``start`` for linearizability, without a search.
+
+    Returns whether the check was conclusive, and the violation or None.
+    """
+    added = ElementAdditionIndex(calls, "append", start)
+    violation = added.find_unexpected_element()
     if violation is not None:
         return True, violation
     occurrences = Counter(start)
@@ -30,39 +37,42 @@ def judge(calls: Sequence[Call], start: Sequence[Any]) -> tuple[bool, Told | Non
     longest = reads[-1] if reads else None
     order = (*start,) if longest is None else tuple(longest.result)
     if len(set(order)) < len(order):
-        assert longest is not None, "the initial list has no duplicates"
-        return True, partial(_twice, longest)
+        assert longest is not None, "a duplicate element must come from a read"
+        return True, partial(_duplicate_element_witness, longest)
     for read in reads:
         if order[: len(read.result)] != tuple(read.result) or len(read.result) < len(start):
-            return True, partial(_two_orders, read, longest, start)
-    return True, _by_time(added, reads, order, len(start))
+            return True, partial(_incompatible_order_witness, read, longest, start)
+    return True, _check_real_time(added, reads, order, len(start))
 
 
-def _by_time(added: Added, reads: list[Call], order: tuple[Any, ...], begun: int) -> Told | None:
-    placing, placed = Placing(), begun
+def _check_real_time(
+    added: ElementAdditionIndex, reads: list[Call], order: tuple[Any, ...], begun: int
+) -> LazyWitness | None:
+    placing, placed = Linearization(), begun
     for length, group in groupby(reads, key=lambda read: len(read.result)):
         steps = [[*added.by_element[element]] for element in order[placed:length]]
         for step in (*steps, [*group]):
-            conflict = placing.contradiction(step)
+            conflict = placing.find_real_time_conflict(step)
             if conflict is not None:
-                return partial(contradiction, *conflict, reads[-1])
+                return partial(real_time_witness, *conflict, reads[-1])
             placing.place(step)
         placed = length
-    conflict = placing.contradiction(added.unseen(order))
-    return None if conflict is None else partial(contradiction, *conflict, reads[-1])
+    conflict = placing.find_real_time_conflict(added.unobserved_additions(order))
+    return None if conflict is None else partial(real_time_witness, *conflict, reads[-1])
 
 
-def _twice(read: Call) -> Witness:
+def _duplicate_element_witness(read: Call) -> Witness:
     element = next(item for item, count in Counter(read.result).items() if count > 1)
     text = (
-        f"{read_of(read, element)} twice, although it was appended once: {in_words(read.result)}."
+        f"{describe_element_read(read, element)} twice, although "
+        f"it was appended once: {format_value(read.result)}."
     )
-    return witness(text, [read])
+    return build_witness(text, [read])
 
 
-def _two_orders(read: Call, longest: Call | None, start: Sequence[Any]) -> Witness:
+def _incompatible_order_witness(read: Call, longest: Call | None, start: Sequence[Any]) -> Witness:
     if longest is None or len(read.result) < len(start):
-        text = f"{told(read)}, although the initial list was {in_words(tuple(start))}."
-        return witness(text, [read])
-    text = f"{told(read)}, but {told(longest)}: neither is a prefix of the other."
-    return witness(text, [read, longest])
+        text = f"{describe_call(read)}, although the initial list was {format_value(tuple(start))}."
+        return build_witness(text, [read])
+    text = f"{describe_call(read)}, but {describe_call(longest)}: neither is a prefix of the other."
+    return build_witness(text, [read, longest])

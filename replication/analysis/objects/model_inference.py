@@ -8,12 +8,17 @@ from dataclasses import replace
 from decimal import Decimal
 from typing import Any
 
-from replication.analysis.objects.calls import Call, told
-from replication.analysis.objects.values import comparable, in_words, is_collection, is_number
-from replication.analysis.phrases import listed
+from replication.analysis.objects.calls import Call, describe_call
+from replication.analysis.objects.values import (
+    format_value,
+    is_collection,
+    is_number,
+    to_comparable,
+)
+from replication.analysis.phrases import join_names
 from replication.errors import ConfigError
 
-_OBJECTS = {  # the operations of each data type, and its models, simplest first
+_MODELS_BY_OPERATIONS = {  # the operations of each data type, and its models, simplest first
     ("read", "write"): ("register", "cas-register"),
     ("read", "write", "cas"): ("cas-register",),
     ("acquire", "release"): ("mutex",),
@@ -21,7 +26,7 @@ _OBJECTS = {  # the operations of each data type, and its models, simplest first
     ("enqueue", "dequeue"): ("queue", "fifo-queue"),
     ("read", "append", "write"): ("append",),
 }
-_EXPECTED = {
+_EXPECTED_VALUES = {
     "counter": "a number",
     "append": "a list or a string",
     "set": "a list",
@@ -32,103 +37,118 @@ _EXPECTED = {
 }
 
 
-def models_for(calls: Sequence[Call]) -> tuple[str, ...]:
+def matching_models(calls: Sequence[Call]) -> tuple[str, ...]:
     """Return every model that supports these operations, simplest first.
 
     Raises ConfigError if there is none.
     """
     names = {"cas" if call.name == "refused" else call.name for call in calls}
     if names == {"read"}:
-        return tuple(_read_alike(calls))
+        return tuple(_models_for_read_only_history(calls))
     if "add" in names and names <= {"read", "add"}:
-        return _counter_or_set(calls)
-    matching = next((models for known, models in _OBJECTS.items() if names <= {*known}), None)
+        return _infer_counter_or_set_model(calls)
+    matching = next(
+        (models for known, models in _MODELS_BY_OPERATIONS.items() if names <= {*known}), None
+    )
     if matching is None:
         first = {call.name: call.line for call in reversed(calls)}
         labels = [f"{name} (line {first[name]})" for name in sorted(first)]
-        raise ConfigError([f"no model supports all of these operations: {listed(labels)}"])
+        raise ConfigError([f"no model supports all of these operations: {join_names(labels)}"])
     if matching == ("append",):
-        _expect(calls, "append", lambda result: is_collection(result) or isinstance(result, str))
+        _require_read_type(
+            calls, "append", lambda result: is_collection(result) or isinstance(result, str)
+        )
     return matching
 
 
-def _read_alike(calls: Sequence[Call]) -> Iterator[str]:
+def _models_for_read_only_history(calls: Sequence[Call]) -> Iterator[str]:
     """Yield the models that match a read-only history."""
     yield from ("register", "cas-register")
-    results = [call.result for call in calls if call.reads and call.result is not None]
+    results = [call.result for call in calls if call.is_completed_read and call.result is not None]
     if all(map(is_number, results)):
         yield "counter"
     if all(map(is_collection, results)):
         yield from ("set", "append")
 
 
-def _counter_or_set(calls: Sequence[Call]) -> tuple[str, ...]:
-    read = next((call for call in calls if call.reads and call.result is not None), None)
+def _infer_counter_or_set_model(calls: Sequence[Call]) -> tuple[str, ...]:
+    read = next(
+        (call for call in calls if call.is_completed_read and call.result is not None), None
+    )
     numeric = all(is_number(call.argument) for call in calls if call.name == "add")
     if read is None:
         return ("counter", "set") if numeric else ("set",)
     if is_collection(read.result):
-        _expect(calls, "set", is_collection)
+        _require_read_type(calls, "set", is_collection)
         return ("set",)
     if numeric and isinstance(read.result, str):
-        raise ConfigError([f"{told(read)}: expected a number, or a list such as [1, 2] for a set"])
+        raise ConfigError(
+            [f"{describe_call(read)}: expected a number, or a list such as [1, 2] for a set"]
+        )
     if not numeric:
         other = next(call for call in calls if call.name == "add" and not is_number(call.argument))
         raise ConfigError(
-            [f"{told(read)} and {told(other)}: a counter adds numbers, and a set is read as a list"]
+            [
+                f"{describe_call(read)} and {describe_call(other)}: the object is neither a "
+                "counter (which adds only numbers) nor a set (which is read as a list)"
+            ]
         )
-    _expect(calls, "counter", is_number)
+    _require_read_type(calls, "counter", is_number)
     return ("counter",)
 
 
-def _expect(calls: Iterable[Call], model: str, fits: Any) -> None:
+def _require_read_type(calls: Iterable[Call], model: str, fits: Any) -> None:
     for call in calls:
-        if call.reads and call.result is not None and not fits(call.result):
-            expected = _EXPECTED[model]
+        if call.is_completed_read and call.result is not None and not fits(call.result):
+            expected = _EXPECTED_VALUES[model]
             raise ConfigError([f"line {call.end_line or call.line}: a read returned "
-                               f"{in_words(call.result)}, expected {expected}"])  # fmt: skip
+                               f"{format_value(call.result)}, expected {expected}"])  # fmt: skip
 
 
-def refuse_misfit(calls: Sequence[Call], model: str) -> None:
+def require_matching_model(calls: Sequence[Call], model: str) -> None:
     """Raise ConfigError, naming a matching model, if ``model`` does not match the operations."""
-    fitting = models_for(calls)
+    fitting = matching_models(calls)
     if model not in fitting:
         display_names = {"refused": "cas", "txn": "transactions"}
         names = sorted({display_names.get(call.name, call.name) for call in calls})
         raise ConfigError(
             [
-                f"the operations are {listed(names)}: --model {model} does not support them; "
+                f"the operations are {join_names(names)}: --model {model} does not support them; "
                 f"use --model {fitting[0]}"
             ]
         )
 
 
-def starts_of(model: str, initial: Any, calls: Sequence[Call]) -> dict[Hashable, Any]:
+def initial_values(model: str, initial: Any, calls: Sequence[Call]) -> dict[Hashable, Any]:
     """Return the initial value of each key. ``initial`` may be a map with a value per key.
 
     Raises ConfigError if ``initial`` is not a valid value of the model.
     """
     keys = dict.fromkeys(call.key for call in calls)
-    by_name = {_name(key): key for key in keys}
+    by_name = {_key_name(key): key for key in keys}
     if isinstance(initial, dict) and model != "multi-register" and None not in keys:
         named = {
-            by_name[_name(name)]: value for name, value in initial.items() if _name(name) in by_name
+            by_name[_key_name(name)]: value
+            for name, value in initial.items()
+            if _key_name(name) in by_name
         }
         if len(named) == len(initial):
-            return {key: _start(model, named.get(key)) for key in keys}
-    start = _start(model, initial)
+            return {key: _parse_initial_value(model, named.get(key)) for key in keys}
+    start = _parse_initial_value(model, initial)
     if model == "multi-register" and start:
-        registers = {_name(key): key for call in calls for _, key, _ in call.argument}
-        start = {registers.get(str(name), name): comparable(value) for name, value in start.items()}
+        registers = {_key_name(key): key for call in calls for _, key, _ in call.argument}
+        start = {
+            registers.get(str(name), name): to_comparable(value) for name, value in start.items()
+        }
     return dict.fromkeys(keys, start)
 
 
-def _name(key: Hashable) -> str:
+def _key_name(key: Hashable) -> str:
     return str(key).removeprefix(":")
 
 
-def _start(model: str, initial: Any) -> Any:
-    value = comparable(initial)
+def _parse_initial_value(model: str, initial: Any) -> Any:
+    value = to_comparable(initial)
     fits = {
         "counter": is_number(initial),
         "append": isinstance(initial, str) or is_collection(initial),
@@ -140,12 +160,17 @@ def _start(model: str, initial: Any) -> Any:
     }
     if initial is not None and not fits.get(model, True):
         raise ConfigError(
-            [f"--initial is {in_words(value)}, expected {_EXPECTED[model]} for --model {model}"]
+            [
+                f"--initial is {format_value(value)}, expected {_EXPECTED_VALUES[model]} for "
+                f"--model {model}"
+            ]
         )
     return initial if model in ("mutex", "multi-register") else value
 
 
-def exact(calls: list[Call], starts: dict[Hashable, Any]) -> tuple[list[Call], dict[Hashable, Any]]:
+def to_exact_decimals(
+    calls: list[Call], starts: dict[Hashable, Any]
+) -> tuple[list[Call], dict[Hashable, Any]]:
     """Convert a counter's calls and initial values to decimals, so that 0.1 + 0.2 is 0.3.
 
     The database may have summed in binary floating point, so a read's result is rounded to the
@@ -155,7 +180,7 @@ def exact(calls: list[Call], starts: dict[Hashable, Any]) -> tuple[list[Call], d
     amounts = [*(call.argument for call in calls if call.name == "add"), *starts.values()]
     if not any(type(number) is float for number in (*amounts, *(call.result for call in calls))):
         return calls, starts
-    digits = min(_digits(amount) for amount in amounts)
+    digits = min(_decimal_exponent(amount) for amount in amounts)
     step = Decimal(1).scaleb(digits)
 
     def rounded(result: Any) -> Any:
@@ -174,7 +199,7 @@ def exact(calls: list[Call], starts: dict[Hashable, Any]) -> tuple[list[Call], d
     return changed, {key: Decimal(repr(start)) for key, start in starts.items()}
 
 
-def _digits(amount: float) -> int:
+def _decimal_exponent(amount: float) -> int:
     exponent = Decimal(repr(amount)).as_tuple().exponent
-    assert isinstance(exponent, int), "numbers are finite"
+    assert isinstance(exponent, int), "counter amounts must be finite numbers"
     return min(exponent, 0)

@@ -12,16 +12,27 @@ from functools import partial
 from heapq import heappop, heappush
 
 from replication.analysis.findings import Witness
-from replication.analysis.objects.calls import Call, Told, begun, lines, told, witness
-from replication.analysis.objects.values import in_words
+from replication.analysis.objects.calls import (
+    Call,
+    LazyWitness,
+    build_witness,
+    by_invocation,
+    describe_call,
+    format_line_numbers,
+)
+from replication.analysis.objects.values import format_value
 from replication.analysis.view import NEVER
 from replication.history import Outcome
 
 
-def judge(
+def check_queue(
     calls: Sequence[Call], start: Sequence[Hashable], *, in_order: bool
-) -> tuple[bool, Told | None]:
-    """Return whether the check was conclusive, and the linearizability violation if any."""
+) -> tuple[bool, LazyWitness | None]:
+    """Check a queue with the initial elements ``start`` for linearizability, without a search.
+
+    Returns whether the check was conclusive, and the violation or None. ``in_order`` selects a FIFO
+    queue.
+    """
     enqueues = {
         element: Call(None, "enqueue", element, None, None, at - len(start), -1, Outcome.OK, 0)
         for at, element in enumerate(start)
@@ -38,46 +49,46 @@ def judge(
     determinate = not any(
         call.name == "dequeue" and call.outcome is Outcome.UNKNOWN for call in calls
     )
-    for call in sorted((call for call in calls if call.dequeues), key=begun):
+    for call in sorted((call for call in calls if call.is_completed_dequeue), key=by_invocation):
         if call.result is None:
             continue
         other = dequeues.setdefault(call.result, call)
         write = enqueues.get(call.result)
         if write is None:
-            return True, partial(_from_nowhere, call, failed.get(call.result))
+            return True, partial(_unexpected_element_witness, call, failed.get(call.result))
         if other is not call:
-            return True, partial(_twice, call, other)
+            return True, partial(_duplicate_dequeue_witness, call, other)
         if call.complete_ns is not None and call.complete_ns < write.invoke_ns:
-            return True, partial(_early, call, write)
+            return True, partial(_early_dequeue_witness, call, write)
     remaining = [enqueue for element, enqueue in enqueues.items() if element not in dequeues]
     pairs = [(enqueues[element], call) for element, call in dequeues.items()]
     if determinate:
         pairs += ((enqueue, None) for enqueue in remaining if enqueue.complete_ns is not None)  # type: ignore[misc]
-    violation = _overtaken(pairs) if in_order else None
-    return True, violation or (_not_empty(calls, pairs) if determinate else None)
+    violation = _find_fifo_violation(pairs) if in_order else None
+    return True, violation or (_find_wrongly_empty_dequeue(calls, pairs) if determinate else None)
 
 
 _Pairs = Sequence[tuple[Call, Call | None]]  # the enqueue and dequeue of each element
 
 
-def _overtaken(pairs: _Pairs) -> Told | None:
+def _find_fifo_violation(pairs: _Pairs) -> LazyWitness | None:
     """Return a violation if an element was dequeued before one that was enqueued earlier."""
     waiting: list[tuple[int, int]] = []
     longest: tuple[float, int] = (-1, -1)  # of the elements enqueued earlier, the last dequeued
-    for at in sorted(range(len(pairs)), key=lambda index: begun(pairs[index][0])):
+    for at in sorted(range(len(pairs)), key=lambda index: by_invocation(pairs[index][0])):
         enqueue, dequeue = pairs[at]
         while waiting and waiting[0][0] < enqueue.invoke_ns:
             other = heappop(waiting)[1]
             later = pairs[other][1]
             longest = max(longest, (NEVER if later is None else later.invoke_ns, other))
         if dequeue is not None and (dequeue.complete_ns or NEVER) < longest[0]:
-            return partial(_overtook, enqueue, dequeue, *pairs[longest[1]])
+            return partial(_fifo_violation_witness, enqueue, dequeue, *pairs[longest[1]])
         heappush(waiting, (NEVER if enqueue.complete_ns is None else enqueue.complete_ns, at))
     return None
 
 
-def _not_empty(calls: Sequence[Call], pairs: _Pairs) -> Told | None:
-    """Return a violation if a dequeue found the queue empty although it never was meanwhile."""
+def _find_wrongly_empty_dequeue(calls: Sequence[Call], pairs: _Pairs) -> LazyWitness | None:
+    """Return a violation if a dequeue reported an empty queue while the queue was never empty."""
     intervals = sorted(
         (enqueue.complete_ns, NEVER if dequeue is None else dequeue.invoke_ns, at)
         for at, (enqueue, dequeue) in enumerate(pairs)
@@ -91,39 +102,52 @@ def _not_empty(calls: Sequence[Call], pairs: _Pairs) -> Told | None:
         else:
             merged.append((start, end, at))
     for call in calls:
-        if call.dequeues and call.result is None and call.complete_ns is not None:
+        if call.is_completed_dequeue and call.result is None and call.complete_ns is not None:
             index = bisect_left(merged, (call.invoke_ns, -1, -1)) - 1
             if index >= 0 and merged[index][1] > call.complete_ns:
                 present = next(at for start, end, at in intervals if start < call.invoke_ns < end)
-                return partial(_was_there, call, pairs[present][0])
+                return partial(_wrongly_empty_dequeue_witness, call, pairs[present][0])
     return None
 
 
-def _from_nowhere(call: Call, failed: Call | None) -> Witness:
+def _unexpected_element_witness(call: Call, failed: Call | None) -> Witness:
     if failed is None:
-        return witness(f"{told(call)}, which was never enqueued.", [call])
-    text = f"{told(call)}, although enqueuing it had failed ({lines(failed)})."
-    return witness(text, [call, failed])
-
-
-def _twice(call: Call, other: Call) -> Witness:
-    text = f"{told(call)}, although {told(other, had=True)} and it was enqueued only once."
-    return witness(text, [call, other])
-
-
-def _early(call: Call, put: Call) -> Witness:
-    return witness(f"{told(call)} before {told(put)}.", [call, put])
-
-
-def _overtook(put: Call, taken: Call, first: Call, later: Call | None) -> Witness:
-    then = "is still in the queue" if later is None else f"was dequeued later ({lines(later)})"
+        return build_witness(f"{describe_call(call)}, which was never enqueued.", [call])
     text = (
-        f"{told(taken)}, although {told(first, had=True)} before {in_words(put.argument)} "
-        f"({lines(put)}), and the earlier element {then}."
+        f"{describe_call(call)}, although enqueuing it had failed ({format_line_numbers(failed)})."
     )
-    return witness(text, [taken, first, put])
+    return build_witness(text, [call, failed])
 
 
-def _was_there(call: Call, put: Call) -> Witness:
-    text = f"{told(call)}, although {told(put, had=True)} and it had not been dequeued."
-    return witness(text, [call, put])
+def _duplicate_dequeue_witness(call: Call, other: Call) -> Witness:
+    text = (
+        f"{describe_call(call)}, although "
+        f"{describe_call(other, past_perfect=True)} and it was enqueued only once."
+    )
+    return build_witness(text, [call, other])
+
+
+def _early_dequeue_witness(call: Call, put: Call) -> Witness:
+    return build_witness(f"{describe_call(call)} before {describe_call(put)}.", [call, put])
+
+
+def _fifo_violation_witness(put: Call, taken: Call, first: Call, later: Call | None) -> Witness:
+    then = (
+        "is still in the queue"
+        if later is None
+        else f"was dequeued later ({format_line_numbers(later)})"
+    )
+    text = (
+        f"{describe_call(taken)}, although {describe_call(first, past_perfect=True)} before "
+        f"{format_value(put.argument)} "
+        f"({format_line_numbers(put)}), and the earlier element {then}."
+    )
+    return build_witness(text, [taken, first, put])
+
+
+def _wrongly_empty_dequeue_witness(call: Call, put: Call) -> Witness:
+    text = (
+        f"{describe_call(call)}, although "
+        f"{describe_call(put, past_perfect=True)} and it had not been dequeued."
+    )
+    return build_witness(text, [call, put])

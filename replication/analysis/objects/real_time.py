@@ -11,16 +11,20 @@ from collections.abc import Iterable
 from replication.analysis.objects.calls import Call
 
 
-class Placing:
-    """The operations linearized so far. Each batch follows all operations of the previous one."""
+class Linearization:
+    """A linearization that is built batch by batch and checked against real time.
+
+    The operations of each batch are ordered after all operations of the earlier batches.
+    """
 
     def __init__(self) -> None:
         self._last: Call | None = None  # the placed operation that was invoked last
 
-    def contradiction(self, calls: Iterable[Call]) -> tuple[Call, Call] | None:
-        """Return (predecessor, call) if a call completed before a predecessor was invoked.
+    def find_real_time_conflict(self, calls: Iterable[Call]) -> tuple[Call, Call] | None:
+        """Check whether ordering ``calls`` after all placed operations contradicts real time.
 
-        ``calls`` are ordered after all placed operations.
+        Returns (placed operation, call) if the call completed before that operation was invoked,
+        and None if there is no such pair.
         """
         if self._last is None:
             return None

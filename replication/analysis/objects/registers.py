@@ -1,4 +1,4 @@
-"""Linearizability of registers with unique written values, by zones, for all keys at once."""
+"""Checks registers with unique written values for linearizability, using the zone algorithm."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
@@ -9,25 +9,29 @@ from replication.analysis.findings import Witness
 from replication.analysis.linearizability.zones import (
     INITIAL_VALUE,
     RegisterColumns,
-    contradictions,
+    find_zone_violations,
 )
 from replication.analysis.objects.calls import (
     Call,
-    Told,
-    begun,
+    LazyWitness,
+    build_witness,
+    by_invocation,
+    describe_call,
+    describe_process,
     ended_before,
-    lines,
-    told,
-    who,
-    witness,
+    format_line_numbers,
 )
-from replication.analysis.objects.values import in_words
+from replication.analysis.objects.values import format_value
 from replication.analysis.view import NEVER
 from replication.history import Outcome
 
 
-def is_told_by_reads(calls: Sequence[Call], start: Hashable) -> bool:
-    """Return whether a key has only reads and unique writes, so each read identifies a write."""
+def has_unique_writes(calls: Sequence[Call], start: Hashable) -> bool:
+    """Return whether one key's calls are only reads and writes of distinct values.
+
+    The values must also differ from the initial value ``start``. Each read then identifies the
+    write that it observed.
+    """
     written = [start]
     for call in calls:
         if call.name == "write":
@@ -38,7 +42,7 @@ def is_told_by_reads(calls: Sequence[Call], start: Hashable) -> bool:
     return len({*written}) == len(written)
 
 
-def held_before(calls: Sequence[Call]) -> dict[Hashable, Hashable]:
+def infer_initial_values(calls: Sequence[Call]) -> dict[Hashable, Hashable]:
     """Return the inferred initial value of each key that has one.
 
     That is the key's only value that was read but never written, provided that its first read began
@@ -53,7 +57,7 @@ def held_before(calls: Sequence[Call]) -> dict[Hashable, Hashable]:
             written[call.key].add(call.argument if call.name == "write" else call.argument[1])
             if call.complete_ns is not None and call.outcome is Outcome.OK:
                 ended_ns[call.key] = min(call.complete_ns, ended_ns[call.key])
-    for call in sorted((call for call in calls if call.reads), key=begun):
+    for call in sorted((call for call in calls if call.is_completed_read), key=by_invocation):
         if call.result not in written[call.key]:
             first_read = unwritten.setdefault(call.key, call)
             if first_read is not None and first_read.result != call.result:
@@ -65,7 +69,7 @@ def held_before(calls: Sequence[Call]) -> dict[Hashable, Hashable]:
     }
 
 
-def from_nowhere(calls: Sequence[Call], start: Hashable) -> Told | None:
+def find_read_of_unwritten_value(calls: Sequence[Call], start: Hashable) -> LazyWitness | None:
     """Return a violation if a read or compare-and-set observed a value that was never written."""
     possible, failed = {start}, dict[Hashable, Call]()
     for call in calls:
@@ -76,60 +80,63 @@ def from_nowhere(calls: Sequence[Call], start: Hashable) -> Told | None:
             else:
                 possible.add(value)
     for call in calls:
-        if call.reads or (call.name == "cas" and call.outcome is Outcome.OK):
-            value = call.result if call.reads else call.argument[0]
+        if call.is_completed_read or (call.name == "cas" and call.outcome is Outcome.OK):
+            value = call.result if call.is_completed_read else call.argument[0]
             if value not in possible:
-                return partial(_from_nowhere, call, failed.get(value))
+                return partial(_unwritten_read_witness, call, failed.get(value))
     return None
 
 
-def _from_nowhere(call: Call, failed: Call | None) -> Witness:
+def _unwritten_read_witness(call: Call, failed: Call | None) -> Witness:
     if failed is not None:
         clause = (
             "whose write"
             if call.name == "read"
-            else f"although writing {in_words(call.argument[0])}"
+            else f"although writing {format_value(call.argument[0])}"
         )
-        text = f"{told(call)}, {clause} had failed ({lines(failed)})."
-        return witness(text, [call, failed])
+        text = f"{describe_call(call)}, {clause} had failed ({format_line_numbers(failed)})."
+        return build_witness(text, [call, failed])
     if call.name == "read" and call.result is None:
-        return witness(f"{told(call)}, although the register was never empty.", [call])
-    value = "which" if call.name == "read" else in_words(call.argument[0]) + ", which"
-    return witness(f"{told(call)}{', ' + value} was never written.", [call])
+        return build_witness(
+            f"{describe_call(call)}, although the register was never empty.", [call]
+        )
+    value = "which" if call.name == "read" else format_value(call.argument[0]) + ", which"
+    return build_witness(f"{describe_call(call)}{', ' + value} was never written.", [call])
 
 
-def judge(
+def check_registers(
     by_key: dict[Hashable, list[Call]], starts: dict[Hashable, Hashable]
-) -> dict[Hashable, Told]:
+) -> dict[Hashable, LazyWitness]:
     """Return the first linearizability violation of each key that has one.
 
     Every read must identify the write that it observed.
     """
-    violations: dict[Hashable, Told] = {}
+    violations: dict[Hashable, LazyWitness] = {}
     rows: list[Call] = []
     for key, calls in by_key.items():
-        violation = from_nowhere(calls, starts[key])
+        violation = find_read_of_unwritten_value(calls, starts[key])
         if violation is not None:
             violations[key] = violation
         else:
             rows += (
                 call
                 for call in calls
-                if call.reads or (call.name == "write" and call.outcome is not Outcome.FAIL)
+                if call.is_completed_read
+                or (call.name == "write" and call.outcome is not Outcome.FAIL)
             )
     keys = {key: number for number, key in enumerate(by_key)}
-    columns = RegisterColumns.of(_numbered(rows, keys, starts))
-    conflicts = contradictions(columns)
-    assert not len(conflicts.nowhere), "reads of unwritten values were filtered out"
-    for row in conflicts.early.tolist():
-        violations.setdefault(rows[row].key, partial(_early, rows[row], rows))
-    for group in conflicts.exclusive.tolist():
+    columns = RegisterColumns.from_rows(_numbered_rows(rows, keys, starts))
+    conflicts = find_zone_violations(columns)
+    assert not len(conflicts.unwritten_reads), "reads of unwritten values were filtered out"
+    for row in conflicts.future_reads.tolist():
+        violations.setdefault(rows[row].key, partial(_future_read_witness, rows[row], rows))
+    for group in conflicts.conflicting_values.tolist():
         evidence = [rows[row] for row in group]
-        violations.setdefault(evidence[0].key, partial(_stale, evidence, rows))
+        violations.setdefault(evidence[0].key, partial(_stale_read_witness, evidence, rows))
     return violations
 
 
-def _numbered(
+def _numbered_rows(
     rows: Sequence[Call], keys: dict[Hashable, int], starts: dict[Hashable, Hashable]
 ) -> Iterator[tuple[int, int, bool, int, int]]:
     values: dict[tuple[int, Hashable], int] = {}
@@ -149,7 +156,7 @@ def _numbered(
         )
 
 
-def _write_of(read: Call, rows: Sequence[Call]) -> Call | None:
+def _observed_write(read: Call, rows: Sequence[Call]) -> Call | None:
     """Return the write that a read observed, or None for the initial value.
 
     If ``read`` is itself a write, it is returned.
@@ -166,54 +173,67 @@ def _write_of(read: Call, rows: Sequence[Call]) -> Call | None:
     )
 
 
-def _early(read: Call, rows: Sequence[Call]) -> Witness:
-    write = _write_of(read, rows)
+def _future_read_witness(read: Call, rows: Sequence[Call]) -> Witness:
+    write = _observed_write(read, rows)
     assert write is not None, "reads of unwritten values were filtered out"
-    text = f"{told(read)} before {who(write)} began to write it ({lines(write)})."
-    return witness(text, [read, write])
+    text = (
+        f"{describe_call(read)} before {describe_process(write)} "
+        f"began to write it ({format_line_numbers(write)})."
+    )
+    return build_witness(text, [read, write])
 
 
 @dataclass(slots=True)
-class _Value:
-    """A value of a key, with the operations that bound the time in which it was current."""
+class _ValueZone:
+    """One value of a key, with the operations that bound the time in which it was current."""
 
     first: Call  # first to complete: the value was written by then
     last: Call  # last to be invoked: the value was current after that
     write: Call | None  # None for the initial value
 
 
-def _stale(shown: Sequence[Call], rows: Sequence[Call]) -> Witness:
-    """Explain a stale read: each of two values was observed after the other."""
+def _stale_read_witness(shown: Sequence[Call], rows: Sequence[Call]) -> Witness:
+    """Return a witness of a stale read, in which each of two values was seen after the other.
+
+    ``shown`` holds two calls per value: the first to complete and the last to be invoked.
+    """
     old, new = (
-        _Value(first, last, _write_of(last, rows)) for first, last in (shown[:2], shown[2:])
+        _ValueZone(first, last, _observed_write(last, rows))
+        for first, last in (shown[:2], shown[2:])
     )
     if (
         old.write is not None
         and new.write is not None
         and ended_before(new.first, new.last)
-        and begun(new.write) < begun(old.write)
+        and by_invocation(new.write) < by_invocation(old.write)
     ):
         old, new = new, old
     stale_read = old.last
     proof = (
         new.write if new.write is not None and ended_before(new.write, stale_read) else new.first
     )
-    text = f"{told(stale_read)}, although {told(proof, had=True)} before that."
+    text = (
+        f"{describe_call(stale_read)}, although "
+        f"{describe_call(proof, past_perfect=True)} before that."
+    )
     if old.write is None:
-        return witness(text, [stale_read, proof])
+        return build_witness(text, [stale_read, proof])
     assert new.write is not None, "the initial value is the oldest"
     earlier = old.write if ended_before(old.write, new.last) else old.first
     if ended_before(earlier, new.write):
         text += (
-            f" {_value(new)} is newer: {told(earlier, had=True)} before {who(new.write)} began to "
-            f"write it ({lines(new.write)})."
+            f" {_format_zone_value(new)} is newer: {describe_call(earlier, past_perfect=True)} "
+            "before "
+            f"{describe_process(new.write)} began to "
+            f"write it ({format_line_numbers(new.write)})."
         )
-        return witness(text, [stale_read, proof, earlier, new.write])
+        return build_witness(text, [stale_read, proof, earlier, new.write])
     text += (
-        f" But {told(earlier, had=True)} before {told(new.last)}: the value went back and forth."
+        f" But {describe_call(earlier, past_perfect=True)} before "
+        f"{describe_call(new.last)}: the value went back and forth."
     )
-    return witness(text, [stale_read, proof, earlier, new.last])
+    return build_witness(text, [stale_read, proof, earlier, new.last])
 
 
-def _value(value: _Value) -> str:
-    return in_words(value.write.argument if value.write is not None else None)
+def _format_zone_value(value: _ValueZone) -> str:
+    return format_value(value.write.argument if value.write is not None else None)

@@ -1,4 +1,7 @@
-"""Comparison and display of values in external histories: ``true`` is not 1, ``:a`` is not "a"."""
+"""Compares and formats the values in external histories.
+
+Comparison is strict about types: ``true`` differs from 1, and the keyword ``:a`` from "a".
+"""
 
 import json
 import math
@@ -9,20 +12,20 @@ _CHARACTERS_MAX = 60
 _ELEMENTS_MAX = 40
 
 
-class Truth:
-    """``true`` or ``false``, distinct from 1 and 0, unlike Python's booleans."""
+class StrictBool:
+    """A boolean that does not compare equal to 1 or 0, unlike Python's ``bool``."""
 
-    __slots__ = ("word",)
+    __slots__ = ("text",)
 
     def __init__(self, word: str) -> None:
-        self.word = word
+        self.text = word
 
 
-TRUE, FALSE = Truth("true"), Truth("false")
+TRUE, FALSE = StrictBool("true"), StrictBool("false")
 
 
-def comparable(value: Any) -> Hashable:
-    """Return a hashable form of ``value`` that equals only the forms of equal values."""
+def to_comparable(value: Any) -> Hashable:
+    """Convert ``value`` to a hashable form for strict comparison, in which True differs from 1."""
     kind = type(value)
     unchanged: Hashable = value
     if kind is int or kind is str or value is None:
@@ -30,12 +33,12 @@ def comparable(value: Any) -> Hashable:
     if kind is bool:
         return TRUE if value else FALSE
     if kind is tuple or kind is list:
-        return tuple(map(comparable, value))
+        return tuple(map(to_comparable, value))
     if kind is dict:
-        return tuple(sorted(map(comparable, value.items()), key=str))
+        return tuple(sorted(map(to_comparable, value.items()), key=str))
     if kind is float and math.isnan(value):
         return "##NaN"
-    return frozenset(map(comparable, value)) if kind is frozenset else unchanged
+    return frozenset(map(to_comparable, value)) if kind is frozenset else unchanged
 
 
 def is_number(value: Any) -> bool:
@@ -46,13 +49,13 @@ def is_collection(value: Any) -> bool:
     return isinstance(value, list | tuple | frozenset)
 
 
-def in_words(value: Any) -> str:
+def format_value(value: Any) -> str:
     """Format a value for display, truncated. Strings are quoted, so 1 differs from "1"."""
-    text = _written(value)
+    text = _format_untruncated(value)
     return text if len(text) <= _CHARACTERS_MAX else text[:_CHARACTERS_MAX] + "..."
 
 
-def _written(value: Any) -> str:
+def _format_untruncated(value: Any) -> str:
     if value is None:
         return "nothing"
     if isinstance(value, str):
@@ -61,13 +64,13 @@ def _written(value: Any) -> str:
             if value[:1] == ":" and " " not in value
             else json.dumps(value, ensure_ascii=False)
         )
-    if isinstance(value, Truth):
-        return value.word
+    if isinstance(value, StrictBool):
+        return value.text
     if isinstance(value, tuple | list):
-        return f"[{', '.join(map(_written, value[:_ELEMENTS_MAX]))}]"
+        return f"[{', '.join(map(_format_untruncated, value[:_ELEMENTS_MAX]))}]"
     if isinstance(value, frozenset):
         shown = sorted(
             value, key=lambda element: (str(type(element)), len(str(element)), str(element))
         )
-        return f"{{{', '.join(map(_written, shown[:_ELEMENTS_MAX]))}}}"
+        return f"{{{', '.join(map(_format_untruncated, shown[:_ELEMENTS_MAX]))}}}"
     return str(value) if is_number(value) else "?"

@@ -1,1 +1,1 @@
-"""Dataclasses that make up the findings, by subject: data, service, windows and diagrams."""
+"""Dataclasses for the analysis results: data anomalies, availability, windows and diagrams."""

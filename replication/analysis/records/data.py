@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
-from replication.analysis.records.diagrams import SpaceTime
+from replication.analysis.records.diagrams import SpaceTimeDiagram
 
 
 @dataclass(slots=True)
@@ -19,8 +19,8 @@ class Conflict:
 
 
 @dataclass(slots=True)
-class VanishedWrite:
-    """An acknowledged write that is gone although no later writer had seen it."""
+class LostConflictWrite:
+    """An acknowledged write that was lost in a conflict: no later writer had read it."""
 
     write_id: str
     key: str
@@ -56,7 +56,7 @@ class ConcurrentPair:
 
 
 @dataclass(slots=True)
-class AppearedWrite:
+class UnacknowledgedWrite:
     """A write that took effect although its client got an error or no response."""
 
     write_id: str
@@ -81,7 +81,7 @@ class ConflictingKey:
 
 
 @dataclass(slots=True)
-class ConflictLedger:
+class ConflictReport:
     concurrent_writes: int = 0  # acknowledged writes that overlapped another client's write
     sibling_sets: int = 0  # number of times that a key got siblings
     siblings_at_end: int = 0  # keys that have siblings at the end of the run
@@ -92,7 +92,7 @@ class ConflictLedger:
     lost_count: int | None = None  # acknowledged writes that the store dropped; a lower bound
     lost_update_count: int | None = None  # lost updates; None: no counters, sets or lists
     lww_discarded_count: int | None = None  # acknowledged writes discarded by last-write-wins
-    vanished: list[VanishedWrite] = field(default_factory=list)  # the first 100
+    vanished: list[LostConflictWrite] = field(default_factory=list)  # the first 100
     vanished_count: int | None = None  # writes lost in conflicts; None: puts overwrite by design
     conflicts: list[Conflict] = field(default_factory=list)  # the first 100
     pair_count: int = 0  # pairs of concurrent writes to the same key
@@ -102,16 +102,19 @@ class ConflictLedger:
     vanished_by_cause: dict[str, int] = field(default_factory=dict)  # conflict losses by cause
     failed_visible: int = 0  # writes that were reported as failed but took effect
     unknown_visible: int = 0  # writes with unknown outcome that took effect
-    appeared: list[AppearedWrite] = field(default_factory=list)  # the first 100
+    appeared: list[UnacknowledgedWrite] = field(default_factory=list)  # the first 100
     worst_keys: list[ConflictingKey] = field(default_factory=list)  # the ten most affected
     open_sets: list[tuple[int, int]] = field(default_factory=list)  # (time, open sibling sets)
     repairs: dict[str, int] = field(default_factory=dict)  # repair counters, summed over all nodes
-    space_time: SpaceTime | None = None  # space-time diagram of the most affected key
+    space_time: SpaceTimeDiagram | None = None  # space-time diagram of the most affected key
 
 
 @dataclass(slots=True)
 class VisibilityBin:
-    """Reads that began ``from_ms`` to ``to_ms`` after the newest write of their key had ended."""
+    """A histogram bin that counts how many reads saw the newest write of their key.
+
+    It covers the reads that began ``from_ms`` to ``to_ms`` after that write was acknowledged.
+    """
 
     from_ms: float  # start of the bin, in ms after the write's acknowledgement
     to_ms: float  # end of the bin, in ms after the write's acknowledgement
@@ -120,14 +123,14 @@ class VisibilityBin:
     predicted: float | None  # predicted fraction of fresh reads; None: no prediction
 
     @property
-    def share(self) -> float:
+    def fresh_fraction(self) -> float:
         """Return the fraction of reads that were fresh."""
         return self.fresh / self.reads
 
 
 @dataclass(slots=True)
-class Pbs:
-    """Probabilistically bounded staleness, predicted and measured (``analysis.staleness``)."""
+class PbsReport:
+    """Measured staleness and its prediction by probabilistically bounded staleness (PBS)."""
 
     n: int
     r: int
@@ -155,7 +158,7 @@ class StaleRead:
 
 @dataclass(slots=True)
 class Staleness:
-    """Reads that returned a version although a newer one had been acknowledged before they began.
+    """Statistics on stale reads: reads that missed a write acknowledged before they began.
 
     Only measured reads count. The age of a stale read is how long the first newer version had been
     acknowledged when the read began.

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 @dataclass(slots=True)
 class NodeMark:
-    """A node event, drawn as a mark on the node's lane."""
+    """A node event, drawn as a marker on that node's row of a diagram."""
 
     at_ns: int
     node: str
@@ -18,7 +18,7 @@ class NodeMark:
 
 @dataclass(slots=True)
 class OperationMark:
-    """One operation, drawn as an interval on its client's lane."""
+    """A client operation, drawn as a bar on that client's row of a diagram."""
 
     client: str
     kind: str
@@ -36,7 +36,7 @@ class OperationMark:
 
 
 @dataclass(slots=True)
-class FailoverPicture:
+class FailoverDiagram:
     """Timeline of all nodes and clients around one fault."""
 
     start_ns: int
@@ -49,7 +49,7 @@ class FailoverPicture:
 
 
 @dataclass(slots=True)
-class SpaceTime:
+class SpaceTimeDiagram:
     """Space-time diagram of one key: its writes, its reads and the versions they saw."""
 
     key: str
@@ -76,7 +76,7 @@ class WitnessBar:
 
 
 @dataclass(slots=True)
-class WitnessBand:
+class FaultBand:
     """A fault that overlaps the time span of the diagram."""
 
     fault: int  # number of the fault
@@ -86,11 +86,11 @@ class WitnessBand:
 
 
 @dataclass(slots=True)
-class WitnessPicture:
-    """A violation as a timeline: operations on its key as bars, faults as bands."""
+class WitnessDiagram:
+    """Data for the timeline of a violation: the operations on the affected key and the faults."""
 
     start_ns: int
     end_ns: int
     bars: list[WitnessBar] = field(default_factory=list)
-    bands: list[WitnessBand] = field(default_factory=list)
+    bands: list[FaultBand] = field(default_factory=list)
     left_out: str = ""

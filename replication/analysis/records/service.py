@@ -1,13 +1,13 @@
-"""Findings about the service: availability, failovers and background maintenance."""
+"""Result records for availability, latency, failovers and background maintenance."""
 
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from replication.analysis.records.diagrams import FailoverPicture
+from replication.analysis.records.diagrams import FailoverDiagram
 
 
 @dataclass(slots=True)
-class Spread:
+class GossipUpdate:
     """Propagation of one gossip update: a suspected node's announcement that it is alive."""
 
     node: str  # suspected node that announced it was alive
@@ -36,12 +36,15 @@ class Gossip:
     push_pull_rounds: float  # mean rounds of ideal push-pull gossip among as many nodes, simulated
     push_pull_ratio: float | None  # measured mean rounds divided by those of ideal push-pull
     log2_nodes: float
-    spreads: list[Spread] = field(default_factory=list)  # the first 100
+    spreads: list[GossipUpdate] = field(default_factory=list)  # the first 100
 
 
 @dataclass(slots=True)
 class Percentiles:
-    """Latencies in milliseconds from the intended start; None if no operation completed."""
+    """Latency percentiles in milliseconds, measured from each operation's scheduled start.
+
+    The percentiles are None if no operation completed.
+    """
 
     count: int = 0
     p50_ms: float | None = None
@@ -52,7 +55,7 @@ class Percentiles:
 
 
 @dataclass(slots=True)
-class Upkeep:
+class BackgroundTask:
     """Background work that competed with the workload, and client latencies during it."""
 
     start_ns: int
@@ -63,8 +66,8 @@ class Upkeep:
 
 
 @dataclass(slots=True)
-class SnapshotInstall(Upkeep):
-    """A snapshot for a follower, from its first chunk until it was installed."""
+class SnapshotInstall(BackgroundTask):
+    """The transfer of a snapshot to a follower, from the first chunk to the installation."""
 
     node: str
     sender: str
@@ -74,8 +77,8 @@ class SnapshotInstall(Upkeep):
 
 
 @dataclass(slots=True)
-class Handoff(Upkeep):
-    """Hinted handoff to a node, from its return until the last hint was acknowledged."""
+class Handoff(BackgroundTask):
+    """Hinted handoff to a node, from the node's recovery until it acknowledged the last hint."""
 
     node: str
     hints: int  # number of hints delivered to the node
@@ -86,7 +89,7 @@ class Handoff(Upkeep):
 
 
 @dataclass(slots=True)
-class MemberChange(Upkeep):
+class MemberChange(BackgroundTask):
     """A node joining, leaving or being replaced, from the request until all data had moved."""
 
     words: str  # description of the membership change
@@ -203,7 +206,7 @@ class LeasePeriod:
 
 
 @dataclass(slots=True)
-class StandbyNote:
+class StandbyEvent:
     node: str
     at_ns: int
     words: str  # the primary's report on its standbys, as text
@@ -244,7 +247,7 @@ class Failover:
     prediction: FailoverPrediction | None = None
     took_the_majority: bool = False  # the leader stayed healthy but lost its majority
     handed_over: bool = False  # leadership was transferred, without waiting for a timeout
-    picture: FailoverPicture | None = None
+    picture: FailoverDiagram | None = None
 
 
 @dataclass(slots=True)
@@ -260,7 +263,7 @@ class RolePeriod:
 
 @dataclass(slots=True)
 class LatencyPoint:
-    """One operation in the latency plot; large runs are evenly downsampled (see ``thinned``)."""
+    """One operation as a point in the latency plot; large runs keep only a sample of them."""
 
     at_ns: int
     latency_ms: float

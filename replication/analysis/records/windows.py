@@ -1,4 +1,4 @@
-"""Metrics of one time window of a run."""
+"""Result records for the metrics before, during and after a fault."""
 
 from dataclasses import dataclass, field
 
@@ -9,7 +9,10 @@ ALL_CLIENTS = "all clients"
 
 
 def window_name(period: str, clients: str = ALL_CLIENTS, fault: int = 0) -> str:
-    """Return the name by which a metric's path selects a window."""
+    """Return the name of a time window as used in metric paths, such as "during fault 2".
+
+    ``fault`` is the number of the fault; 0 stands for all faults together.
+    """
     parts = period, f"fault {fault}" if fault else "", "" if clients == ALL_CLIENTS else clients
     return " ".join(filter(None, parts))
 

@@ -1,7 +1,7 @@
 """Isolation checker for transaction histories.
 
-    Transactions ──list_levels, register_levels──▶ Judgement: the violation of each level
-    Judgement ──levels, descriptions──▶ TransactionFinding: the strongest valid level, with
+    Transactions ──list_levels, register_levels──▶ IsolationResult: the violation of each level
+    IsolationResult ──levels, descriptions──▶ TransactionFinding: the strongest valid level, with
     witnesses
 
 Start with ``levels``, which defines the levels, and ``graph``: each level forbids a class of

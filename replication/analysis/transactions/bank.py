@@ -9,28 +9,33 @@ from collections.abc import Hashable, Mapping, Sequence
 from typing import Any
 
 from replication.analysis.findings import Coverage, Verdict, Witness
-from replication.analysis.objects.calls import Call, Calls, lines, who
-from replication.analysis.objects.values import in_words, is_number
-from replication.analysis.phrases import plural
+from replication.analysis.objects.calls import (
+    Call,
+    CallHistory,
+    describe_process,
+    format_line_numbers,
+)
+from replication.analysis.objects.values import format_value, is_number
+from replication.analysis.phrases import pluralize
 from replication.analysis.transactions.isolation import LEVELS, Level, TransactionFinding
-from replication.analysis.verdicts import WITNESSES_MAX, conclude_file
+from replication.analysis.verdicts import WITNESSES_MAX, finalize_external_history_finding
 from replication.history import Outcome
 
 
-class Transfers(Calls):
-    """Transfers, and reads of all balances."""
+class BankHistory(CallHistory):
+    """The history of a bank workload: transfers between accounts, and reads of all balances."""
 
 
-def are_transfers(calls: Sequence[Call]) -> bool:
+def is_bank_workload(calls: Sequence[Call]) -> bool:
     return all(
         call.name == "transfer"
-        or (call.name == "read" and (call.outcome is not Outcome.OK or bool(_balances(call))))
+        or (call.name == "read" and (call.outcome is not Outcome.OK or bool(_read_balances(call))))
         for call in calls
     )
 
 
-def _balances(call: Call) -> dict[Hashable, Any]:
-    """Return the balance of each account, or an empty dict if the result has another shape."""
+def _read_balances(call: Call) -> dict[Hashable, Any]:
+    """Return the balance of each account in a read's result; empty if the result is malformed."""
     entries = call.result if isinstance(call.result, tuple) else ()
     if all(
         isinstance(entry, tuple) and len(entry) == 2 and is_number(entry[1]) for entry in entries
@@ -39,10 +44,14 @@ def _balances(call: Call) -> dict[Hashable, Any]:
     return {}
 
 
-def judge_transfers(
-    history: Transfers, promised: Level | None = None, initial: Mapping[Hashable, Any] | None = None
+def check_transfers(
+    history: BankHistory,
+    promised: Level | None = None,
+    initial: Mapping[Hashable, Any] | None = None,
 ) -> TransactionFinding:
-    """Check all reads against snapshot isolation. Weaker levels guarantee nothing here.
+    """Check that every read of all accounts finds the expected total and no negative balance.
+
+    A failure violates snapshot isolation. Weaker isolation levels do not guarantee this invariant.
 
     ``initial`` gives the initial balances; without it, the first read sets the expected total.
     """
@@ -50,17 +59,19 @@ def judge_transfers(
     expected = sum(initial.values()) if initial else None
     violations: list[Witness] = []
     for call in reads:
-        balances = _balances(call)
+        balances = _read_balances(call)
         total = sum(balances.values())
         if expected is None:
             expected = total
         overdrawn = [account for account, balance in balances.items() if balance < 0]
         if total != expected:
-            violations.append(_witness(call, f"found a total balance of {total}, not {expected}"))
-        elif overdrawn:
-            balance = in_words(balances[overdrawn[0]])
             violations.append(
-                _witness(call, f"found {balance} in account {in_words(overdrawn[0])}")
+                _balance_witness(call, f"found a total balance of {total}, not {expected}")
+            )
+        elif overdrawn:
+            balance = format_value(balances[overdrawn[0]])
+            violations.append(
+                _balance_witness(call, f"found {balance} in account {format_value(overdrawn[0])}")
             )
     outcomes = [call.outcome.value for call in history.calls]
     names = [call.name for call in history.calls]
@@ -71,11 +82,11 @@ def judge_transfers(
         notes=[*history.notes],
     )
     finding = TransactionFinding("transactions", "Transactions", Verdict.VALID, "", coverage)
-    finding.summary = f"{plural(len(reads), 'read')} found a total balance of {expected}"
+    finding.summary = f"{pluralize(len(reads), 'read')} found a total balance of {expected}"
     if violations:
         finding.summary = (
             f"not snapshot isolation: {violations[0].words.rstrip('.')}; {len(violations):,} of "
-            f"{plural(len(reads), 'read')} violated the invariant"
+            f"{pluralize(len(reads), 'read')} violated the invariant"
         )
         broken = Level.SNAPSHOT_ISOLATION
         finding.levels = {
@@ -84,9 +95,14 @@ def judge_transfers(
         }
         finding.verdict = finding.levels[(promised or Level.STRICT_SERIALIZABLE).option]
         finding.witnesses, finding.violations = violations[:WITNESSES_MAX], len(violations)
-    conclude_file(finding, ())
+    finalize_external_history_finding(finding, ())
     return finding
 
 
-def _witness(call: Call, text: str) -> Witness:
-    return Witness(f"{who(call)} {text} ({lines(call)}).", None, [call.line], call.invoke_ns)
+def _balance_witness(call: Call, text: str) -> Witness:
+    return Witness(
+        f"{describe_process(call)} {text} ({format_line_numbers(call)}).",
+        None,
+        [call.line],
+        call.invoke_ns,
+    )

@@ -4,19 +4,19 @@ from collections.abc import Hashable, Mapping, Sequence
 from typing import Any
 
 from replication.analysis.findings import Witness
-from replication.analysis.linearizability.models import UNREAD
-from replication.analysis.objects.values import in_words
-from replication.analysis.phrases import listed, plural
-from replication.analysis.records.diagrams import WitnessBar, WitnessPicture
-from replication.analysis.transactions.cycles import Step
-from replication.analysis.transactions.graph import Kind
+from replication.analysis.linearizability.models import NO_RESULT
+from replication.analysis.objects.values import format_value
+from replication.analysis.phrases import join_names, pluralize
+from replication.analysis.records.diagrams import WitnessBar, WitnessDiagram
+from replication.analysis.transactions.cycles import CycleEdge
+from replication.analysis.transactions.graph import Dependency
 from replication.analysis.transactions.history import (
     APPEND,
     READ,
     WRITE,
     Anomaly,
     Cycle,
-    Transactions,
+    TransactionHistory,
 )
 from replication.history import Outcome
 
@@ -55,79 +55,92 @@ _CYCLES = {
 }
 
 
-def name_of(cycle: Cycle) -> str:
+def anomaly_name(cycle: Cycle) -> str:
     """Return the common name of the anomaly that a cycle represents."""
     kinds = [step.kind for step in cycle.steps]
-    reads = kinds.count(Kind.RW)
+    reads = kinds.count(Dependency.RW)
     if None in kinds:
-        if reads or Kind.OVER in kinds:
+        if reads or Dependency.OVER in kinds:
             return "stale read"
-        return "early read" if Kind.WR in kinds else "late write"
+        return "early read" if Dependency.WR in kinds else "late write"
     if not reads:
-        if Kind.OVER in kinds:
+        if Dependency.OVER in kinds:
             return "lost update"
-        if cycle.derived and Kind.WW in kinds:
+        if cycle.is_inferred and Dependency.WW in kinds:
             return "impossible order"
-        return "circular reads" if Kind.WR in kinds else "dirty write"
+        return "circular reads" if Dependency.WR in kinds else "dirty write"
     if reads == 1:
         return "read skew"
     in_a_row = any(
-        one == other == Kind.RW for one, other in zip(kinds, kinds[1:] + kinds[:1], strict=True)
+        one == other == Dependency.RW
+        for one, other in zip(kinds, kinds[1:] + kinds[:1], strict=True)
     )
     return "write skew" if in_a_row else "long fork"
 
 
-class Teller:
-    """Describes anomalies of one history. Transactions are named T1, T2 ... in order of start."""
+class AnomalyDescriber:
+    """Builds the headlines and witnesses for the isolation anomalies of one history.
 
-    def __init__(self, history: Transactions, keys: Sequence[Hashable]) -> None:
-        self._all = history.all
+    Transactions are named T1, T2 and so on, in the order in which they began.
+    """
+
+    def __init__(self, history: TransactionHistory, keys: Sequence[Hashable]) -> None:
+        self._transactions = history.all
         self._keys = keys
 
-    def tell(self, found: Anomaly | Cycle) -> tuple[str, Witness]:
-        """Return a headline, and the witness."""
-        return self._anomaly(found) if isinstance(found, Anomaly) else self._cycle(found)
+    def describe(self, violation: Anomaly | Cycle) -> tuple[str, Witness]:
+        """Return a one-line headline and a detailed witness for an isolation violation."""
+        return (
+            self._describe_anomaly(violation)
+            if isinstance(violation, Anomaly)
+            else self._describe_cycle(violation)
+        )
 
-    def _anomaly(self, found: Anomaly) -> tuple[str, Witness]:
-        fractured = found.name == "half-seen transaction"
-        value = self._key(found.value) if fractured else in_words(found.value)
-        fields = {"key": self._key(found.key), "value": value}
-        template = _ANOMALIES[found.name]
-        short = template.format(*map(_name, found.transactions), **fields)
-        long = template.format(*map(self._who, found.transactions), **fields)
-        return short, self._witness(found.name, long, found.transactions, found.key)
+    def _describe_anomaly(self, anomaly: Anomaly) -> tuple[str, Witness]:
+        fractured = anomaly.name == "half-seen transaction"
+        value = self._describe_key(anomaly.value) if fractured else format_value(anomaly.value)
+        fields = {"key": self._describe_key(anomaly.key), "value": value}
+        template = _ANOMALIES[anomaly.name]
+        short = template.format(*map(_transaction_name, anomaly.transactions), **fields)
+        long = template.format(*map(self._describe_transaction, anomaly.transactions), **fields)
+        return short, self._build_witness(anomaly.name, long, anomaly.transactions, anomaly.key)
 
-    def _cycle(self, found: Cycle) -> tuple[str, Witness]:
-        name, steps = name_of(found), found.steps
+    def _describe_cycle(self, cycle: Cycle) -> tuple[str, Witness]:
+        name, steps = anomaly_name(cycle), cycle.steps
         involved = [step.source for step in steps]
         keys = list(dict.fromkeys(step.key for step in steps if step.kind is not None))
-        long = f"{_CYCLES[name][len(involved) == 2]}. {' '.join(map(self._step, steps))}"
+        long = f"{_CYCLES[name][len(involved) == 2]}. {' '.join(map(self._describe_edge, steps))}"
         key = self._keys[keys[0]] if len(keys) == 1 else None
-        witness = self._witness(name, long.removesuffix("."), involved, key)
-        return self._headline(name, steps), witness
+        witness = self._build_witness(name, long.removesuffix("."), involved, key)
+        return self._cycle_headline(name, steps), witness
 
-    def _headline(self, name: str, steps: Sequence[Step]) -> str:
-        """Return a self-contained summary of a cycle."""
-        names = listed([_name(step.source) for step in sorted(steps, key=_source)])
+    def _cycle_headline(self, name: str, steps: Sequence[CycleEdge]) -> str:
+        """Return a one-line summary of the dependency cycle ``steps`` for the anomaly ``name``."""
+        names = join_names(
+            [_transaction_name(step.source) for step in sorted(steps, key=_edge_source)]
+        )
         other = "the other" if len(steps) == 2 else "the next one"
         # The most informative step: the first anti-dependency, starting after any real-time edge.
         at = next((at for at, step in enumerate(steps) if step.kind is None), -1)
         after = [*steps[at + 1 :], *steps[: at + 1]]
-        main = next((step for step in after if step.kind in (Kind.RW, Kind.OVER)), after[0])
-        one, another = _name(main.source), _name(main.target)
-        where = self._key(self._keys[main.key])
-        missed = [step for step in steps if step.kind in (Kind.RW, Kind.OVER)]
+        main = next(
+            (step for step in after if step.kind in (Dependency.RW, Dependency.OVER)), after[0]
+        )
+        one, another = _transaction_name(main.source), _transaction_name(main.target)
+        where = self._describe_key(self._keys[main.key])
+        missed = [step for step in steps if step.kind in (Dependency.RW, Dependency.OVER)]
         match name:
             case "write skew" if len(steps) == 2:
                 return f"{names} each missed what the other wrote (write skew)"
             case "write skew":
                 pairs = [
-                    f"{_name(step.source)} {'' if at else 'missed '}what {_name(step.target)}"
+                    f"{_transaction_name(step.source)} {'' if at else 'missed '}what "
+                    f"{_transaction_name(step.target)}"
                     for at, step in enumerate(missed)
                 ]
-                return f"{listed(pairs)} wrote (write skew)"
+                return f"{join_names(pairs)} wrote (write skew)"
             case "long fork":
-                readers = listed(sorted(_name(step.source) for step in missed))
+                readers = join_names(sorted(_transaction_name(step.source) for step in missed))
                 return f"{readers} saw two writes in opposite orders (long fork)"
             case "dirty write":
                 return f"{names} each overwrote {other} (dirty write)"
@@ -149,111 +162,123 @@ class Teller:
                 return f"{names} contradict each other, whichever wrote first"
         return f"{names} violate real-time order"
 
-    def _witness(self, name: str, text: str, shown: Sequence[int], key: Hashable | None) -> Witness:
+    def _build_witness(
+        self, name: str, text: str, shown: Sequence[int], key: Hashable | None
+    ) -> Witness:
         return Witness(
             f"{name[0].upper()}{name[1:]}: {text}.",
             None if key is None else str(key),
-            sorted(self._all[number].line for number in shown),
-            max(self._all[number].begin for number in shown),
-            picture=self._picture(sorted(shown)),
+            sorted(self._transactions[number].line for number in shown),
+            max(self._transactions[number].begin for number in shown),
+            picture=self._build_diagram(sorted(shown)),
         )
 
-    def _picture(self, shown: Sequence[int]) -> WitnessPicture:
-        """Return a timeline with a bar per recorded transaction, from its first to last line."""
-        recorded = [number for number in shown if self._all[number].line]
-        last = max(self._all[number].end_line or 0 for number in recorded) + 1
-        bars = [self._bar(number, last) for number in recorded]
-        return WitnessPicture(min(bar.start_ns for bar in bars), last, bars)
+    def _build_diagram(self, shown: Sequence[int]) -> WitnessDiagram:
+        """Return a timeline diagram with one bar for each transaction in ``shown``.
 
-    def _bar(self, number: int, last: int) -> WitnessBar:
-        txn = self._all[number]
+        The time axis is the line number in the history file. Transactions that are not in the file
+        are omitted.
+        """
+        recorded = [number for number in shown if self._transactions[number].line]
+        last = max(self._transactions[number].end_line or 0 for number in recorded) + 1
+        bars = [self._transaction_bar(number, last) for number in recorded]
+        return WitnessDiagram(min(bar.start_ns for bar in bars), last, bars)
+
+    def _transaction_bar(self, number: int, last: int) -> WitnessBar:
+        txn = self._transactions[number]
         unknown = txn.outcome is Outcome.UNKNOWN
         return WitnessBar(
             txn.line,
-            _name(number),
+            _transaction_name(number),
             txn.outcome,
             txn.line,
             last if unknown or txn.end_line is None else txn.end_line,
             unknown,
-            ", ".join(f"{_VERBS[name]} {in_words(key)}" for name, key, _ in txn.actions),
+            ", ".join(f"{_VERBS[name]} {format_value(key)}" for name, key, _ in txn.actions),
             None,
             proof=True,
         )
 
-    def _step(self, step: Step) -> str:
-        source, target = self._who(step.source), _name(step.target)
+    def _describe_edge(self, step: CycleEdge) -> str:
+        source, target = self._describe_transaction(step.source), _transaction_name(step.target)
         if step.kind is None:
             return f"{source} had ended before {target} began."
         key = self._keys[step.key]
-        where, wrote = self._key(key), "appended" if self._is_list(key) else "wrote"
+        where, wrote = self._describe_key(key), "appended" if self._is_list(key) else "wrote"
         source_writes, target_writes = (
-            self._written(step.source, key),
-            self._written(step.target, key),
+            self._values_written(step.source, key),
+            self._values_written(step.target, key),
         )
-        if step.kind is Kind.WR:
-            seen = self._seen(step.target, key)
+        if step.kind is Dependency.WR:
+            seen = self._values_read(step.target, key)
             observed = [value for value in source_writes if value in seen] or source_writes
-            return f"{source} {wrote} {in_words(observed[-1])} to {where} before {target} read it."
-        if step.kind is Kind.WW:
-            later = f"{target} {wrote} {in_words(target_writes[-1])}"
-            return f"{source} {wrote} {in_words(source_writes[-1])} to {where} before {later}."
-        seen = self._seen(step.source, key)
+            return (
+                f"{source} {wrote} {format_value(observed[-1])} to {where} before {target} read it."
+            )
+        if step.kind is Dependency.WW:
+            later = f"{target} {wrote} {format_value(target_writes[-1])}"
+            return f"{source} {wrote} {format_value(source_writes[-1])} to {where} before {later}."
+        seen = self._values_read(step.source, key)
         missed = [value for value in target_writes if value not in seen] or target_writes
-        return f"{source} read {where} before {target} {wrote} {in_words(missed[0])} to it."
+        return f"{source} read {where} before {target} {wrote} {format_value(missed[0])} to it."
 
-    def _written(self, number: int, key: Hashable) -> list[Any]:
-        actions = self._all[number].actions
+    def _values_written(self, number: int, key: Hashable) -> list[Any]:
+        actions = self._transactions[number].actions
         return [value for name, other_key, value in actions if other_key == key and name != READ]
 
-    def _seen(self, number: int, key: Hashable) -> list[Any]:
+    def _values_read(self, number: int, key: Hashable) -> list[Any]:
         """Return the values, or list elements, that a transaction read from ``key``."""
         values: list[Any] = []
-        for name, other_key, value in self._all[number].actions:
-            if other_key == key and name == READ and value is not UNREAD:
+        for name, other_key, value in self._transactions[number].actions:
+            if other_key == key and name == READ and value is not NO_RESULT:
                 values += value if isinstance(value, tuple) else [value]
         return values
 
     def _is_list(self, key: Hashable) -> bool:
-        return any(action[0] == APPEND for txn in self._all[:100] for action in txn.actions)
+        return any(
+            action[0] == APPEND for txn in self._transactions[:100] for action in txn.actions
+        )
 
-    def _key(self, key: Hashable) -> str:
-        return f"{'list' if self._is_list(key) else 'key'} {in_words(key)}"
+    def _describe_key(self, key: Hashable) -> str:
+        return f"{'list' if self._is_list(key) else 'key'} {format_value(key)}"
 
-    def _who(self, number: int) -> str:
-        """Return "T72 (process 1, lines 138, 150)"."""
-        txn = self._all[number]
-        if txn.who:
-            return f"{_name(number)} ({txn.who})"
+    def _describe_transaction(self, number: int) -> str:
+        """Name a transaction and its origin, as in "T72 (process 1, lines 138, 150)"."""
+        txn = self._transactions[number]
+        if txn.label:
+            return f"{_transaction_name(number)} ({txn.label})"
         if not txn.line:
-            return f"{_name(number)} (not in the file)"
+            return f"{_transaction_name(number)} (not in the file)"
         process = "" if txn.process is None else f"process {txn.process}, "
         lines = f"line {txn.line}"
         if txn.end_line not in (None, txn.line):
             lines = f"lines {txn.line}, {txn.end_line}"
         unknown = ", outcome unknown" if txn.outcome is Outcome.UNKNOWN else ""
-        return f"{_name(number)} ({process}{lines}{unknown})"
+        return f"{_transaction_name(number)} ({process}{lines}{unknown})"
 
 
-def _source(step: Step) -> int:
+def _edge_source(step: CycleEdge) -> int:
     return step.source
 
 
-def _name(number: int) -> str:
+def _transaction_name(number: int) -> str:
     return f"T{number + 1}"
 
 
-def there_before(found: Mapping[Hashable, Any]) -> list[str]:
-    """Return a note on values that were read but never written, if there are any."""
-    descriptions = [f"{in_words(value)} in {in_words(key)}" for key, value in found.items()]
+def initial_value_notes(inferred: Mapping[Hashable, Any]) -> list[str]:
+    """Return a note that lists the ``inferred`` initial values, or no note if there are none."""
+    descriptions = [
+        f"{format_value(value)} in {format_value(key)}" for key, value in inferred.items()
+    ]
     if not descriptions:
         return []
     return [
         "values that were read but never written are assumed to be initial values: "
-        f"{listed(descriptions)}"
+        f"{join_names(descriptions)}"
     ]
 
 
-def in_one_order(count: int) -> str:
+def serial_order_summary(count: int) -> str:
     if not count:
         return "no transaction took effect"
-    return f"{plural(count, 'transaction')} {'fits' if count == 1 else 'fit'} one order"
+    return f"{pluralize(count, 'transaction')} {'fits' if count == 1 else 'fit'} one order"

@@ -18,7 +18,7 @@ Mask: TypeAlias = NDArray[np.bool_]
 _ROUNDS_MAX = 100  # then a walk over all nodes is cheaper
 
 
-class Kind(IntEnum):
+class Dependency(IntEnum):
     """The type of dependency that orders the source of an edge before its target."""
 
     WW = 0  # write dependency: the target overwrote the source's write
@@ -29,8 +29,12 @@ class Kind(IntEnum):
 
 
 @dataclass(slots=True)
-class Graph:
-    """Edges as columns. Nodes from ``transactions`` on are helpers that reduce the edge count."""
+class DependencyGraph:
+    """The graph of dependencies between transactions, stored as parallel arrays of edges.
+
+    Nodes below the number ``transactions`` are transactions. Higher nodes are auxiliary (helper)
+    nodes, which let many dependencies share few edges.
+    """
 
     source: Ints
     target: Ints
@@ -39,10 +43,10 @@ class Graph:
     begin: Ints  # by node
     end: Ints
     transactions: int
-    copies: int = 1  # of each node, numbered consecutively; see ``without_two_rw``
+    copies: int = 1  # of each node, numbered consecutively; see ``snapshot_isolation_graph``
 
-    def only(self, rows: Any) -> "Graph":
-        """Return the graph with only the edges that ``rows`` selects."""
+    def select_edges(self, rows: Any) -> "DependencyGraph":
+        """Return a copy of the graph with only the edges in ``rows`` (a mask or indexes)."""
         return replace(
             self,
             source=self.source[rows],
@@ -56,7 +60,9 @@ class Graph:
         return len(self.begin)
 
 
-def joined(graph: Graph, source: Ints, target: Ints, kind: Kind, key: Ints) -> Graph:
+def with_edges(
+    graph: DependencyGraph, source: Ints, target: Ints, kind: Dependency, key: Ints
+) -> DependencyGraph:
     """Return the graph with additional edges."""
     return replace(
         graph,
@@ -68,15 +74,19 @@ def joined(graph: Graph, source: Ints, target: Ints, kind: Kind, key: Ints) -> G
 
 
 @dataclass(slots=True)
-class Places:
+class SerializationPoints:
     """The earliest serialization point of each node, and the edges that violate real time."""
 
     place: Ints
     late: Mask  # by edge: the place of its source is after the end of its target
 
 
-def places(graph: Graph) -> Places:
-    """Return the earliest serialization point of each node, and the late edges."""
+def serialization_points(graph: DependencyGraph) -> SerializationPoints:
+    """Compute the earliest time at which each transaction can be serialized.
+
+    The result also marks the late edges: those whose source cannot be serialized until after their
+    target has ended, which violates real time.
+    """
     source, target, end = graph.source, graph.target, graph.end
     place = graph.begin.copy()
     late = np.zeros(len(source), dtype=np.bool_)
@@ -86,7 +96,7 @@ def places(graph: Graph) -> Places:
     while len(rows):
         rounds += 1
         if rounds > _ROUNDS_MAX:
-            return _places_one_by_one(graph)
+            return _serialization_points_by_traversal(graph)
         at, heads = place[source[rows]], target[rows]
         too_late = at > end[heads]
         late[rows[too_late]] = True
@@ -95,13 +105,16 @@ def places(graph: Graph) -> Places:
         moved[:] = False
         moved[heads[push]] = True
         rows = np.flatnonzero(moved[source])
-    return Places(place, late)
+    return SerializationPoints(place, late)
 
 
-def _places_one_by_one(graph: Graph) -> Places:
-    """Compute ``places`` by graph traversal, for long chains. Later starts propagate first."""
+def _serialization_points_by_traversal(graph: DependencyGraph) -> SerializationPoints:
+    """Compute the same result as ``serialization_points`` with a graph traversal.
+
+    This is faster for long dependency chains. Nodes are visited in descending order of start time.
+    """
     order = np.argsort(graph.source, kind="stable")
-    heads, first = _following(graph.size, graph.source, graph.target, order)
+    heads, first = _adjacency_lists(graph.size, graph.source, graph.target, order)
     place, end = graph.begin.tolist(), graph.end.tolist()
     settled = [False] * graph.size
     late: list[int] = []
@@ -119,28 +132,36 @@ def _places_one_by_one(graph: Graph) -> Places:
                 elif not settled[head]:
                     settled[head], place[head] = True, at
                     stack.append(head)
-    result = Places(np.array(place, dtype=np.int64), np.zeros(len(order), dtype=np.bool_))
+    result = SerializationPoints(
+        np.array(place, dtype=np.int64), np.zeros(len(order), dtype=np.bool_)
+    )
     result.late[order[late]] = True
     return result
 
 
-def _following(size: int, source: Ints, target: Ints, order: Ints) -> tuple[list[int], list[int]]:
-    """Return the targets sorted by source (``order``), and each node's offset into them."""
+def _adjacency_lists(
+    size: int, source: Ints, target: Ints, order: Ints
+) -> tuple[list[int], list[int]]:
+    """Convert edge arrays to adjacency lists in compressed sparse row form.
+
+    Returns the edge targets sorted by source, and the offset of each node's first edge in that
+    list. ``order`` is the permutation that sorts the edges by source.
+    """
     first = np.searchsorted(source[order], np.arange(size + 1))
     return target[order].tolist(), first.tolist()
 
 
-def strict_order(graph: Graph, found: Places) -> Ints | None:
-    """Return the nodes in an order that respects every edge and real time, or None."""
-    if found.late.any():
+def strict_serial_order(graph: DependencyGraph, points: SerializationPoints) -> Ints | None:
+    """Return the nodes in an order that respects all edges and real time; None if there is none."""
+    if points.late.any():
         return None
     # Places never decrease along an edge, so all nodes of a cycle have the same place.
-    tied = np.flatnonzero(found.place[graph.source] == found.place[graph.target])
-    rank, cyclic = _ranks(graph.size, graph.source[tied], graph.target[tied])
-    return None if cyclic else np.lexsort((rank, found.place))
+    tied = np.flatnonzero(points.place[graph.source] == points.place[graph.target])
+    rank, cyclic = _topological_ranks(graph.size, graph.source[tied], graph.target[tied])
+    return None if cyclic else np.lexsort((rank, points.place))
 
 
-def _ranks(size: int, source: Ints, target: Ints) -> tuple[Ints, bool]:
+def _topological_ranks(size: int, source: Ints, target: Ints) -> tuple[Ints, bool]:
     """Return a topological rank for each node, and whether the graph has a cycle."""
     rank = np.zeros(size, dtype=np.int64)
     for round_number in range(_ROUNDS_MAX):
@@ -153,23 +174,26 @@ def _ranks(size: int, source: Ints, target: Ints) -> tuple[Ints, bool]:
         if left.all():
             return rank, True
         source, target = source[left], target[left]
-    labels = components(size, source, target)
+    labels = label_strongly_connected_components(size, source, target)
     left = np.unique((source, target))
     rank[left] = _ROUNDS_MAX + labels.max() - labels[left]
     return rank, bool(np.any(labels[source] == labels[target]))
 
 
-def spanned(graph: Graph, found: Places, apart_max: int | None = None) -> Mask:
-    """Return a mask of the nodes whose place is between those of the two ends of a late edge.
+def real_time_violation_mask(
+    graph: DependencyGraph, points: SerializationPoints, span_max: int | None = None
+) -> Mask:
+    """Return a mask of the nodes that may be involved in a violation of real-time order.
 
-    Edges that span more than ``apart_max`` nodes are ignored.
+    These are the nodes whose serialization point lies between those of the two ends of a late edge
+    (an edge that contradicts real time). Edges that span more than ``span_max`` nodes are ignored.
     """
-    place = found.place
-    low, high = place[graph.target[found.late]], place[graph.source[found.late]]
-    if apart_max is not None:
+    place = points.place
+    low, high = place[graph.target[points.late]], place[graph.source[points.late]]
+    if span_max is not None:
         order = np.sort(place)
         between = np.searchsorted(order, high, side="right") - np.searchsorted(order, low)
-        low, high = low[between <= apart_max], high[between <= apart_max]
+        low, high = low[between <= span_max], high[between <= span_max]
     if not len(low):
         return np.zeros(graph.size, dtype=np.bool_)
     order = np.argsort(low)
@@ -178,16 +202,16 @@ def spanned(graph: Graph, found: Places, apart_max: int | None = None) -> Mask:
     return (before >= 0) & (high[before] >= place)
 
 
-def in_cycles(graph: Graph, found: Places) -> Graph:
-    """Return the edges that lie on a dependency cycle, ignoring real time."""
-    place, source, target = found.place, graph.source, graph.target
+def cyclic_edges(graph: DependencyGraph, points: SerializationPoints) -> DependencyGraph:
+    """Return the subgraph of the edges that lie on a dependency cycle, ignoring real time."""
+    place, source, target = points.place, graph.source, graph.target
     # Places decrease only along late edges, so a cycle is spanned by those or has a single place.
-    inside = spanned(graph, found)
+    inside = real_time_violation_mask(graph, points)
     rows = np.flatnonzero((inside[source] & inside[target]) | (place[source] == place[target]))
-    return strong(graph.only(rows))
+    return strongly_connected_edges(graph.select_edges(rows))
 
 
-def strong(graph: Graph) -> Graph:
+def strongly_connected_edges(graph: DependencyGraph) -> DependencyGraph:
     """Return the edges inside strongly connected components; each lies on a cycle."""
     rows = np.arange(len(graph.source))
     source, target = graph.source, graph.target
@@ -201,14 +225,17 @@ def strong(graph: Graph) -> Graph:
     if len(rows):
         nodes, renumbered = np.unique((source[rows], target[rows]), return_inverse=True)
         ends = renumbered.reshape(2, -1)
-        labels = components(len(nodes), ends[0], ends[1])
+        labels = label_strongly_connected_components(len(nodes), ends[0], ends[1])
         rows = rows[labels[ends[0]] == labels[ends[1]]]
-    return graph.only(rows)
+    return graph.select_edges(rows)
 
 
-def components(size: int, source: Ints, target: Ints) -> Ints:
-    """Label the strongly connected components (Tarjan 1972). Labels decrease along edges."""
-    heads, first = _following(size, source, target, np.argsort(source, kind="stable"))
+def label_strongly_connected_components(size: int, source: Ints, target: Ints) -> Ints:
+    """Return the number of each node's strongly connected component (Tarjan 1972).
+
+    An edge between two components always leads to the component with the lower number.
+    """
+    heads, first = _adjacency_lists(size, source, target, np.argsort(source, kind="stable"))
     next_edge = first[:-1].copy()
     index, low, label = [0] * size, [0] * size, [-1] * size
     stack: list[int] = []
@@ -242,22 +269,23 @@ def components(size: int, source: Ints, target: Ints) -> Ints:
     return np.array(label, dtype=np.int64)
 
 
-def without_two_rw(graph: Graph) -> Graph:
-    """Return a graph whose cycles are those without two consecutive ``RW`` edges.
+def snapshot_isolation_graph(graph: DependencyGraph) -> DependencyGraph:
+    """Transform ``graph`` so that only the cycles that snapshot isolation forbids remain.
 
-    Node n has two copies: 2n, and 2n + 1 for "reached by RW", which has no outgoing ``RW``.
-    Snapshot isolation forbids exactly these cycles (Cerone and Gotsman 2016, theorem 10). Under it,
-    two writers of the same key are never concurrent, so ``OVER`` counts as ``WW``.
+    These are the cycles without two consecutive anti-dependency (``RW``) edges (Cerone and Gotsman
+    2016, theorem 10). Node n gets two copies: 2n, and 2n + 1 for "reached by an ``RW`` edge", which
+    has no outgoing ``RW`` edge. Under snapshot isolation two writers of the same key are never
+    concurrent, so ``OVER`` counts as ``WW``.
     """
     rows = np.arange(len(graph.source))
-    reads, on = graph.kind == Kind.RW, graph.kind == Kind.ON
+    reads, on = graph.kind == Dependency.RW, graph.kind == Dependency.ON
     parts = [
         (rows, 0, reads.astype(np.int64)),  # the first copy has every outgoing edge
         (rows[on], 1, 1),
         (rows[~on & ~reads], 1, 0),
     ]
     return replace(
-        graph.only(np.concatenate([part for part, _, _ in parts])),
+        graph.select_edges(np.concatenate([part for part, _, _ in parts])),
         source=np.concatenate([2 * graph.source[part] + copy for part, copy, _ in parts]),
         target=np.concatenate([2 * graph.target[part] + copy for part, _, copy in parts]),
         begin=np.repeat(graph.begin, 2),

@@ -18,16 +18,16 @@ class Level(IntEnum):
     STRICT_SERIALIZABLE = 6
 
     @property
-    def words(self) -> str:
+    def display_name(self) -> str:
         return self.name.lower().replace("_", " ")
 
     @property
     def option(self) -> str:
-        """Its name on the command line and in JSON."""
+        """The level's name on the command line and in JSON, such as "read-committed"."""
         return self.name.lower().replace("_", "-")
 
     @classmethod
-    def of(cls, option: str) -> "Level":
+    def from_option(cls, option: str) -> "Level":
         return cls[option.upper().replace("-", "_")]
 
 

@@ -8,111 +8,128 @@ from typing import Any
 
 import numpy as np
 
-from replication.analysis.linearizability.models import UNREAD
-from replication.analysis.transactions.cycles import against_time, shortest_cycle
-from replication.analysis.transactions.descriptions import there_before
+from replication.analysis.linearizability.models import NO_RESULT
+from replication.analysis.transactions.cycles import real_time_cycle, shortest_cycle
+from replication.analysis.transactions.descriptions import initial_value_notes
 from replication.analysis.transactions.graph import (
-    Graph,
+    Dependency,
+    DependencyGraph,
     Ints,
-    Kind,
-    in_cycles,
-    joined,
-    places,
-    strict_order,
-    strong,
-    without_two_rw,
+    cyclic_edges,
+    serialization_points,
+    snapshot_isolation_graph,
+    strict_serial_order,
+    strongly_connected_edges,
+    with_edges,
 )
 from replication.analysis.transactions.history import (
     READ,
     Anomaly,
     Cycle,
-    Judgement,
-    Transactions,
+    IsolationResult,
+    TransactionHistory,
 )
 from replication.analysis.transactions.isolation import Level
-from replication.analysis.transactions.lists import Facts, infer
-from replication.analysis.transactions.solver import Question, answer
-from replication.analysis.transactions.versions import Versions
+from replication.analysis.transactions.lists import InferredListVersions, infer_version_order
+from replication.analysis.transactions.solver import SolverInput, solve_version_order
+from replication.analysis.transactions.versions import VersionOrder
 from replication.history import Outcome
 
 # Size limits of the search for an order of unobserved appends.
 _NODES_MAX, _PAIRS_MAX = 5_000, 100_000
 
 
-def judge_lists(history: Transactions, initial: Mapping[Hashable, Any]) -> Judgement:
-    """Return the violation of each level, or a serial order if there is none. The check is exact.
+def check_list_append(
+    history: TransactionHistory, initial: Mapping[Hashable, Any]
+) -> IsolationResult:
+    """Check a list-append history against all isolation levels.
+
+    The result has the violations by level, or a serial order if there is no violation. The check is
+    exact.
 
     ``initial`` gives the initial elements of each list.
     """
     broken: dict[Level, Anomaly | Cycle] = {}
-    facts = infer(_as_if_empty(history, initial, broken) if initial else history)
-    result = Judgement(facts.keys, broken, repeated=facts.repeated)
-    if facts.repeated:
+    facts = infer_version_order(
+        _strip_initial_elements(history, initial, broken) if initial else history
+    )
+    result = IsolationResult(facts.keys, broken, duplicate_write=facts.duplicate_write)
+    if facts.duplicate_write:
         return result
-    result.notes += there_before(facts.found)
+    result.notes += initial_value_notes(facts.initial_elements)
     begin = np.array([txn.begin for txn in history.all], dtype=np.int64)
     end = np.array([txn.end for txn in history.all], dtype=np.int64)
-    graph = facts.versions.graph(begin, end)
-    placement = places(graph)
+    graph = facts.versions.dependency_graph(begin, end)
+    placement = serialization_points(graph)
     result.anomalies = facts.anomalies
     for anomaly in result.anomalies:
-        result.broken.setdefault(anomaly.holds, anomaly)
-    order = None if result.broken else strict_order(graph, placement)
+        result.violations.setdefault(anomaly.allowed_level, anomaly)
+    order = None if result.violations else strict_serial_order(graph, placement)
     if order is not None:
         result.order = order[np.isin(order, np.flatnonzero(facts.took_effect))].tolist()
         return result
-    cyclic = in_cycles(graph, placement)
+    cyclic = cyclic_edges(graph, placement)
     if len(cyclic.source):
-        lowest = _lowest(history, facts, cyclic)
+        lowest = _classify_cycles(history, facts, cyclic)
         if lowest is None:
-            result.held = Level.READ_ATOMIC
+            result.established = Level.READ_ATOMIC
             lowest = Level.SNAPSHOT_ISOLATION, Cycle(shortest_cycle(cyclic))
-        result.broken.setdefault(*lowest)
-    late = against_time(graph, placement)
+        result.violations.setdefault(*lowest)
+    late = real_time_cycle(graph, placement)
     if late:
-        result.broken.setdefault(Level.SERIALIZABLE, Cycle(late))
+        result.violations.setdefault(Level.SERIALIZABLE, Cycle(late))
     return result
 
 
-def _as_if_empty(
-    history: Transactions, initial: Mapping[Hashable, Any], broken: dict[Level, Anomaly | Cycle]
-) -> Transactions:
-    """Strip the initial elements from all reads; record a read that lacks them in ``broken``."""
+def _strip_initial_elements(
+    history: TransactionHistory,
+    initial: Mapping[Hashable, Any],
+    broken: dict[Level, Anomaly | Cycle],
+) -> TransactionHistory:
+    """Return a copy of the history with each list's initial elements removed from all reads.
+
+    A read that does not begin with the initial elements is recorded as an anomaly in ``broken``.
+    """
     transactions = []
     for number, txn in enumerate(history.all):
         actions = []
         for name, key, value in txn.actions:
             prefix = initial.get(key) or ()
-            if name == READ and value is not UNREAD and prefix:
+            if name == READ and value is not NO_RESULT and prefix:
                 if (value or ())[: len(prefix)] != prefix:
                     anomaly = Anomaly("lost beginning", Level.NONE, (number,), key, prefix)
-                    broken.setdefault(anomaly.holds, anomaly)
+                    broken.setdefault(anomaly.allowed_level, anomaly)
                 value = (value or ())[len(prefix) :]
             actions.append((name, key, value))
         transactions.append(replace(txn, actions=actions))
-    return Transactions(transactions, history.notes)
+    return TransactionHistory(transactions, history.notes)
 
 
-def _lowest(
-    history: Transactions, facts: Facts, cyclic: Graph
+def _classify_cycles(
+    history: TransactionHistory, facts: InferredListVersions, cyclic: DependencyGraph
 ) -> tuple[Level, Anomaly | Cycle] | None:
-    """Return the strongest level that the cycles allow, and a short witness against the next.
+    """Return the strongest isolation level that the dependency cycles in ``cyclic`` allow.
 
-    Returns None if snapshot isolation is undecided.
+    The level is paired with a short cycle or anomaly that violates the next stronger level. Returns
+    None if it could not be decided whether snapshot isolation holds.
     """
-    flow = strong(cyclic.only((cyclic.kind == Kind.WW) | (cyclic.kind == Kind.WR)))
+    flow = strongly_connected_edges(
+        cyclic.select_edges((cyclic.kind == Dependency.WW) | (cyclic.kind == Dependency.WR))
+    )
     if len(flow.source):
-        writes = strong(_acknowledged_writes(history, facts.versions, cyclic))
+        writes = strongly_connected_edges(
+            _acknowledged_write_graph(history, facts.versions, cyclic)
+        )
         if len(writes.source):
             return Level.NONE, Cycle(shortest_cycle(writes))
         return Level.READ_UNCOMMITTED, Cycle(shortest_cycle(flow))
-    forbidden = strong(without_two_rw(cyclic))
+    forbidden = strongly_connected_edges(snapshot_isolation_graph(cyclic))
     if len(forbidden.source):
-        fractured = _half_seen(facts, cyclic)
+        fractured = _find_fractured_read(facts, cyclic)
         if fractured is not None:
             return Level.READ_COMMITTED, fractured
         return Level.READ_ATOMIC, Cycle(shortest_cycle(forbidden))
-    unseen = _unseen(facts.versions, cyclic)
+    unseen = _unobserved_append_cycle(facts.versions, cyclic)
     if unseen is None:
         return None
     if unseen.steps:
@@ -120,21 +137,26 @@ def _lowest(
     return Level.SNAPSHOT_ISOLATION, Cycle(shortest_cycle(cyclic))
 
 
-def _unseen(versions: Versions, cyclic: Graph) -> Cycle | None:
-    """Return a cycle if every order of the unobserved appends violates snapshot isolation.
+def _unobserved_append_cycle(versions: VersionOrder, cyclic: DependencyGraph) -> Cycle | None:
+    """Check whether the appends that no read saw can be ordered to satisfy snapshot isolation.
 
-    The cycle is empty if some order satisfies it. Returns None if that is undecided.
+    Returns a cycle without steps if they can, a cycle that proves the violation if they cannot, and
+    None if the search could not decide.
     """
     nodes = np.unique((cyclic.source, cyclic.target))
     number = {node: at for at, node in enumerate(nodes.tolist())}
     groups = {
         key: {number[writer]: list[int]() for writer in writers if writer in number}
-        for key, writers in versions.later.items()
+        for key, writers in versions.unobserved_writers.items()
     }
     groups = {key: writers for key, writers in groups.items() if len(writers) > 1}
     # Usually any order works, so try the order of invocation first.
     pairs = [(key, *pair) for key, writers in groups.items() for pair in pairwise(writers)]
-    if not len(strong(without_two_rw(_with_order(cyclic, nodes, pairs))).source):
+    if not len(
+        strongly_connected_edges(
+            snapshot_isolation_graph(_with_write_order(cyclic, nodes, pairs))
+        ).source
+    ):
         return Cycle([])
     if (
         len(nodes) > _NODES_MAX
@@ -143,31 +165,40 @@ def _unseen(versions: Versions, cyclic: Graph) -> Cycle | None:
         return None
     ends = np.searchsorted(nodes, cyclic.source), np.searchsorted(nodes, cyclic.target)
     edges = zip(ends[0].tolist(), ends[1].tolist(), cyclic.kind.tolist(), strict=True)
-    solution = answer(Question(len(nodes), edges, groups, snapshots=True))
+    solution = solve_version_order(SolverInput(len(nodes), edges, groups, snapshots=True))
     if solution.order is not None:
         return Cycle([])
-    if not solution.known:
+    if not solution.forced:
         return None
-    known = _with_order(cyclic, nodes, solution.known)
-    return Cycle(shortest_cycle(strong(without_two_rw(known))), derived=True)
+    known = _with_write_order(cyclic, nodes, solution.forced)
+    return Cycle(
+        shortest_cycle(strongly_connected_edges(snapshot_isolation_graph(known))), is_inferred=True
+    )
 
 
-def _with_order(graph: Graph, nodes: Ints, pairs: Sequence[tuple[int, int, int]]) -> Graph:
-    """Return the graph with a ``WW`` edge per (key, first, second), which index ``nodes``."""
+def _with_write_order(
+    graph: DependencyGraph, nodes: Ints, pairs: Sequence[tuple[int, int, int]]
+) -> DependencyGraph:
+    """Return the graph with a write-write edge added for each of ``pairs``.
+
+    Each pair is (key, earlier writer, later writer), where the writers are indexes into ``nodes``.
+    """
     key, first, second = np.array(pairs, dtype=np.int64).reshape(-1, 3).T
-    return joined(graph, nodes[first], nodes[second], Kind.WW, key)
+    return with_edges(graph, nodes[first], nodes[second], Dependency.WW, key)
 
 
-def _acknowledged_writes(history: Transactions, versions: Versions, graph: Graph) -> Graph:
+def _acknowledged_write_graph(
+    history: TransactionHistory, versions: VersionOrder, graph: DependencyGraph
+) -> DependencyGraph:
     """Return the graph of write dependencies between acknowledged transactions only."""
     committed = np.array([txn.outcome is Outcome.OK for txn in history.all])
     of_key = np.repeat(np.arange(len(versions.count)), versions.count)[committed[versions.writer]]
     later = {
         key: [writer for writer in writers if committed[writer]]
-        for key, writers in versions.later.items()
+        for key, writers in versions.unobserved_writers.items()
     }
     no_reads = np.zeros(0, dtype=np.int64)
-    writes = Versions(
+    writes = VersionOrder(
         np.bincount(of_key, minlength=len(versions.count)),
         versions.writer[committed[versions.writer]],
         no_reads,
@@ -176,11 +207,14 @@ def _acknowledged_writes(history: Transactions, versions: Versions, graph: Graph
         {key: writers for key, writers in later.items() if writers},
     )
     size = graph.transactions
-    return writes.graph(graph.begin[:size], graph.end[:size])
+    return writes.dependency_graph(graph.begin[:size], graph.end[:size])
 
 
-def _half_seen(facts: Facts, cyclic: Graph) -> Anomaly | None:
-    """Return a fractured read: a transaction saw one write of another, but missed a second."""
+def _find_fractured_read(facts: InferredListVersions, cyclic: DependencyGraph) -> Anomaly | None:
+    """Return a fractured read, or None if there is none.
+
+    In a fractured read, a transaction sees one write of another transaction but misses a second.
+    """
     versions = facts.versions
     first = np.cumsum(versions.count) - versions.count
     reads: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
@@ -200,7 +234,7 @@ def _half_seen(facts: Facts, cyclic: Graph) -> Anomaly | None:
         for key, seen in observations:
             at = int(first[key])
             missed = versions.writer[at + seen : at + versions.count[key]].tolist()
-            for writer in [*missed, *versions.later.get(key, ())]:
+            for writer in [*missed, *versions.unobserved_writers.get(key, ())]:
                 if writer != reader and observed.get(writer, key) != key:
                     involved = reader, writer
                     keys = facts.keys[key], facts.keys[observed[writer]]

@@ -17,8 +17,8 @@ _STEPS_MAX = 100
 
 
 @dataclass(slots=True)
-class Written:
-    """Versions as rows, with their reads."""
+class VersionsAndReads:
+    """Parallel arrays of register versions (key, writer) and of reads (reader, version read)."""
 
     key: Ints  # by version
     writer: Ints
@@ -26,8 +26,11 @@ class Written:
     source: Ints  # the version that it saw
 
 
-def ranks(written: Written, begin: Ints, end: Ints) -> Ints:
-    """Return a sort key for each version that increases from the oldest to the newest."""
+def estimate_version_ranks(written: VersionsAndReads, begin: Ints, end: Ints) -> Ints:
+    """Estimate the order of each key's versions from the transactions' start and end times.
+
+    Returns one sort key per version. Older versions get smaller sort keys.
+    """
     key, writer, source, reader = written.key, written.writer, written.source, written.reader
     when = begin[writer]
     # Replace times by their ranks.
@@ -36,20 +39,26 @@ def ranks(written: Written, begin: Ints, end: Ints) -> Ints:
     begin, end = np.unique((begin, end), return_inverse=True)[1].reshape(2, -1)
     before, after = writer[source], reader
     for _ in range(_ROUNDS_MAX):
-        earliest, latest = _pushed(before, after, begin), -_pushed(after, before, -end)
+        earliest, latest = (
+            _propagate_times(before, after, begin),
+            -_propagate_times(after, before, -end),
+        )
         live_from, live_to = latest[writer], earliest[writer]  # surely current, unless empty
-        fresh = ~_stale(written, earliest, latest)
+        fresh = ~_stale_read_mask(written, earliest, latest)
         np.maximum.at(live_to, source[fresh], earliest[reader[fresh]])
         when = np.minimum(live_from, live_to)
         order = np.lexsort((when, key))
-        pairs = [_beside(direction, key, live_from < live_to) for direction in (order, order[::-1])]
+        pairs = [
+            _pair_adjacent_versions(direction, key, live_from < live_to)
+            for direction in (order, order[::-1])
+        ]
         one, other = np.concatenate(pairs, axis=1)
         # A version that was current after the other was written is newer, unless both overlap.
         newer, older = live_to[one] > live_from[other], live_to[other] > live_from[one]
         first = np.concatenate([one[older & ~newer], other[newer & ~older]])
         second = np.concatenate([other[older & ~newer], one[newer & ~older]])
         # The writer and all readers of the first come before the writer of the second.
-        row, read = _each_read(source[fresh], first)
+        row, read = _reads_of_versions(source[fresh], first)
         known = np.concatenate([writer[first], reader[fresh][read]])
         follows = np.concatenate([writer[second], writer[second][row]])
         others = known != follows
@@ -60,8 +69,8 @@ def ranks(written: Written, begin: Ints, end: Ints) -> Ints:
     return np.where(live_from < live_to, live_from, middle)
 
 
-def _pushed(source: Ints, target: Ints, moment: Ints) -> Ints:
-    """Propagate times along edges, so that no target is earlier than its source."""
+def _propagate_times(source: Ints, target: Ints, moment: Ints) -> Ints:
+    """Return the times ``moment``, raised so that no edge's target is earlier than its source."""
     moment = moment.copy()
     rows, moved = np.arange(len(source)), np.zeros(len(moment), dtype=np.bool_)
     for _ in range(_STEPS_MAX):
@@ -76,8 +85,8 @@ def _pushed(source: Ints, target: Ints, moment: Ints) -> Ints:
     return moment
 
 
-def _stale(written: Written, earliest: Ints, latest: Ints) -> Mask:
-    """Return a mask of the reads whose version had certainly been overwritten."""
+def _stale_read_mask(written: VersionsAndReads, earliest: Ints, latest: Ints) -> Mask:
+    """Return a mask of the reads that saw a version which had certainly been overwritten."""
     begin, end = earliest[written.writer], latest[written.writer]
     # All keys share one time axis, on which each key has its own range.
     stretch = int(max(earliest.max(initial=0), latest.max(initial=0))) + 1
@@ -90,17 +99,25 @@ def _stale(written: Written, earliest: Ints, latest: Ints) -> Mask:
     return replaced[written.source] < base[written.source] + earliest[written.reader]
 
 
-def _beside(order: Ints, key: Ints, there: Mask) -> Ints:
-    """Pair each version with the last one of its key before it in ``order`` that is ``there``."""
+def _pair_adjacent_versions(order: Ints, key: Ints, eligible: Mask) -> Ints:
+    """Pair each version with the nearest earlier ``eligible`` version of the same key.
+
+    "Earlier" refers to the sequence ``order``. The result has two rows: the earlier versions, and
+    the versions that they are paired with.
+    """
     places = np.arange(len(order))
-    last = np.maximum.accumulate(np.where(there[order], places, -1))
+    last = np.maximum.accumulate(np.where(eligible[order], places, -1))
     near = np.concatenate([[-1], last[:-1]])
     pairs = np.array([order[near], order])
     return pairs[:, (near >= 0) & (key[pairs[0]] == key[pairs[1]])]
 
 
-def _each_read(source: Ints, versions: Ints) -> tuple[Ints, Ints]:
-    """Return (index into ``versions``, read) for each read of one of these versions."""
+def _reads_of_versions(source: Ints, versions: Ints) -> tuple[Ints, Ints]:
+    """Find all reads of the given ``versions``, where ``source`` is the version of each read.
+
+    Returns two parallel arrays: the position of the version in ``versions``, and the index of the
+    read.
+    """
     order = np.argsort(source, kind="stable")
     first = np.searchsorted(source[order], versions)
     count = np.searchsorted(source[order], versions, side="right") - first

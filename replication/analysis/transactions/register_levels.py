@@ -7,78 +7,105 @@ from typing import Any
 import numpy as np
 
 from replication.analysis.transactions.cycles import shortest_cycle
-from replication.analysis.transactions.descriptions import there_before
-from replication.analysis.transactions.graph import Graph, Ints, Kind, joined, strong
-from replication.analysis.transactions.history import Anomaly, Cycle, Judgement, Transactions
+from replication.analysis.transactions.descriptions import initial_value_notes
+from replication.analysis.transactions.graph import (
+    Dependency,
+    DependencyGraph,
+    Ints,
+    strongly_connected_edges,
+    with_edges,
+)
+from replication.analysis.transactions.history import (
+    Anomaly,
+    Cycle,
+    IsolationResult,
+    TransactionHistory,
+)
 from replication.analysis.transactions.isolation import Level
-from replication.analysis.transactions.orders import Orders, Settled
-from replication.analysis.transactions.registers import INITIAL, Registers
+from replication.analysis.transactions.orders import LevelDecision, VersionOrderSearch
+from replication.analysis.transactions.registers import INITIAL, RegisterVersions
 
-_BY_ORDER = (Level.STRICT_SERIALIZABLE, Level.SERIALIZABLE, Level.SNAPSHOT_ISOLATION)
+_LEVELS_NEEDING_VERSION_ORDER = (
+    Level.STRICT_SERIALIZABLE,
+    Level.SERIALIZABLE,
+    Level.SNAPSHOT_ISOLATION,
+)
 
 
-def judge_registers(history: Transactions, initial: Mapping[Hashable, Any]) -> Judgement:
-    """Return the violation of each level. Checks the strongest first, as it implies the rest."""
-    registers = Registers(history, initial)
-    result = Judgement(registers.keys, repeated=registers.repeated)
-    if registers.repeated:
+def check_rw_registers(
+    history: TransactionHistory, initial: Mapping[Hashable, Any]
+) -> IsolationResult:
+    """Check a history of read-write register transactions against all isolation levels.
+
+    The strongest level is checked first, because it implies all the others.
+    """
+    registers = RegisterVersions(history, initial)
+    result = IsolationResult(registers.keys, duplicate_write=registers.duplicate_write)
+    if registers.duplicate_write:
         return result
-    result.notes += there_before(registers.found)
+    result.notes += initial_value_notes(registers.inferred_initial)
     result.anomalies = registers.anomalies
     for anomaly in result.anomalies:
-        result.broken.setdefault(anomaly.holds, anomaly)
+        result.violations.setdefault(anomaly.allowed_level, anomaly)
     begin = np.array([txn.begin for txn in history.all], dtype=np.int64)
     end = np.array([txn.end for txn in history.all], dtype=np.int64)
-    for level in _BY_ORDER:
-        if result.broken and min(result.broken) < level < Level.STRICT_SERIALIZABLE:
+    for level in _LEVELS_NEEDING_VERSION_ORDER:
+        if result.violations and min(result.violations) < level < Level.STRICT_SERIALIZABLE:
             continue  # it cannot hold
-        settled = _settled(registers, level, begin, end)
+        settled = _decide_level(registers, level, begin, end)
         if settled.holds is False:
-            result.broken.setdefault(Level(level - 1), Cycle(settled.cycle, derived=True))
+            result.violations.setdefault(Level(level - 1), Cycle(settled.cycle, is_inferred=True))
         elif settled.holds:
-            result.held = level
-            if settled.order is not None and not result.broken:
+            result.established = level
+            if settled.order is not None and not result.violations:
                 effective = np.flatnonzero(registers.took_effect)
                 result.order = settled.order[np.isin(settled.order, effective)].tolist()
             return result
-    result.held = Level.READ_ATOMIC
-    flow = strong(_reads(registers, begin, end))
+    result.established = Level.READ_ATOMIC
+    flow = strongly_connected_edges(_reads_from_graph(registers, begin, end))
     if len(flow.source):
-        result.broken.setdefault(Level.READ_UNCOMMITTED, Cycle(shortest_cycle(flow)))
+        result.violations.setdefault(Level.READ_UNCOMMITTED, Cycle(shortest_cycle(flow)))
         return result
-    fractured = _half_seen(registers, begin, end)
+    fractured = _find_fractured_read(registers, begin, end)
     if fractured is not None:
-        result.broken.setdefault(Level.READ_COMMITTED, fractured)
+        result.violations.setdefault(Level.READ_COMMITTED, fractured)
     return result
 
 
-def _settled(registers: Registers, level: Level, begin: Ints, end: Ints) -> Settled:
+def _decide_level(
+    registers: RegisterVersions, level: Level, begin: Ints, end: Ints
+) -> LevelDecision:
     if level is Level.SERIALIZABLE:
         # Usually a replica lags and only reads are stale. Real time then still orders the writes.
         since = np.zeros(len(begin), dtype=np.int64)
         since[registers.writer] = begin[registers.writer]
-        registers.guess(since, end)
-        if Orders(registers, since, end).settle(Level.STRICT_SERIALIZABLE).holds:
-            return Settled(True)
-    registers.guess(begin, end)
-    return Orders(registers, begin, end).settle(level)
+        registers.estimate_ranks(since, end)
+        if VersionOrderSearch(registers, since, end).decide_level(Level.STRICT_SERIALIZABLE).holds:
+            return LevelDecision(True)
+    registers.estimate_ranks(begin, end)
+    return VersionOrderSearch(registers, begin, end).decide_level(level)
 
 
-def _reads(registers: Registers, begin: Ints, end: Ints) -> Graph:
-    """Return the reads-from graph, which is all that read committed depends on."""
+def _reads_from_graph(registers: RegisterVersions, begin: Ints, end: Ints) -> DependencyGraph:
+    """Return the graph with an edge from each writer to the transactions that read from it.
+
+    This graph is enough to check read committed.
+    """
     seen = np.flatnonzero(registers.source != INITIAL)
     writer = registers.writer[registers.source[seen]]
-    kind = np.full(len(seen), Kind.WR, dtype=np.int64)
-    return Graph(
+    kind = np.full(len(seen), Dependency.WR, dtype=np.int64)
+    return DependencyGraph(
         writer, registers.reader[seen], kind, registers.read_key[seen], begin, end, len(begin)
     )
 
 
-def _half_seen(registers: Registers, begin: Ints, end: Ints) -> Anomaly | None:
-    """Return a fractured read: a transaction saw one write of another, but missed a second.
+def _find_fractured_read(registers: RegisterVersions, begin: Ints, end: Ints) -> Anomaly | None:
+    """Return a fractured read, or None if there is none.
 
-    If it read one key from S and another from U, which wrote both, then U precedes S. These edges
-    and the reads-from edges together must be acyclic (Biswas and Enea, OOPSLA 2019).
+    In a fractured read, a transaction sees one write of another transaction but misses a second. If
+    a transaction read one key from S and another key from U, and U wrote both keys, then U must
+    precede S. These edges and the reads-from edges together must be acyclic (Biswas and Enea,
+    OOPSLA 2019).
     """
     wrote = set(zip(registers.key.tolist(), registers.writer.tolist(), strict=True))
     reads: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
@@ -107,7 +134,9 @@ def _half_seen(registers: Registers, begin: Ints, end: Ints) -> Anomaly | None:
         return None
     before = np.array([(other, writer) for other, writer, _ in derived], dtype=np.int64).T
     numbers = np.arange(len(derived))  # in place of keys
-    graph = joined(_reads(registers, begin, end), before[0], before[1], Kind.WW, numbers)
-    cyclic = strong(graph)
-    rows = cyclic.key[cyclic.kind == Kind.WW]
+    graph = with_edges(
+        _reads_from_graph(registers, begin, end), before[0], before[1], Dependency.WW, numbers
+    )
+    cyclic = strongly_connected_edges(graph)
+    rows = cyclic.key[cyclic.kind == Dependency.WW]
     return derived[int(rows[0])][2] if len(rows) else None

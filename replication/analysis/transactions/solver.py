@@ -14,77 +14,88 @@ from dataclasses import dataclass, field
 from itertools import combinations
 from typing import NamedTuple
 
-from replication.analysis.transactions.graph import Kind
+from replication.analysis.transactions.graph import Dependency
 
 _TRIES_MAX = 20_000  # divided by the number of nodes, since a try costs more with more nodes
 
 
-class Pair(NamedTuple):
-    """Two writers of the same key, the first one earlier."""
+class OrderedWriterPair(NamedTuple):
+    """An ordering of two transactions that wrote the same key: ``first`` precedes ``second``."""
 
     key: int
     first: int
     second: int
 
-    def turned(self) -> "Pair":
-        return Pair(self.key, self.second, self.first)
+    def swapped(self) -> "OrderedWriterPair":
+        return OrderedWriterPair(self.key, self.second, self.first)
 
 
-class Passed(NamedTuple):
+class CycleNode(NamedTuple):
     """A node on a cycle, and whether it was reached by an anti-dependency."""
 
     node: int
-    missed: bool
+    via_anti_dependency: bool
 
 
 @dataclass(slots=True)
-class Question:
-    """Solver input. Nodes are numbered from 0 in order of their start times."""
+class SolverInput:
+    """A version-ordering problem: the known dependencies, and the versions to be ordered.
+
+    Each node is a transaction. Nodes are numbered from 0 in order of their start times.
+    """
 
     size: int
     edges: Iterable[tuple[int, int, int]]  # source, target, kind
     # The readers of each unordered version, by key and writer. Writers are in their likely order.
     readers: dict[int, dict[int, list[int]]]
     # By key: the readers of its initial value.
-    first: dict[int, list[int]] = field(default_factory=dict)
+    initial_readers: dict[int, list[int]] = field(default_factory=dict)
     snapshots: bool = False  # whether cycles with two consecutive anti-dependencies are allowed
     following: Sequence[int] = ()  # for real time, by node: the first to start after its end
 
 
 @dataclass(slots=True)
-class Answer:
-    """Solver output: a complete order, or else the forced pairs and a cycle among them."""
+class SolverResult:
+    """The solver's result: a complete version order, or the evidence that none exists.
 
-    order: list[Pair] | None = None
-    known: list[Pair] = field(default_factory=list)
-    cycle: list[Passed] = field(default_factory=list)
+    If ``order`` is None, ``forced`` holds the writer pairs whose order was forced, and ``cycle``
+    the dependency cycle that results. ``decided`` is false if the solver gave up.
+    """
+
+    order: list[OrderedWriterPair] | None = None
+    forced: list[OrderedWriterPair] = field(default_factory=list)
+    cycle: list[CycleNode] = field(default_factory=list)
     decided: bool = True
 
 
-class _ImpossibleError(Exception):
-    def __init__(self, after: list[int], pair: Pair | None = None) -> None:
+class _UnsatisfiableError(Exception):
+    def __init__(self, after: list[int], pair: OrderedWriterPair | None = None) -> None:
         self.after = after
         self.pair = pair  # impossible in both orders; None: the known edges have a cycle
 
 
-def answer(question: Question) -> Answer:
+def solve_version_order(problem: SolverInput) -> SolverResult:
     """Return an order of all writers of each key, or the reason why there is none."""
-    return _Choices(question).answer()
+    return _VersionOrderSolver(problem).solve()
 
 
-class _Choices:
-    """Solver state. With snapshots a node has two bits: plain, and reached by anti-dependency."""
+class _VersionOrderSolver:
+    """Searches for a version order by constraint propagation and backtracking.
 
-    def __init__(self, question: Question) -> None:
+    Edges are stored as one successor bitset per node. For snapshot isolation each node has two
+    bits: one for the node itself, and one for the node when reached by an anti-dependency.
+    """
+
+    def __init__(self, question: SolverInput) -> None:
         self._copies = 2 if question.snapshots else 1
         self._readers = question.readers
         self._tries = _TRIES_MAX // (question.size + 1)  # remaining
         self._after = [0] * (question.size * self._copies)
         for source, target, kind in question.edges:
-            self._add(self._after, source, target, Kind(kind))
-        for key, readers in question.first.items():
+            self._add_edge(self._after, source, target, Dependency(kind))
+        for key, readers in question.initial_readers.items():
             for reader in readers:
-                self._put_first(reader, question.readers.get(key, {}))
+                self._order_initial_value_reader(reader, question.readers.get(key, {}))
         all_nodes = (1 << question.size) - 1
         for node, first in enumerate(question.following):
             self._after[node] |= all_nodes >> first << first
@@ -93,83 +104,99 @@ class _Choices:
         self._before: dict[tuple[int, int], tuple[int, int]] = {}
         for key, writers in question.readers.items():
             for writer, readers in writers.items():
-                strict, loose = self._both(writer), 0
+                strict, loose = self._node_bits(writer), 0
                 for reader in readers:
                     if self._copies == 1 or reader in writers:
-                        strict |= self._both(reader)
+                        strict |= self._node_bits(reader)
                     else:
                         loose |= 1 << 2 * reader
                 self._before[key, writer] = strict, loose
 
-    def _both(self, node: int) -> int:
+    def _node_bits(self, node: int) -> int:
         return 3 << 2 * node if self._copies == 2 else 1 << node
 
-    def answer(self) -> Answer:
+    def solve(self) -> SolverResult:
         pairs = [
-            Pair(key, *pair)
+            OrderedWriterPair(key, *pair)
             for key, writers in self._readers.items()
             for pair in combinations(writers, 2)
         ]
-        known: list[Pair] = []
+        known: list[OrderedWriterPair] = []
         try:
-            after, undecided = self._settle(self._after, pairs, known)
-        except _ImpossibleError as found:
-            return self._contradiction(found, known)
-        order = self._complete(after, undecided)
+            after, undecided = self._propagate_constraints(self._after, pairs, known)
+        except _UnsatisfiableError as found:
+            return self._explain_contradiction(found, known)
+        order = self._backtrack(after, undecided)
         if order is None:
-            return Answer(decided=self._tries > 0)
-        return Answer([*known, *order])
+            return SolverResult(decided=self._tries > 0)
+        return SolverResult([*known, *order])
 
-    def _contradiction(self, found: _ImpossibleError, known: list[Pair]) -> Answer:
-        """Return the shortest cycle; for an impossible pair, the shorter one of its two orders."""
+    def _explain_contradiction(
+        self, found: _UnsatisfiableError, known: list[OrderedWriterPair]
+    ) -> SolverResult:
+        """Return a result with the shortest dependency cycle behind the contradiction ``found``.
+
+        If two writers can be in neither order, the order that gives the shorter cycle is shown.
+        """
         if found.pair is None:
-            paths = [_way(found.after, node, 1 << node)[1:] for node in range(len(found.after))]
+            paths = [
+                _shortest_path(found.after, node, 1 << node)[1:] for node in range(len(found.after))
+            ]
             cycle = min(filter(None, paths), key=len)
         else:
-            pairs = found.pair, found.pair.turned()
+            pairs = found.pair, found.pair.swapped()
             cycle, pair = min(
-                ((self._way_back(found.after, option), option) for option in pairs), key=_size
+                ((self._contradicting_path(found.after, option), option) for option in pairs),
+                key=_path_length,
             )
             known.append(pair)
-        nodes = [Passed(bit // self._copies, bit % self._copies == 1) for bit in cycle]
-        return Answer(None, known, nodes)
+        nodes = [CycleNode(bit // self._copies, bit % self._copies == 1) for bit in cycle]
+        return SolverResult(None, known, nodes)
 
-    def _way_back(self, after: list[int], pair: Pair) -> list[int]:
-        """Return a shortest path from the pair's second writer to the first or to its readers."""
+    def _contradicting_path(self, after: list[int], pair: OrderedWriterPair) -> list[int]:
+        """Return a shortest dependency path that contradicts the write order ``pair``.
+
+        The path leads from the second writer to the first writer or to one of its readers.
+        """
         strict, loose = self._before[pair.key, pair.first]
-        at, others = pair.second * self._copies, ~self._both(pair.second)
-        paths = [_way(after, at, strict & others)]
+        at, others = pair.second * self._copies, ~self._node_bits(pair.second)
+        paths = [_shortest_path(after, at, strict & others)]
         if self._copies == 2:
-            paths.append(_way(after, at + 1, loose & others))
+            paths.append(_shortest_path(after, at + 1, loose & others))
         return min(filter(None, paths), key=len)
 
-    def _complete(self, after: list[int], left: list[Pair]) -> list[Pair] | None:
-        """Order the remaining pairs by backtracking; None if impossible or out of tries."""
+    def _backtrack(
+        self, after: list[int], left: list[OrderedWriterPair]
+    ) -> list[OrderedWriterPair] | None:
+        """Choose an order for each undecided pair of writers in ``left``, by backtracking.
+
+        Returns the ordered pairs, or None if no order exists or the limit on tries is reached.
+        """
         trial = after.copy()
         for pair in left:
-            self._put(trial, pair)
-        cycle = _reach(trial)[1]
+            self._add_write_order_edges(trial, pair)
+        cycle = _reachability(trial)[1]
         if not cycle:
             return left
-        culprit = self._on(cycle, after, left)
-        for pair in (culprit.turned(), culprit):
+        culprit = self._pair_on_cycle(cycle, after, left)
+        for pair in (culprit.swapped(), culprit):
             self._tries -= 1
             if self._tries <= 0:
                 return None
             trial = after.copy()
-            self._put(trial, pair)
+            self._add_write_order_edges(trial, pair)
             known = [pair]
             others = [other for other in left if other is not culprit]
             try:
-                settled = self._settle(trial, others, known)
-            except _ImpossibleError:
+                settled = self._propagate_constraints(trial, others, known)
+            except _UnsatisfiableError:
                 continue
-            order = self._complete(*settled)
+            order = self._backtrack(*settled)
             if order is not None:
                 return [*known, *order]
         return None
 
-    def _put_first(self, reader: int, writers: dict[int, list[int]]) -> None:
+    def _order_initial_value_reader(self, reader: int, writers: dict[int, list[int]]) -> None:
         """Order a reader of a key's initial value before all other writers of the key."""
         bit = 2 if self._copies == 2 and reader not in writers else 1
         all_but_own = sum(bit << writer * self._copies for writer in writers if writer != reader)
@@ -177,8 +204,13 @@ class _Choices:
         if reader in writers and self._copies == 2:
             self._after[2 * reader + 1] |= all_but_own
 
-    def _on(self, cycle: list[int], after: list[int], pairs: list[Pair]) -> Pair:
-        """Return one of the pairs that added an edge of ``cycle`` that ``after`` lacks."""
+    def _pair_on_cycle(
+        self, cycle: list[int], after: list[int], pairs: list[OrderedWriterPair]
+    ) -> OrderedWriterPair:
+        """Return a writer pair whose tentative order contributed an edge to ``cycle``.
+
+        Edges that are already in ``after``, the known successor bitsets, do not count.
+        """
         before = {
             node // self._copies: last // self._copies
             for last, node in zip(cycle, cycle[1:] + cycle[:1], strict=True)
@@ -191,51 +223,55 @@ class _Choices:
             and before[pair.second] in (pair.first, *self._readers[pair.key][pair.first])
         )
 
-    def _settle(
-        self, after: list[int], pairs: list[Pair], known: list[Pair]
-    ) -> tuple[list[int], list[Pair]]:
-        """Decide each pair with only one possible order; raise _ImpossibleError if it has none."""
+    def _propagate_constraints(
+        self, after: list[int], pairs: list[OrderedWriterPair], known: list[OrderedWriterPair]
+    ) -> tuple[list[int], list[OrderedWriterPair]]:
+        """Fix the order of every writer pair for which only one order is possible.
+
+        The fixed pairs are appended to ``known``. Returns the updated successor bitsets and the
+        pairs that are still undecided. Raises _UnsatisfiableError on a contradiction.
+        """
         after = after.copy()
         while True:
-            reach, cycle = _reach(after)
+            reach, cycle = _reachability(after)
             if cycle:
-                raise _ImpossibleError(after)
-            undecided: list[Pair] = []
+                raise _UnsatisfiableError(after)
+            undecided: list[OrderedWriterPair] = []
             for pair in pairs:
-                swapped = pair.turned()
+                swapped = pair.swapped()
                 if self._contradicts(reach, pair):
                     if self._contradicts(reach, swapped):
-                        raise _ImpossibleError(after, pair)
+                        raise _UnsatisfiableError(after, pair)
                     pair = swapped
                 elif not self._contradicts(reach, swapped):
                     undecided.append(pair)
                     continue
                 known.append(pair)
-                self._put(after, pair)
+                self._add_write_order_edges(after, pair)
             if len(undecided) == len(pairs):
                 return after, undecided
             pairs = undecided
 
-    def _contradicts(self, reach: list[int], pair: Pair) -> bool:
+    def _contradicts(self, reach: list[int], pair: OrderedWriterPair) -> bool:
         strict, loose = self._before[pair.key, pair.first]
         at = pair.second * self._copies
-        others = ~self._both(pair.second)
+        others = ~self._node_bits(pair.second)
         return bool(reach[at] & strict & others or (loose and reach[at + 1] & loose & others))
 
-    def _put(self, after: list[int], pair: Pair) -> None:
+    def _add_write_order_edges(self, after: list[int], pair: OrderedWriterPair) -> None:
         writers = self._readers[pair.key]
-        self._add(after, pair.first, pair.second, Kind.WW)
+        self._add_edge(after, pair.first, pair.second, Dependency.WW)
         for reader in writers[pair.first]:
             if reader != pair.second:
-                kind = Kind.OVER if reader in writers else Kind.RW
-                self._add(after, reader, pair.second, kind)
+                kind = Dependency.OVER if reader in writers else Dependency.RW
+                self._add_edge(after, reader, pair.second, kind)
 
-    def _add(self, after: list[int], source: int, target: int, kind: Kind) -> None:
+    def _add_edge(self, after: list[int], source: int, target: int, kind: Dependency) -> None:
         if self._copies == 1:
             after[source] |= 1 << target
-        elif kind is Kind.RW:
+        elif kind is Dependency.RW:
             after[2 * source] |= 2 << 2 * target
-        elif kind is Kind.ON:
+        elif kind is Dependency.ON:
             after[2 * source] |= 1 << 2 * target
             after[2 * source + 1] |= 2 << 2 * target
         else:
@@ -243,12 +279,16 @@ class _Choices:
             after[2 * source + 1] |= 1 << 2 * target
 
 
-def _reach(after: list[int]) -> tuple[list[int], list[int]]:
-    """Return the bitset of nodes reachable from each node, and a cycle if there is one."""
+def _reachability(after: list[int]) -> tuple[list[int], list[int]]:
+    """Compute the transitive closure of a graph, given each node's successors as a bitset.
+
+    Returns the bitset of nodes reachable from each node, and the nodes of a cycle (empty if the
+    graph is acyclic). If there is a cycle, the bitsets are incomplete.
+    """
     reach = [0] * len(after)
     unvisited, path = (1 << len(after)) - 1, 0
     while unvisited:
-        stack = [_lowest(unvisited)]
+        stack = [_lowest_bit(unvisited)]
         while stack:
             node = stack[-1]
             bit = 1 << node
@@ -259,11 +299,11 @@ def _reach(after: list[int]) -> tuple[list[int], list[int]]:
                 return reach, stack[back:]
             ahead = after[node] & unvisited
             if ahead:
-                stack.append(_lowest(ahead))
+                stack.append(_lowest_bit(ahead))
                 continue
             reachable = rest = after[node]
             while rest:
-                nearest = _lowest(rest)
+                nearest = _lowest_bit(rest)
                 reachable |= reach[nearest]
                 rest &= ~(reach[nearest] | 1 << nearest)  # its descendants are already included
             reach[node] = reachable
@@ -272,7 +312,7 @@ def _reach(after: list[int]) -> tuple[list[int], list[int]]:
     return reach, []
 
 
-def _way(after: list[int], start: int, goals: int) -> list[int]:
+def _shortest_path(after: list[int], start: int, goals: int) -> list[int]:
     """Return a shortest path from ``start`` to a node in ``goals``, or an empty list."""
     parents: dict[int, int] = {}
     layer, seen = [start], 0
@@ -282,11 +322,11 @@ def _way(after: list[int], start: int, goals: int) -> list[int]:
             new = after[node] & ~seen
             seen |= new
             while new:
-                parents[_lowest(new)] = node
-                next_layer.append(_lowest(new))
+                parents[_lowest_bit(new)] = node
+                next_layer.append(_lowest_bit(new))
                 new &= new - 1
         if seen & goals:
-            path = [_lowest(seen & goals)]
+            path = [_lowest_bit(seen & goals)]
             while len(path) == 1 or path[-1] != start:
                 path.append(parents[path[-1]])
             return path[::-1]
@@ -294,9 +334,9 @@ def _way(after: list[int], start: int, goals: int) -> list[int]:
     return []
 
 
-def _size(found: tuple[list[int], Pair]) -> int:
+def _path_length(found: tuple[list[int], OrderedWriterPair]) -> int:
     return len(found[0])
 
 
-def _lowest(bits: int) -> int:
+def _lowest_bit(bits: int) -> int:
     return (bits & -bits).bit_length() - 1

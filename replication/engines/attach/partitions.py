@@ -1,19 +1,25 @@
-"""Network partitions of an attached cluster, whose commands isolate one node at a time."""
+"""Translates network partitions into per-node isolation commands for attached clusters."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from random import Random
 
-from replication.plan.faults import Unresolvable, resolve
+from replication.plan.faults import UnresolvableTarget, resolve
 from replication.plan.model import ClusterView, FaultKind, LinkRule, PlannedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
 
-OF_LINKS = (FaultKind.PARTITION, FaultKind.LOSS)
-PEERS = "{peers}"  # command placeholder: the peers to isolate a node from
+LINK_FAULT_KINDS = (FaultKind.PARTITION, FaultKind.LOSS)
+PEERS_PLACEHOLDER = "{peers}"  # command placeholder: the peers to isolate a node from
 
 
-def cuts(rules: Iterable[LinkRule], nodes: Sequence[NodeId]) -> Mapping[NodeId, Sequence[NodeId]]:
-    """Return the nodes to isolate, each with its peers, greedily choosing as few as possible."""
+def nodes_to_isolate(
+    rules: Iterable[LinkRule], nodes: Sequence[NodeId]
+) -> Mapping[NodeId, Sequence[NodeId]]:
+    """Map each node that must be isolated to the peers that it must be isolated from.
+
+    Together they cover every link with total loss in ``rules``. Nodes are chosen greedily, so that
+    few isolation commands have to run.
+    """
     remaining = {
         frozenset((rule.source, rule.destination))
         for rule in rules
@@ -27,8 +33,13 @@ def cuts(rules: Iterable[LinkRule], nodes: Sequence[NodeId]) -> Mapping[NodeId, 
     return isolated
 
 
-def refusal(fault: PlannedFault, plan: Plan, family: Family, cut: str) -> str:
-    """Return why the site's ``cut`` command cannot inject ``fault``, or "" if it can."""
+def unsupported_partition_reason(
+    fault: PlannedFault, plan: Plan, family: Family, cut_command: str
+) -> str:
+    """Return why an attached cluster cannot get the partition ``fault``, or "" if it can.
+
+    ``cut_command`` is the site file's shell command that isolates a node.
+    """
     nodes = plan.nodes
     view = ClusterView(
         family=family,
@@ -41,15 +52,18 @@ def refusal(fault: PlannedFault, plan: Plan, family: Family, cut: str) -> str:
     )
     try:
         rules = resolve(fault, view, Random(0)).links
-    except Unresolvable as reason:
+    except UnresolvableTarget as reason:
         return str(reason)
     links = {(rule.source, rule.destination) for rule in rules}
     if any((destination, source) not in links for source, destination in links):
         return "the site file's commands cannot create a one-way partition"
-    fully_isolated = all(len(peers) == len(nodes) - 1 for peers in cuts(rules, nodes).values())
-    if not fully_isolated and PEERS not in cut:
+    fully_isolated = all(
+        len(peers) == len(nodes) - 1 for peers in nodes_to_isolate(rules, nodes).values()
+    )
+    if not fully_isolated and PEERS_PLACEHOLDER not in cut_command:
         return (
-            f"the cut command in [faults] has no {PEERS} placeholder, so it can only isolate a "
+            f"the cut command in [faults] has no {PEERS_PLACEHOLDER} placeholder, so it can only "
+            "isolate a "
             "node from all others"
         )
     return ""

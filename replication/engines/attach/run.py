@@ -1,4 +1,4 @@
-"""Runs one side of a scenario on an attached cluster, and restores the cluster afterwards.
+"""Runs a scenario on an attached (already running) cluster, and restores it afterwards.
 
 Cleanup waits for running commands, starts nodes that are down and deletes our keys. Ctrl-C does not
 interrupt it.
@@ -14,11 +14,11 @@ from types import FrameType
 from typing import Any, TypeVar
 
 from replication.engines.attach.site import Site
-from replication.engines.attach.system import AttachedNode, cut_off
+from replication.engines.attach.system import AttachedNode, apply_partition
 from replication.engines.engine import Engine, Host
-from replication.engines.sandbox.addresses import Street
-from replication.engines.sandbox.namespaces import Addresses
-from replication.engines.system import POLL_S, Cluster, Databases
+from replication.engines.sandbox.addresses import AddressBlock
+from replication.engines.sandbox.namespaces import AttachedNetwork
+from replication.engines.system import POLL_S, ClusterComponents, DatabaseCluster
 from replication.errors import InvalidRequest, OperationError, ReplicationError
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId
@@ -26,15 +26,15 @@ from replication.system import Evidence, NoAnswer, NodeFailed
 from replication.v1 import storage_pb2
 
 T = TypeVar("T")
-CONNECT_S = 10.0  # timeout for connecting to a node
-FOUND_S = 2.0  # timeout for a node's first response after a partition heals
-SERVES_S = 30.0  # timeout for all nodes to be available after recovery
-TIDY_S = 30.0  # timeout for deleting our keys
+CONNECT_TIMEOUT_S = 10.0  # timeout for connecting to a node
+RECONNECT_TIMEOUT_S = 2.0  # timeout for a node's first response after a partition heals
+RECOVERY_TIMEOUT_S = 30.0  # timeout for all nodes to be available after recovery
+CLEANUP_TIMEOUT_S = 30.0  # timeout for deleting our keys
 
 
-async def to_its_end(work: Coroutine[Any, Any, T]) -> T:
-    """Return the result of ``work``, deferring any cancellation until it has finished."""
-    task, cancelled = asyncio.ensure_future(work), False
+async def run_uncancellable(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Return the result of ``coroutine``, deferring any cancellation until it has finished."""
+    task, cancelled = asyncio.ensure_future(coroutine), False
     while not task.done():
         try:
             await asyncio.wait((task,))
@@ -47,14 +47,17 @@ async def to_its_end(work: Coroutine[Any, Any, T]) -> T:
 
 
 @contextlib.contextmanager
-def patient(*, once: bool = False) -> Iterator[None]:
-    """Make Ctrl-C print a notice instead of interrupting; with ``once``, except the first."""
-    previous_handler, heard = signal.getsignal(signal.SIGINT), not once
+def suppress_interrupts(*, allow_first: bool = False) -> Iterator[None]:
+    """Within this context, Ctrl-C prints a notice instead of interrupting the program.
+
+    With ``allow_first``, the first Ctrl-C still interrupts and only later ones are ignored.
+    """
+    previous_handler, heard = signal.getsignal(signal.SIGINT), not allow_first
     if threading.current_thread() is not threading.main_thread() or not callable(previous_handler):
         yield  # a handler cannot be installed here, or SIGINT is already ignored
         return
 
-    def told(number: int, frame: FrameType | None) -> None:
+    def handle_sigint(number: int, frame: FrameType | None) -> None:
         nonlocal heard
         if heard:
             notice = "\nRestoring the cluster; this may take a minute.\n"
@@ -63,45 +66,50 @@ def patient(*, once: bool = False) -> Iterator[None]:
             heard = True
             previous_handler(number, frame)
 
-    signal.signal(signal.SIGINT, told)
+    signal.signal(signal.SIGINT, handle_sigint)
     try:
         yield
     finally:
         signal.signal(signal.SIGINT, previous_handler)
 
 
-async def tidy(engine: Engine, nodes: Iterable[str], prefix: str) -> str:
-    """Delete our keys and any table made for them; return what is left to do, "" if nothing.
+async def delete_test_keys(engine: Engine, nodes: Iterable[str], prefix: str) -> str:
+    """Delete the run's keys, and any table created for them, from an attached cluster.
+
+    Returns "" on success, or else a message that tells the user how to delete the keys.
 
     The delete goes to every node, so that it follows any writes a node has yet to replicate.
     """
-    command = engine.how_to_forget(prefix)
+    command = engine.delete_prefix_command(prefix)
     if not command:
         return ""
     hosts, reason = [engine.hosts[node] for node in nodes], "no node responds"
     try:
-        async with asyncio.timeout(TIDY_S):
+        async with asyncio.timeout(CLEANUP_TIMEOUT_S):
             while hosts:
                 try:
                     for host in hosts:
                         with contextlib.suppress(OperationError):  # another node has to do it
-                            await engine.forget(host, prefix)
+                            await engine.delete_prefix(host, prefix)
                     holders = [host.node for host in hosts if await engine.contents(host, prefix)]
                     if not holders:
                         for host in hosts:
-                            await engine.move_out(host)
+                            await engine.drop_test_table(host)
                         return ""
                     reason = f"still present on {', '.join(holders)}"
                 except Exception as error:  # any driver error
-                    reason = said_by(error)
+                    reason = driver_error_message(error)
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
         pass
     return f"test keys remain in the cluster ({reason}). To delete them: {command}"
 
 
-def said_by(error: BaseException) -> str:
-    """Return the database's error message: the last argument, as some drivers put a code first."""
+def driver_error_message(error: BaseException) -> str:
+    """Return the database's own error message from a driver's exception.
+
+    This is usually the exception's last argument, since some drivers put a code first.
+    """
     details = getattr(error, "details", None)  # gRPC errors have this method
     if callable(details):
         message = details()
@@ -110,129 +118,139 @@ def said_by(error: BaseException) -> str:
     return str(message).rstrip(".") or type(error).__name__
 
 
-class Guest(Databases):
-    """An attached cluster as one side of a run."""
+class AttachedCluster(DatabaseCluster):
+    """A database cluster that was already running and that a scenario now tests."""
 
     def __init__(self, *args: Any, **keywords: Any) -> None:
-        """Take the same arguments as ``Databases``."""
-        self._theirs: dict[NodeId, AttachedNode] = {}
+        """Take the same arguments as ``DatabaseCluster``."""
+        self._attached_nodes: dict[NodeId, AttachedNode] = {}
         super().__init__(*args, **keywords)
         # The cluster outlives the run, so each run uses its own key prefix.
         self._prefix = f"{self._site.prefix}{self._folder.parent.name}/"
         self._synced = False  # its data is not on our disks
-        self._inside: set[NodeId] = set()  # nodes that have accepted our connection
-        self._patience = contextlib.ExitStack()  # while open, a second Ctrl-C is ignored
+        self._connected_nodes: set[NodeId] = set()  # nodes that have accepted our connection
+        self._interrupt_guard = contextlib.ExitStack()  # while open, a second Ctrl-C is ignored
 
     @property
     def _site(self) -> Site:
-        site: Site | None = self._kind.site
+        site: Site | None = self._engine_type.site
         assert site is not None, "an attached cluster has a site file"
         return site
 
-    def _lay_network(self, street: Street | None) -> Addresses:
-        return Addresses(self._site.addresses)
+    def _create_network(self, address_block: AddressBlock | None) -> AttachedNetwork:
+        return AttachedNetwork(self._site.addresses)
 
-    def _ports(self, node: NodeId) -> Mapping[int, int]:
-        return self._site.ports(node, self._kind.doors or self._kind.ports)
+    def _port_overrides(self, node: NodeId) -> Mapping[int, int]:
+        return self._site.ports(node, self._engine_type.client_ports or self._engine_type.ports)
 
-    def _machine(self, host: Host) -> AttachedNode:
-        self._theirs[host.node] = AttachedNode(host, self._site)
-        return self._theirs[host.node]
+    def _create_node(self, host: Host) -> AttachedNode:
+        self._attached_nodes[host.node] = AttachedNode(host, self._site)
+        return self._attached_nodes[host.node]
 
-    def _want_room(self) -> None:
-        """Do nothing: the cluster uses no local disk space."""
+    def _require_disk_space(self) -> None:
+        """Skip the check for free disk space: an attached cluster stores nothing locally."""
 
-    async def _operate(self) -> None:
-        """Do nothing: the cluster has its own operator."""
+    async def _run_failover_monitor(self) -> None:
+        """Run no failover monitor: an attached cluster manages its own failover."""
 
-    def _conditions(self) -> str:
+    def _describe_conditions(self) -> str:
         return ""  # its settings are unknown
 
     # Lifecycle.
 
     async def start(self) -> None:
-        """Connect to all nodes; raise NodeFailed with the error of a node that refuses."""
-        self._patience.enter_context(patient(once=True))
+        """Connect to all nodes; raise NodeFailed if a node rejects the connection."""
+        self._interrupt_guard.enter_context(suppress_interrupts(allow_first=True))
         await super().start()
 
-    async def _form(self, engine: Engine) -> None:
+    async def _form_cluster(self, engine: Engine) -> None:
         for node in self._nodes:
-            await self._launch(node)
+            await self._start_and_connect(node)
 
-    async def _launch_alone(self, name: NodeId) -> None:
-        node = self._theirs[name]
+    async def _start_and_connect_locked(self, name: NodeId) -> None:
+        node = self._attached_nodes[name]
         await node.start(())
-        while name not in self._answering:
+        while name not in self._responding_nodes:
             try:
-                async with asyncio.timeout(CONNECT_S):
-                    await self._enter(node.host)
-                self._answering.add(name)
+                async with asyncio.timeout(CONNECT_TIMEOUT_S):
+                    await self._connect_and_verify(node.host)
+                self._responding_nodes.add(name)
             except Exception as error:  # any driver error
-                self.waits_for = f"{name} reports: {said_by(error.__cause__ or error)}"
-                if not node.harm:  # no fault was injected, so it should be running
-                    raise NodeFailed(name, self.waits_for) from error
+                self.not_ready_reason = (
+                    f"{name} reports: {driver_error_message(error.__cause__ or error)}"
+                )
+                if not node.injected_faults:  # no fault was injected, so it should be running
+                    raise NodeFailed(name, self.not_ready_reason) from error
                 if not node.is_running:
-                    raise NodeFailed(name, node.words_of_end()) from error
+                    raise NodeFailed(name, node.describe_exit()) from error
                 await asyncio.sleep(POLL_S)
 
-    async def _enter(self, host: Host) -> None:
+    async def _connect_and_verify(self, host: Host) -> None:
         """Connect, and read a key to check that the table exists."""
         engine = self.engine
         await engine.connect(host)
-        self._inside.add(host.node)
+        self._connected_nodes.add(host.node)
         try:
-            await to_its_end(engine.move_in(host))
+            await run_uncancellable(engine.create_test_table(host))
             await engine.read(host, self._prefix, storage_pb2.CONSISTENCY_UNSPECIFIED)
         except Exception as error:  # any driver error
             if isinstance(error, OperationError) and not isinstance(error, InvalidRequest):
                 return  # the table may be fine: another node has to serve the read
-            self._inside.discard(host.node)
+            self._connected_nodes.discard(host.node)
             needed = "; ".join(engine.schema())
             raise NoAnswer(
-                said_by(error) + (f"; required schema: {needed}" if needed else "")
+                driver_error_message(error) + (f"; required schema: {needed}" if needed else "")
             ) from None
 
     async def stop(self) -> None:
-        """Restore the cluster and delete our keys, even if interrupted."""
-        with self._patience, patient():
-            await to_its_end(super().stop())
+        """Undo all faults and delete the run's keys, even if the user presses Ctrl-C."""
+        with self._interrupt_guard, suppress_interrupts():
+            await run_uncancellable(super().stop())
 
-    async def _let_go(self, made: Cluster) -> None:
-        if harmed := [node for node in self._theirs.values() if node.harm]:
-            await self._look_back(harmed)
-        if self._inside:
-            await made.work.close()
-            reachable = self._answering or self._inside
-            if problem := await tidy(made.engine, reachable, self._prefix):
+    async def _close_connections(self, parts: ClusterComponents) -> None:
+        if harmed := [node for node in self._attached_nodes.values() if node.injected_faults]:
+            await self._verify_recovery(harmed)
+        if self._connected_nodes:
+            await parts.adapter.close()
+            reachable = self._responding_nodes or self._connected_nodes
+            if problem := await delete_test_keys(parts.engine, reachable, self._prefix):
                 self.failures.append(NodeFailed("", problem))
-        await super()._let_go(made)
+        await super()._close_connections(parts)
 
-    async def _look_back(self, harmed: Sequence[AttachedNode]) -> None:
-        """Record a failure unless the cluster is fully available again after the faults."""
+    async def _verify_recovery(self, affected_nodes: Sequence[AttachedNode]) -> None:
+        """Wait for the cluster to be fully available again after the faults were undone.
+
+        If it does not recover in time, record a failure with the commands that restore it.
+        """
         try:
-            async with asyncio.timeout(SERVES_S):
-                for node in harmed:
-                    self._answering.discard(node.host.node)
-                    await self._launch(node.host.node)
-                await self.until_whole()
+            async with asyncio.timeout(RECOVERY_TIMEOUT_S):
+                for node in affected_nodes:
+                    self._responding_nodes.discard(node.host.node)
+                    await self._start_and_connect(node.host.node)
+                await self.wait_until_available()
         except (TimeoutError, NodeFailed):
-            lines = "; ".join(line for node in harmed for line in node.mending())
-            message = f"the cluster has not recovered after the run: {self.waits_for}"
+            lines = "; ".join(line for node in affected_nodes for line in node.recovery_commands())
+            message = f"the cluster has not recovered after the run: {self.not_ready_reason}"
             self.failures.append(NodeFailed("", f"{message}. To restore it: {lines}"))
 
     # Links.
 
     async def set_links(self, rules: Sequence[LinkRule]) -> Sequence[Evidence]:
-        """Replace the active link rules; return the evidence of the site's commands."""
+        """Replace the active link faults by running the site file's partition commands.
+
+        Returns one piece of evidence for each command that ran.
+        """
         await super().set_links(rules)
-        isolated = [name for name, node in self._theirs.items() if node.cut_off_from]
-        evidence = await cut_off(self._theirs, rules)
-        healed = [name for name in isolated if not self._theirs[name].cut_off_from]
-        self._tasks += [asyncio.create_task(self._find_again(name)) for name in healed]
+        isolated = [name for name, node in self._attached_nodes.items() if node.isolated_from]
+        evidence = await apply_partition(self._attached_nodes, rules)
+        healed = [name for name in isolated if not self._attached_nodes[name].isolated_from]
+        self._tasks += [
+            asyncio.create_task(self._reconnect_after_partition(name)) for name in healed
+        ]
         return evidence
 
-    async def _find_again(self, name: NodeId) -> None:
+    async def _reconnect_after_partition(self, name: NodeId) -> None:
         """Reconnect to a node after a partition, if the partition broke its connections."""
-        if await self._status(name, FOUND_S) is None:
-            self._answering.discard(name)
-            await self._launch(name)
+        if await self._status(name, RECONNECT_TIMEOUT_S) is None:
+            self._responding_nodes.discard(name)
+            await self._start_and_connect(name)

@@ -12,35 +12,35 @@ from pydantic_core import ErrorDetails
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 
-Text = Annotated[str, Field(min_length=1)]
+NonEmptyText = Annotated[str, Field(min_length=1)]
 Port = Annotated[int, Field(ge=1, le=65535)]
 Command = Literal["kill", "start", "stop", "pause", "resume", "cut", "heal"]
-OURS = ("node", "address", "peers")  # built-in placeholders of every command
+BUILTIN_PLACEHOLDERS = ("node", "address", "peers")  # built-in placeholders of every command
 
 
-class _Table(BaseModel):
+class _StrictModel(BaseModel):
     model_config = ConfigDict(extra="forbid", strict=True, frozen=True)
 
 
-class Tls(_Table):
+class Tls(_StrictModel):
     """TLS settings. Paths are relative to the site file."""
 
-    ca: Text = ""  # CA certificate file; "": the system's trust store
-    certificate: Text = ""  # client certificate file, which may include the key
-    key: Text = ""
+    ca: NonEmptyText = ""  # CA certificate file; "": the system's trust store
+    certificate: NonEmptyText = ""  # client certificate file, which may include the key
+    key: NonEmptyText = ""
     verify: bool = True  # whether to verify the server's certificate
 
     @property
     def files(self) -> tuple[str, str, str]:
-        """The paths of the CA, the client key and the client certificate; "" for any not set."""
+        """The file paths (CA certificate, client key, client certificate); "" if not set."""
         return self.ca, self.key or self.certificate, self.certificate
 
-    def named(self) -> dict[str, str]:
-        """Return the configured paths by their TOML key."""
+    def paths_by_key(self) -> dict[str, str]:
+        """Return the TLS file paths that are set, keyed by "ca", "certificate" or "key"."""
         named = {"ca": self.ca, "certificate": self.certificate, "key": self.key}
         return {key: name for key, name in named.items() if name}
 
-    def context(self) -> ssl.SSLContext:
+    def ssl_context(self) -> ssl.SSLContext:
         """Return an SSL context for Python drivers."""
         context = ssl.create_default_context(cafile=self.ca or None)
         if self.certificate:
@@ -50,23 +50,29 @@ class Tls(_Table):
         return context
 
 
-class Site(_Table):
+class Site(_StrictModel):
     """The addresses, credentials and fault commands of an attached cluster."""
 
-    engine: Text
-    prefix: Text  # of every key that is read or written
-    nodes: Annotated[dict[Text, Text], Field(min_length=1)]  # name -> address, or address:port
-    user: Text = ""
-    password_from: Text = ""  # the environment variable that holds the password
-    database: Text = ""
-    sentinels: dict[Text, Port] | None = None  # Redis Sentinel ports, if not the default
+    engine: NonEmptyText
+    prefix: NonEmptyText  # of every key that is read or written
+    nodes: Annotated[
+        dict[NonEmptyText, NonEmptyText], Field(min_length=1)
+    ]  # name -> address, or address:port
+    user: NonEmptyText = ""
+    password_from: NonEmptyText = ""  # the environment variable that holds the password
+    database: NonEmptyText = ""
+    sentinels: dict[NonEmptyText, Port] | None = None  # Redis Sentinel ports, if not the default
     tls: Tls | None = None
     # Custom placeholders for commands: ``pod = { n1 = "etcd-0" }`` defines {pod}.
-    names: dict[Text, dict[Text, Text]] = {}
-    faults: dict[Command, Text] = {}
+    names: dict[NonEmptyText, dict[NonEmptyText, NonEmptyText]] = {}
+    faults: dict[Command, NonEmptyText] = {}
 
     def command(self, command: Command, node: str, peers: Sequence[str] = ()) -> str:
-        """Return the shell command for ``node``, or "" if undefined. ``peers`` are addresses."""
+        """Return the shell command for a fault action on ``node``, with placeholders filled.
+
+        ``peers`` are the addresses that replace ``{peers}``. Returns "" if the site file does not
+        define the command.
+        """
         placeholders = {"node": node, "address": self.addresses[node], "peers": ",".join(peers)}
         placeholders |= {placeholder: names[node] for placeholder, names in self.names.items()}
         line = self.faults.get(command, "")
@@ -76,29 +82,37 @@ class Site(_Table):
 
     @property
     def password(self) -> str:
-        """The password, "" if there is none."""
+        """The password from the environment variable ``password_from``; "" if it is unset."""
         return os.environ.get(self.password_from, "")
 
-    def login(self) -> dict[str, Any]:
+    def login_arguments(self) -> dict[str, Any]:
         """Return the credentials and database as the keyword arguments that most drivers take."""
         named = {"user": self.user, "password": self.password, "database": self.database}
         arguments: dict[str, Any] = {key: value for key, value in named.items() if value}
-        return arguments if self.tls is None else arguments | {"ssl": self.tls.context()}
+        return arguments if self.tls is None else arguments | {"ssl": self.tls.ssl_context()}
 
     @property
     def addresses(self) -> dict[str, str]:
         """The address of each node, without its port."""
-        return {node: _split(place)[0] for node, place in self.nodes.items()}
+        return {node: _split_address(place)[0] for node, place in self.nodes.items()}
 
-    def ports(self, node: str, doors: Sequence[int]) -> dict[int, int]:
-        """Map default ports to a node's ports; ``doors`` has the database's, then Sentinel's."""
-        configured = [_split(self.nodes[node])[1], (self.sentinels or {}).get(node)]
+    def ports(self, node: str, default_ports: Sequence[int]) -> dict[int, int]:
+        """Map each default port to the port that the site file sets for ``node``, if any.
+
+        ``default_ports`` is the database's port, followed by Sentinel's port for Redis.
+        """
+        configured = [_split_address(self.nodes[node])[1], (self.sentinels or {}).get(node)]
         return {
-            default: int(port) for default, port in zip(doors, configured, strict=False) if port
+            default: int(port)
+            for default, port in zip(default_ports, configured, strict=False)
+            if port
         }
 
-    def used(self) -> Iterator[str]:
-        """Yield the configured keys that not every driver supports."""
+    def optional_settings_in_use(self) -> Iterator[str]:
+        """Yield the names of the optional settings, such as "tls", that this site file uses.
+
+        Not every database adapter supports all of them.
+        """
         for key in ("user", "password_from", "database", "tls"):
             if getattr(self, key):
                 yield key
@@ -107,14 +121,14 @@ class Site(_Table):
         if self.sentinels is not None:
             yield "sentinels"
 
-    def lacking(self) -> Iterator[str]:
+    def missing_credentials(self) -> Iterator[str]:
         """Yield a message for each password variable or TLS file that this machine lacks."""
         if self.password_from and self.password_from not in os.environ:
             yield (
                 f"password_from: the environment variable {self.password_from} is not set; run: "
                 f"export {self.password_from}=..."
             )
-        for key, name in self.tls.named().items() if self.tls else ():
+        for key, name in self.tls.paths_by_key().items() if self.tls else ():
             if not Path(name).is_file():
                 yield f"tls.{key}: file not found: {name}"
 
@@ -125,26 +139,26 @@ def read_site(file: Path) -> Site:
         site = Site.model_validate(read_toml(file))
     except ValidationError as error:
         raise ConfigError(
-            [f"{file}: {_complaint(details)}" for details in error.errors()]
+            [f"{file}: {_format_validation_error(details)}" for details in error.errors()]
         ) from None
-    if problems := [f"{file}: {problem}" for problem in _problems(site)]:
+    if problems := [f"{file}: {problem}" for problem in _validate_site(site)]:
         raise ConfigError(problems)
     if site.tls is None:
         return site
-    paths = {key: str(file.parent / name) for key, name in site.tls.named().items()}
+    paths = {key: str(file.parent / name) for key, name in site.tls.paths_by_key().items()}
     return site.model_copy(update={"tls": site.tls.model_copy(update=paths)})
 
 
-def _problems(site: Site) -> Iterator[str]:
+def _validate_site(site: Site) -> Iterator[str]:
     for node, place in site.nodes.items():
-        address, port = _split(place)
+        address, port = _split_address(place)
         if not address or (port and not (port.isdecimal() and 0 < int(port) < 65536)):
             yield f'nodes.{node}: "{place}" is not an address such as "10.0.0.1" or "10.0.0.1:5433"'
     for node in site.sentinels or ():
         if node not in site.nodes:
             yield f"sentinels.{node}: no such node in [nodes]"
     for word, names in site.names.items():
-        if word in OURS:
+        if word in BUILTIN_PLACEHOLDERS:
             yield f"names.{word}: {{{word}}} is a built-in placeholder; choose another name"
         if missing := [node for node in site.nodes if node not in names]:
             yield f"names.{word}: no value for {', '.join(missing)}"
@@ -152,18 +166,21 @@ def _problems(site: Site) -> Iterator[str]:
         yield "tls.certificate: required when tls.key is set"
 
 
-def _split(place: str) -> tuple[str, str]:
-    """Return address and port ("" if absent) of "db", "db:5433", "::1" or "[::1]:5433"."""
-    if place.startswith("["):
-        address, _, rest = place[1:].partition("]")
+def _split_address(endpoint: str) -> tuple[str, str]:
+    """Split an endpoint such as "db:5433" or "[::1]:5433" into (address, port).
+
+    The port is "" if the endpoint has none, as in "db" or "::1".
+    """
+    if endpoint.startswith("["):
+        address, _, rest = endpoint[1:].partition("]")
         return address, rest.removeprefix(":")
-    if place.count(":") > 1:
-        return place, ""
-    address, colon, port = place.partition(":")
+    if endpoint.count(":") > 1:
+        return endpoint, ""
+    address, colon, port = endpoint.partition(":")
     return address, port or ("?" if colon else "")
 
 
-def _complaint(error: ErrorDetails) -> str:
+def _format_validation_error(error: ErrorDetails) -> str:
     location = ".".join(str(part) for part in error["loc"] if part != "[key]")
     messages = {
         "missing": "missing",

@@ -1,4 +1,4 @@
-"""Runner-side control of the simulated disks of a real database, one per node.
+"""Mounts the simulated disks of database nodes, and injects disk faults into them.
 
 The file system itself is in ``replication.engines.disk``.
 """
@@ -13,25 +13,25 @@ from functools import cache
 from pathlib import Path
 
 from replication.cluster.process import child_environment
-from replication.engines.commands import run_to_end
+from replication.engines.commands import run_subprocess
 from replication.engines.engine import LOG_FILE, NodeExited
-from replication.engines.sandbox.namespaces import APART, namespaces
+from replication.engines.sandbox.namespaces import UNSHARE_PREFIX, supports_namespaces
 from replication.protocol import NodeId
 from replication.system import DiskCounts, DiskState, Evidence, NoAnswer
-from replication.tasks import even_if_one_fails
-from replication.wording.phrases import plural
+from replication.tasks import gather_to_completion
+from replication.wording.phrases import pluralize
 
-PROGRAM = sys.executable, "-m", "replication.engines.disk.server"
+SERVER_COMMAND = sys.executable, "-m", "replication.engines.disk.server"
 
 
 @cache
-def works() -> bool:
+def can_mount_disks() -> bool:
     """Return whether this machine can mount simulated disks."""
-    if not namespaces():
+    if not supports_namespaces():
         return False
     with tempfile.TemporaryDirectory() as folder:
         result = subprocess.run(
-            (*APART, *PROGRAM, folder, LOG_FILE),
+            (*UNSHARE_PREFIX, *SERVER_COMMAND, folder, LOG_FILE),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             env=child_environment(),
@@ -40,70 +40,80 @@ def works() -> bool:
     return not result.returncode
 
 
-class Disk:
-    """A simulated disk over a node's folder, from ``mount`` until ``cut`` or this process exits."""
+class SimulatedDisk:
+    """Controls the FUSE server process that simulates a disk over one node's folder.
+
+    The disk exists from ``mount`` until ``cut_power``, ``unmount`` or this process's exit.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._program: asyncio.subprocess.Process | None = None
-        self._asking = asyncio.Lock()
+        self._server_process: asyncio.subprocess.Process | None = None
+        self._command_lock = asyncio.Lock()
 
     @property
     def is_mounted(self) -> bool:
         """Whether the disk's server has been started and not yet stopped."""
-        return self._program is not None
+        return self._server_process is not None
 
     async def mount(self) -> None:
         """Mount the disk over the folder; raise NodeFailed if that fails."""
         with (self._folder / LOG_FILE).open("ab") as log:
-            self._program = await asyncio.create_subprocess_exec(
-                *(*PROGRAM, str(self._folder), LOG_FILE),
+            self._server_process = await asyncio.create_subprocess_exec(
+                *(*SERVER_COMMAND, str(self._folder), LOG_FILE),
                 stdin=asyncio.subprocess.PIPE,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=log,
                 env=child_environment(),
             )
-        await self._answer(self._program)
+        await self._read_reply(self._server_process)
 
-    async def settle(self) -> None:
+    async def mark_synced(self) -> None:
         """Mark all writes so far as synced."""
-        await self._hand_over()
-        await self._tell("settle")
+        await self._flush_dirty_pages()
+        await self._send_command("settle")
 
-    async def set(self, state: DiskState) -> DiskCounts:
-        """Replace the disk's faults; return how many operations faults have affected so far."""
-        counts = await self._tell(f"set {state.slow_ns} {state.stalled:d} {state.full:d}")
+    async def set_faults(self, state: DiskState) -> DiskCounts:
+        """Set the faults of a simulated disk: slow syncs, stalled syncs or no free space.
+
+        Returns how many operations each kind of fault has affected so far.
+        """
+        counts = await self._send_command(f"set {state.slow_ns} {state.stalled:d} {state.full:d}")
         return DiskCounts(**counts)
 
-    async def cut(self, *, torn: bool) -> dict[str, int]:
-        """Discard the unsynced writes, or with ``torn`` some of them; return their amount."""
-        await self._hand_over()
-        lost = await self._tell(f"cut {torn:d}")
-        assert self._program is not None, "the disk server has just replied"
-        await self._program.wait()
-        self._program = None
+    async def cut_power(self, *, torn: bool) -> dict[str, int]:
+        """Simulate a power loss: discard the unsynced writes and unmount the disk.
+
+        With ``torn``, a random part of those writes survives. Returns the number of unsynced
+        "bytes", of "files" that had any, and of undone directory changes ("names").
+        """
+        await self._flush_dirty_pages()
+        lost = await self._send_command(f"cut {torn:d}")
+        assert self._server_process is not None, "the disk server has just replied"
+        await self._server_process.wait()
+        self._server_process = None
         return lost
 
-    async def end(self) -> None:
+    async def unmount(self) -> None:
         """Unmount the disk, keeping all writes."""
-        if self._program is not None:
-            assert self._program.stdin is not None, "stdin is a pipe"
-            self._program.stdin.close()
-            await self._program.wait()
-            self._program = None
+        if self._server_process is not None:
+            assert self._server_process.stdin is not None, "stdin is a pipe"
+            self._server_process.stdin.close()
+            await self._server_process.wait()
+            self._server_process = None
 
-    async def _hand_over(self) -> None:
+    async def _flush_dirty_pages(self) -> None:
         """Make the kernel flush dirty mmap pages to the disk's server; this syncs nothing."""
-        await run_to_end("sync", "--file-system", str(self._folder))
+        await run_subprocess("sync", "--file-system", str(self._folder))
 
-    async def _tell(self, words: str) -> dict[str, int]:
-        async with self._asking:
-            assert self._program is not None, "the disk is mounted"
-            assert self._program.stdin is not None, "stdin is a pipe"
-            self._program.stdin.write(words.encode() + b"\n")
-            return await self._answer(self._program)
+    async def _send_command(self, command: str) -> dict[str, int]:
+        async with self._command_lock:
+            assert self._server_process is not None, "the disk is mounted"
+            assert self._server_process.stdin is not None, "stdin is a pipe"
+            self._server_process.stdin.write(command.encode() + b"\n")
+            return await self._read_reply(self._server_process)
 
-    async def _answer(self, program: asyncio.subprocess.Process) -> dict[str, int]:
+    async def _read_reply(self, program: asyncio.subprocess.Process) -> dict[str, int]:
         assert program.stdout is not None, "stdout is a pipe"
         line = await program.stdout.readline()
         if not line:
@@ -113,20 +123,20 @@ class Disk:
         return reply
 
 
-class Disks:
+class SimulatedDisks:
     """The simulated disks of a cluster; empty if the cluster uses none."""
 
     def __init__(self, folders: Mapping[NodeId, Path]) -> None:
-        """``folders`` are the mount points, by node."""
-        self._disks = {node: Disk(folder) for node, folder in folders.items()}
-        self._full: set[NodeId] = set()  # nodes whose disk is full, or was when they exited
+        """Create one unmounted disk per node; ``folders`` maps each node to its mount point."""
+        self._disks = {node: SimulatedDisk(folder) for node, folder in folders.items()}
+        self._full_nodes: set[NodeId] = set()  # nodes whose disk is full, or was when they exited
 
     @property
-    def are_there(self) -> bool:
+    def is_enabled(self) -> bool:
         """Whether the nodes use simulated disks."""
         return bool(self._disks)
 
-    def _mounted(self, nodes: Iterable[NodeId]) -> list[Disk]:
+    def _mounted_disks(self, nodes: Iterable[NodeId]) -> list[SimulatedDisk]:
         return [self._disks[node] for node in nodes if self._has_power(node)]
 
     def _has_power(self, node: NodeId) -> bool:
@@ -139,42 +149,51 @@ class Disks:
         await self._disks[node].mount()
         return True
 
-    async def settle(self, nodes: Iterable[NodeId]) -> None:
-        """Mark all writes so far as synced."""
-        await even_if_one_fails(disk.settle() for disk in self._mounted(nodes))
+    async def mark_synced(self, nodes: Iterable[NodeId]) -> None:
+        """Mark all writes so far on the disks of ``nodes`` as synced."""
+        await gather_to_completion(disk.mark_synced() for disk in self._mounted_disks(nodes))
 
-    async def cut(self, node: NodeId, *, torn: bool) -> list[Evidence]:
-        """Discard the unsynced writes of a killed node, or with ``torn`` some of them."""
+    async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
+        """Discard the unsynced writes of a killed node; return evidence of what was lost.
+
+        With ``torn``, a random part of those writes survives.
+        """
         if not self._has_power(node):
             return []
-        lost = await self._disks[node].cut(torn=torn)
+        lost = await self._disks[node].cut_power(torn=torn)
         if not lost["bytes"]:
             return [Evidence(f"{node} had no unsynced writes", True)]
         part = "part of " if torn else ""
-        files = plural(lost["files"], "file")
+        files = pluralize(lost["files"], "file")
         message = f"{node} lost {part}{lost['bytes']:,} unsynced bytes in {files}"
         return [Evidence(message, True)]
 
-    async def set(self, node: NodeId, state: DiskState, *, is_running: bool) -> DiskCounts:
-        """Replace a disk's faults; return how many operations faults have affected so far."""
+    async def set_faults(self, node: NodeId, state: DiskState, *, is_running: bool) -> DiskCounts:
+        """Set the faults of a simulated disk: slow syncs, stalled syncs or no free space.
+
+        Returns how many operations each kind of fault has affected so far.
+        """
         if not self._has_power(node):
             raise NoAnswer(f"{node} is powered off")
         if state.full:
-            self._full.add(node)
+            self._full_nodes.add(node)
         elif is_running:
-            self._full.discard(node)
-        return await self._disks[node].set(state)
+            self._full_nodes.discard(node)
+        return await self._disks[node].set_faults(state)
 
     def is_full(self, node: NodeId) -> bool:
-        """Return whether the node's disk is or was full, so that an exit is expected."""
-        return node in self._full
+        """Return whether the node's disk is full, or was full when the node exited.
 
-    def refused_write(self, node: NodeId) -> Evidence:
+        Such a node is expected to exit, so its exit is not reported as a failure.
+        """
+        return node in self._full_nodes
+
+    def full_disk_exit_evidence(self, node: NodeId) -> Evidence:
         """Return evidence of whether a node exited while its disk was full."""
-        was_full = node in self._full
-        self._full.discard(node)
+        was_full = node in self._full_nodes
+        self._full_nodes.discard(node)
         return Evidence(f"{node} exited after a write to its full disk failed", was_full)
 
-    async def end(self) -> None:
+    async def unmount(self) -> None:
         """Unmount all disks."""
-        await even_if_one_fails(disk.end() for disk in self._disks.values())
+        await gather_to_completion(disk.unmount() for disk in self._disks.values())

@@ -1,4 +1,4 @@
-"""The kernel's FUSE protocol: its structs, and mounting.
+"""Encodes the messages of the kernel's FUSE protocol, and mounts FUSE file systems.
 
 The structs follow include/uapi/linux/fuse.h. Neither libfuse nor fusermount is needed: root in a
 user namespace may open /dev/fuse and mount.
@@ -13,8 +13,11 @@ from pathlib import Path
 from typing import Final
 
 
-class Ask(IntEnum):
-    """FUSE opcodes. Others get ENOSYS, after which the kernel stops sending them."""
+class Opcode(IntEnum):
+    """The FUSE operations that the simulated disk supports.
+
+    Any other operation is answered with ENOSYS, after which the kernel stops sending it.
+    """
 
     LOOKUP = 1
     FORGET = 2
@@ -47,38 +50,43 @@ class Ask(IntEnum):
 VERSION: Final = 7, 31
 BLOCK: Final = 4096
 TRANSFER_MAX: Final = 1 << 20  # bytes of one read or write
-VALID_S: Final = 1 << 30  # how long the kernel may cache names: no other process changes them
+CACHE_TIMEOUT_S: Final = (
+    1 << 30
+)  # how long the kernel may cache names: no other process changes them
 BIG_WRITES, MAX_PAGES = 1 << 5, 1 << 22  # capabilities: writes of more than 4, and 128 KB
-IN_BACKGROUND, CONGESTED = 64, 48  # requests
+MAX_BACKGROUND, CONGESTION_THRESHOLD = 64, 48  # requests
 MS_NOSUID, MS_NODEV, MNT_DETACH = 2, 4, 2
-ALLOCATE_SIZE_STAYS, ALLOCATE_MODES = 1, 1 | 2 | 16  # keep size, punch hole, zero range
+FALLOC_KEEP_SIZE, ALLOCATE_MODES = 1, 1 | 2 | 16  # keep size, punch hole, zero range
 
-REQUEST: Final = struct.Struct("<IIQQIIIHH")  # length, opcode, id, node, uid, gid, pid
-ANSWER: Final = struct.Struct("<IiQ")  # length, error, request id
-NUMBER: Final = struct.Struct("<Q")
-FORGOTTEN: Final = struct.Struct("<QQ")  # node, lookup count
-TRANSFER: Final = struct.Struct("<QQIIQII")  # handle, offset, size; of reads and writes
-WRITTEN: Final = struct.Struct("<II")
-ALLOCATED: Final = struct.Struct("<QQQII")  # handle, offset, length, mode
-CHANGED: Final = struct.Struct("<IIQQQQQQ8I")  # which fields, then their values
-OPENED: Final = struct.Struct("<QII")
-MADE: Final = struct.Struct("<4I")  # mode, device, umask
-FOLDER_MADE: Final = struct.Struct("<2I")  # mode, umask
-MOVED: Final = struct.Struct("<QII")  # folder, flags
+IN_HEADER: Final = struct.Struct("<IIQQIIIHH")  # length, opcode, id, node, uid, gid, pid
+OUT_HEADER: Final = struct.Struct("<IiQ")  # length, error, request id
+UINT64: Final = struct.Struct("<Q")
+FORGET_ONE: Final = struct.Struct("<QQ")  # node, lookup count
+READ_WRITE_IN: Final = struct.Struct("<QQIIQII")  # handle, offset, size; of reads and writes
+WRITE_OUT: Final = struct.Struct("<II")
+FALLOCATE_IN: Final = struct.Struct("<QQQII")  # handle, offset, length, mode
+SETATTR_IN: Final = struct.Struct("<IIQQQQQQ8I")  # which fields, then their values
+OPEN_OUT: Final = struct.Struct("<QII")
+MKNOD_IN: Final = struct.Struct("<4I")  # mode, device, umask
+MKDIR_IN: Final = struct.Struct("<2I")  # mode, umask
+RENAME2_IN: Final = struct.Struct("<QII")  # folder, flags
 _ATTRIBUTES = struct.Struct("<6Q10I")
 _ENTRY = struct.Struct("<4Q2I")
-_VALID = struct.Struct("<QII")
-_LISTED = struct.Struct("<QQII")
-_ROOM = struct.Struct("<5Q10I")
+_ATTR_OUT = struct.Struct("<QII")
+_DIRENT = struct.Struct("<QQII")
+_STATFS_OUT = struct.Struct("<5Q10I")
 _INIT = struct.Struct("<4I")
-_INIT_ANSWER = struct.Struct("<4IHHIIHH8I")
+_INIT_OUT = struct.Struct("<4IHHIIHH8I")
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _libc.fallocate.argtypes = ctypes.c_int, ctypes.c_int, ctypes.c_long, ctypes.c_long
 
 
-class Change(IntEnum):
-    """Flags for the valid fields of CHANGED; the _NOW flags select the current time."""
+class SetattrFlag(IntEnum):
+    """Bit flags that say which attributes a FUSE SETATTR request changes.
+
+    The _NOW flags set a timestamp to the current time.
+    """
 
     MODE = 1
     UID = 2
@@ -90,77 +98,80 @@ class Change(IntEnum):
     MTIME_NOW = 256
 
 
-def _checked(result: int) -> None:
+def _raise_on_error(result: int) -> None:
     if result:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number))
 
 
 def mount(folder: Path) -> int:
-    """Mount a FUSE file system over ``folder``; return the descriptor for its requests."""
+    """Mount a FUSE file system over ``folder``.
+
+    Returns the /dev/fuse descriptor from which the kernel's requests are read.
+    """
     device = os.open("/dev/fuse", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
     options = (
         f"fd={device},rootmode=40000,user_id={os.geteuid()},group_id={os.getegid()},allow_other"
     )
     target, flags = os.fsencode(folder), MS_NOSUID | MS_NODEV
-    _checked(_libc.mount(b"disk", target, b"fuse", flags, options.encode()))
+    _raise_on_error(_libc.mount(b"disk", target, b"fuse", flags, options.encode()))
     return device
 
 
 def unmount(folder: Path, device: int) -> None:
     """Unmount the file system, even if it is in use."""
     os.close(device)  # first, or the kernel would wait for replies that never come
-    _checked(_libc.umount2(os.fsencode(folder), MNT_DETACH))
+    _raise_on_error(_libc.umount2(os.fsencode(folder), MNT_DETACH))
 
 
 def allocate(descriptor: int, mode: int, offset: int, length: int) -> None:
     """Call fallocate(2), with any of its modes."""
-    _checked(_libc.fallocate(descriptor, mode, offset, length))
+    _raise_on_error(_libc.fallocate(descriptor, mode, offset, length))
 
 
 def link(descriptor: int, folder: int, name: bytes) -> None:
     """Create a hard link to an open file, even one opened with O_PATH."""
     source, follow = f"/proc/self/fd/{descriptor}".encode(), 0x400
-    _checked(_libc.linkat(-100, source, folder, name, follow))
+    _raise_on_error(_libc.linkat(-100, source, folder, name, follow))
 
 
-def init(asked: memoryview) -> bytes:
+def encode_init_reply(payload: memoryview) -> bytes:
     """Return the reply to INIT: protocol version, capabilities and limits."""
-    _, _, readahead, offered = _INIT.unpack_from(asked)
+    _, _, readahead, offered = _INIT.unpack_from(payload)
     wanted = offered & (BIG_WRITES | MAX_PAGES)
     pages = TRANSFER_MAX // BLOCK
-    limits = readahead, wanted, IN_BACKGROUND, CONGESTED, TRANSFER_MAX, 1, pages, 0
-    return _INIT_ANSWER.pack(*VERSION, *limits, *[0] * 8)
+    limits = readahead, wanted, MAX_BACKGROUND, CONGESTION_THRESHOLD, TRANSFER_MAX, 1, pages, 0
+    return _INIT_OUT.pack(*VERSION, *limits, *[0] * 8)
 
 
-def attributes(found: os.stat_result) -> bytes:
+def encode_attr_reply(status: os.stat_result) -> bytes:
     """Encode a node's attributes as the reply to GETATTR or SETATTR."""
-    return _VALID.pack(VALID_S, 0, 0) + _packed(found)
+    return _ATTR_OUT.pack(CACHE_TIMEOUT_S, 0, 0) + _pack_attributes(status)
 
 
-def entry(number: int, found: os.stat_result) -> bytes:
+def encode_lookup_reply(number: int, status: os.stat_result) -> bytes:
     """Encode the reply to a lookup: the node's number and attributes."""
-    return _ENTRY.pack(number, 0, VALID_S, VALID_S, 0, 0) + _packed(found)
+    return _ENTRY.pack(number, 0, CACHE_TIMEOUT_S, CACHE_TIMEOUT_S, 0, 0) + _pack_attributes(status)
 
 
-def _packed(found: os.stat_result) -> bytes:
-    times_ns = found.st_atime_ns, found.st_mtime_ns, found.st_ctime_ns
+def _pack_attributes(status: os.stat_result) -> bytes:
+    times_ns = status.st_atime_ns, status.st_mtime_ns, status.st_ctime_ns
     return _ATTRIBUTES.pack(
-        *(found.st_ino, found.st_size, found.st_blocks),
+        *(status.st_ino, status.st_size, status.st_blocks),
         *(time_ns // 10**9 for time_ns in times_ns),
         *(time_ns % 10**9 for time_ns in times_ns),
-        *(found.st_mode, found.st_nlink, found.st_uid, found.st_gid, 0, BLOCK, 0),
+        *(status.st_mode, status.st_nlink, status.st_uid, status.st_gid, 0, BLOCK, 0),
     )
 
 
-def listed(place: int, name: bytes, inode: int, mode: int) -> bytes:
-    """Encode one directory entry; ``place`` is the offset at which the listing continues."""
-    head = _LISTED.pack(inode, place, len(name), stat.S_IFMT(mode) >> 12)
+def encode_dirent(next_offset: int, name: bytes, inode: int, mode: int) -> bytes:
+    """Encode one directory entry; ``next_offset`` is the offset at which the listing continues."""
+    head = _DIRENT.pack(inode, next_offset, len(name), stat.S_IFMT(mode) >> 12)
     return (head + name).ljust(-(-(len(head) + len(name)) // 8) * 8, b"\0")
 
 
-def room(found: os.statvfs_result, *, full: bool) -> bytes:
+def encode_statfs_reply(status: os.statvfs_result, *, full: bool) -> bytes:
     """Encode the reply to STATFS, with no free blocks if ``full``."""
-    free = 0 if full else found.f_bavail
-    counts = found.f_blocks, free, free, found.f_files, found.f_ffree
-    return _ROOM.pack(*counts, found.f_bsize, found.f_namemax, found.f_frsize, *[0] * 7)
+    free = 0 if full else status.f_bavail
+    counts = status.f_blocks, free, free, status.f_files, status.f_ffree
+    return _STATFS_OUT.pack(*counts, status.f_bsize, status.f_namemax, status.f_frsize, *[0] * 7)

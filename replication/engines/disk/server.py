@@ -22,16 +22,16 @@ from random import Random
 from typing import NamedTuple
 
 from replication.engines.disk import fuse
-from replication.engines.disk.files import Files
-from replication.engines.disk.fuse import Ask
+from replication.engines.disk.files import FuseFileTree
+from replication.engines.disk.fuse import Opcode
 
 WRITE_BACK_S = 5.0  # interval of Linux's periodic writeback
-LOOK_S = 0.05  # how often to check whether a process that waits for a sync was killed
-KILLED = 1 << 8  # SIGKILL among pending signals
+KILL_POLL_S = 0.05  # how often to check whether a process that waits for a sync was killed
+SIGKILL_MASK = 1 << 8  # SIGKILL among pending signals
 
 
-class Sync(NamedTuple):
-    """A pending sync request."""
+class PendingSync(NamedTuple):
+    """An fsync request whose reply is delayed because the disk is slow or stalled."""
 
     due_s: float
     request: int
@@ -39,131 +39,145 @@ class Sync(NamedTuple):
     pid: int
 
 
-class Disk:
+class DiskServer:
     """A single-threaded FUSE server that never syncs the real disk."""
 
     # The underlying page cache survives any SIGKILL, so a real sync is not needed. Also, during a
     # FUSE sync the kernel blocks writes to the same file, which it allows on a real disk.
 
     def __init__(self, folder: Path, spared: str) -> None:
-        self._files = Files(folder, spared)
+        self._files = FuseFileTree(folder, spared)
         self._folder = folder
         self._device = fuse.mount(folder)
-        self._late: list[Sync] = []  # a heap
+        self._pending_syncs: list[PendingSync] = []  # a heap
         self._slow_s, self._stalled = 0.0, False
-        self._slowed = self._stuck = 0  # syncs
+        self._slowed_count = self._stalled_count = 0  # syncs
 
-    def serve(self, commands: int, answers: int) -> None:
-        """Serve FUSE requests and control commands until a "cut" or the end of the commands."""
+    def serve(self, command_fd: int, reply_fd: int) -> None:
+        """Serve FUSE requests and control commands until a power loss or the end of input.
+
+        Commands are read from the file descriptor ``command_fd``, and their replies are written to
+        ``reply_fd``. The command "cut" simulates the power loss.
+        """
         buffer = bytearray(fuse.TRANSFER_MAX + fuse.BLOCK)
         poller = select.poll()
         poller.register(self._device, select.POLLIN)
-        poller.register(commands, select.POLLIN)
+        poller.register(command_fd, select.POLLIN)
         write_back_s = time.monotonic() + WRITE_BACK_S
         while True:
-            ready = {descriptor for descriptor, _ in poller.poll(1000 * self._patience_s())}
+            ready = {descriptor for descriptor, _ in poller.poll(1000 * self._poll_timeout_s())}
             if not ready:
-                self._let_go()
+                self._abort_syncs_of_killed_processes()
             if self._device in ready:
-                self._take(buffer)
-            if commands in ready:
-                command = os.read(commands, fuse.BLOCK).decode().split()
-                if not self._obey(command, answers):
+                self._handle_request(buffer)
+            if command_fd in ready:
+                command = os.read(command_fd, fuse.BLOCK).decode().split()
+                if not self._handle_command(command, reply_fd):
                     return
-            if self._late:
-                self._end_syncs()
+            if self._pending_syncs:
+                self._complete_due_syncs()
             if time.monotonic() > write_back_s:
                 self._files.write_back()
                 write_back_s = time.monotonic() + WRITE_BACK_S
 
-    def _patience_s(self) -> float:
+    def _poll_timeout_s(self) -> float:
         """Return the timeout for the next poll, in seconds."""
-        if not self._late:
+        if not self._pending_syncs:
             return WRITE_BACK_S
         if self._stalled:
-            return LOOK_S
-        return max(0.0, min(LOOK_S, self._late[0].due_s - time.monotonic()))
+            return KILL_POLL_S
+        return max(0.0, min(KILL_POLL_S, self._pending_syncs[0].due_s - time.monotonic()))
 
     # FUSE requests.
 
-    def _take(self, buffer: bytearray) -> None:
-        """Read one request and answer it, unless it is a delayed sync or needs no reply."""
+    def _handle_request(self, buffer: bytearray) -> None:
+        """Read one FUSE request from the kernel and execute it.
+
+        The reply is sent at once, unless the request is a delayed sync or needs no reply.
+        """
         try:
             size = os.readv(self._device, (buffer,))
         except OSError as error:
             if error.errno in (errno.ENOENT, errno.EAGAIN):  # the requester was killed
                 return
             raise
-        _, opcode, request, number, _, _, pid, _, _ = fuse.REQUEST.unpack_from(buffer)
-        payload = memoryview(buffer)[fuse.REQUEST.size : size]
-        if opcode == Ask.INIT:
-            self._answer(request, 0, fuse.init(payload))
-        elif opcode in (Ask.FSYNC, Ask.FSYNCDIR):
-            self._sync(Sync(time.monotonic() + self._slow_s, request, number, pid))
-        elif opcode == Ask.FORGET:
-            self._files.forget(number, fuse.NUMBER.unpack_from(payload)[0])
-        elif opcode == Ask.BATCH_FORGET:
-            for node, lookups in fuse.FORGOTTEN.iter_unpack(payload[fuse.NUMBER.size :]):
+        _, opcode, request, number, _, _, pid, _, _ = fuse.IN_HEADER.unpack_from(buffer)
+        payload = memoryview(buffer)[fuse.IN_HEADER.size : size]
+        if opcode == Opcode.INIT:
+            self._send_reply(request, 0, fuse.encode_init_reply(payload))
+        elif opcode in (Opcode.FSYNC, Opcode.FSYNCDIR):
+            self._start_sync(PendingSync(time.monotonic() + self._slow_s, request, number, pid))
+        elif opcode == Opcode.FORGET:
+            self._files.forget(number, fuse.UINT64.unpack_from(payload)[0])
+        elif opcode == Opcode.BATCH_FORGET:
+            for node, lookups in fuse.FORGET_ONE.iter_unpack(payload[fuse.UINT64.size :]):
                 self._files.forget(node, lookups)
-        elif opcode != Ask.INTERRUPT:
+        elif opcode != Opcode.INTERRUPT:
             try:
-                answer = self._files.answer(opcode, number, payload)
+                answer = self._files.handle_request(opcode, number, payload)
             except OSError as error:
-                self._answer(request, error.errno or errno.EIO)
+                self._send_reply(request, error.errno or errno.EIO)
             else:
-                self._answer(request, 0, answer)
+                self._send_reply(request, 0, answer)
 
-    def _answer(self, request: int, error: int, answer: bytes = b"") -> None:
-        head = fuse.ANSWER.pack(fuse.ANSWER.size + len(answer), -error, request)
+    def _send_reply(self, request: int, error: int, answer: bytes = b"") -> None:
+        head = fuse.OUT_HEADER.pack(fuse.OUT_HEADER.size + len(answer), -error, request)
         with contextlib.suppress(FileNotFoundError):  # the requester has stopped waiting
             os.writev(self._device, (head, answer))
 
-    def _sync(self, sync: Sync) -> None:
-        self._slowed += self._slow_s > 0
-        self._stuck += self._stalled
+    def _start_sync(self, sync: PendingSync) -> None:
+        self._slowed_count += self._slow_s > 0
+        self._stalled_count += self._stalled
         if self._slow_s or self._stalled:
-            heapq.heappush(self._late, sync)
+            heapq.heappush(self._pending_syncs, sync)
         else:
-            self._end(sync)
+            self._complete_sync(sync)
 
-    def _end(self, sync: Sync) -> None:
+    def _complete_sync(self, sync: PendingSync) -> None:
         self._files.sync(sync.number)
-        self._answer(sync.request, 0)
+        self._send_reply(sync.request, 0)
 
-    def _end_syncs(self) -> None:
-        """Complete the syncs that are due."""
-        while self._late and not self._stalled and self._late[0].due_s <= time.monotonic():
-            self._end(heapq.heappop(self._late))
+    def _complete_due_syncs(self) -> None:
+        """Complete the delayed syncs whose delay has passed, unless the disk is stalled."""
+        while (
+            self._pending_syncs
+            and not self._stalled
+            and self._pending_syncs[0].due_s <= time.monotonic()
+        ):
+            self._complete_sync(heapq.heappop(self._pending_syncs))
 
-    def _let_go(self) -> None:
-        """Answer the pending syncs of killed processes, which cannot exit until then."""
-        for sync in [pending for pending in self._late if _is_killed(pending.pid)]:
-            self._answer(sync.request, errno.EINTR)
-            self._late.remove(sync)
-        heapq.heapify(self._late)
+    def _abort_syncs_of_killed_processes(self) -> None:
+        """Fail the pending syncs of killed processes with EINTR.
+
+        A killed process cannot exit until its sync has been answered.
+        """
+        for sync in [pending for pending in self._pending_syncs if _is_killed(pending.pid)]:
+            self._send_reply(sync.request, errno.EINTR)
+            self._pending_syncs.remove(sync)
+        heapq.heapify(self._pending_syncs)
 
     # Control commands.
 
-    def _obey(self, words: list[str], answers: int) -> bool:
+    def _handle_command(self, command: list[str], reply_fd: int) -> bool:
         """Execute a command and send its reply; return whether to keep serving."""
-        match words:
+        match command:
             case ["settle"]:
-                self._files.settle()
+                self._files.sync_all()
                 reply = {}
             case ["set", slow_ns, stalled, full]:
                 self._slow_s, self._stalled = int(slow_ns) / 1e9, stalled == "1"
                 self._files.full = full == "1"
-                counts = self._slowed, self._stuck, self._files.refused
+                counts = self._slowed_count, self._stalled_count, self._files.refused_count
                 reply = dict(zip(("slowed", "stalled", "refused"), counts, strict=True))
             case ["cut", torn]:
-                reply = self._files.take_back(Random() if torn == "1" else None)
+                reply = self._files.discard_unsynced(Random() if torn == "1" else None)
             case _:
                 reply = {}
-        keep_serving = words[:1] in (["settle"], ["set"])
+        keep_serving = command[:1] in (["settle"], ["set"])
         if not keep_serving:
             self._files.close()
             fuse.unmount(self._folder, self._device)
-        os.write(answers, json.dumps(reply).encode() + b"\n")
+        os.write(reply_fd, json.dumps(reply).encode() + b"\n")
         return keep_serving
 
 
@@ -173,7 +187,9 @@ def _is_killed(pid: int) -> bool:
         lines = Path(f"/proc/{pid}/status").read_text().splitlines()
     except FileNotFoundError:
         return True
-    return any(line.startswith("SigPnd:") and int(line.split()[1], 16) & KILLED for line in lines)
+    return any(
+        line.startswith("SigPnd:") and int(line.split()[1], 16) & SIGKILL_MASK for line in lines
+    )
 
 
 def main(folder: str, spared: str) -> None:
@@ -181,7 +197,7 @@ def main(folder: str, spared: str) -> None:
     _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     # Every file that the kernel knows stays open.
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
-    disk = Disk(Path(folder), spared)
+    disk = DiskServer(Path(folder), spared)
     os.write(sys.stdout.fileno(), b"{}\n")
     disk.serve(sys.stdin.fileno(), sys.stdout.fileno())
 

@@ -11,14 +11,14 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-AUTHORITIES: Final = Path("/etc/ssl/certs/ca-certificates.crt")  # of Debian's ca-certificates
+SYSTEM_CA_BUNDLE: Final = Path("/etc/ssl/certs/ca-certificates.crt")  # of Debian's ca-certificates
 # The same certificates, in an unpacked package.
-UNPACKED: Final = "usr/share/ca-certificates/*/*.crt"
+UNPACKED_CA_GLOB: Final = "usr/share/ca-certificates/*/*.crt"
 PASSWORD: Final = "changeit"
 
 
 @cache
-def version(program: str) -> int:
+def major_version(program: str) -> int:
     """Return the major Java version of ``program``, such as 17; 0 if it reports none."""
     try:
         result = subprocess.run(
@@ -30,31 +30,40 @@ def version(program: str) -> int:
     return int(match[1]) if match else 0
 
 
-def path_with(oldest: int, newest: int, path: str) -> str | None:
-    """Return ``path`` with the folder of a Java in the version range first; None if it has none."""
+def search_path_with_java(oldest: int, newest: int, path: str) -> str | None:
+    """Find a Java with a version from ``oldest`` to ``newest`` on the search ``path``.
+
+    Returns ``path`` with that Java's folder prepended, or None if there is no such Java.
+    """
     for folder in path.split(os.pathsep):
         program = shutil.which("java", path=folder)
-        if program is not None and oldest <= version(program) <= newest:
+        if program is not None and oldest <= major_version(program) <= newest:
             return os.pathsep.join((folder, path))
     return None
 
 
-def write_authorities(path: Path, packages: Path) -> None:
-    """Write the system's CA certificates, or those unpacked in ``packages``, as a trust store.
+def write_trust_store(path: Path, packages: Path) -> None:
+    """Write a Java trust store with the system's CA certificates to ``path``.
+
+    If the system has none, use those of the Debian packages unpacked in ``packages``.
 
     The format is JKS. A Debian package would also write this file, but only when installed.
     """
-    files = [AUTHORITIES] if AUTHORITIES.is_file() else sorted(packages.glob(UNPACKED))
+    files = (
+        [SYSTEM_CA_BUNDLE]
+        if SYSTEM_CA_BUNDLE.is_file()
+        else sorted(packages.glob(UNPACKED_CA_GLOB))
+    )
     pem = "".join(file.read_text() for file in files)
     certificates = re.findall("-----BEGIN.*?-----END CERTIFICATE-----", pem, re.DOTALL)
     data = struct.pack(">III", 0xFEEDFEED, 2, len(certificates))
     for number, text in enumerate(certificates):
         certificate = ssl.PEM_cert_to_DER_cert(text)
-        data += struct.pack(">I", 2) + _utf(str(number)) + struct.pack(">Q", 0)
-        data += _utf("X.509") + struct.pack(">I", len(certificate)) + certificate
+        data += struct.pack(">I", 2) + _encode_java_utf(str(number)) + struct.pack(">Q", 0)
+        data += _encode_java_utf("X.509") + struct.pack(">I", len(certificate)) + certificate
     check = PASSWORD.encode("utf-16-be") + b"Mighty Aphrodite" + data
     path.write_bytes(data + hashlib.sha1(check).digest())
 
 
-def _utf(text: str) -> bytes:
+def _encode_java_utf(text: str) -> bytes:
     return struct.pack(">H", len(text)) + text.encode()

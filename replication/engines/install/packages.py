@@ -33,9 +33,9 @@ MAVEN = Package(
     memory_mb=0,
     start_s=0,
 )
-TRUSTED = "trusted.jks"
+TRUST_STORE_FILE = "trusted.jks"
 VERSION_TIMEOUT_S = 20.0
-AT_ONCE = 8  # Debian packages per apt command, since apt rereads all its lists each time
+APT_BATCH_SIZE = 8  # Debian packages per apt command, since apt rereads all its lists each time
 POM = """<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>replication</groupId><artifactId>{name}</artifactId><version>1</version>
@@ -44,12 +44,12 @@ POM = """<project>
 """
 
 
-class NotFetched(ReplicationError):
+class DownloadFailed(ReplicationError):
     """A package could not be downloaded or does not work; the message says why."""
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class Installation:
     """Where a package was found, and which of its parts are missing."""
 
     root: Path  # root of the package's file tree; "/" if it is installed system-wide
@@ -57,7 +57,7 @@ class Place:
     missing: tuple[str, ...] = ()  # programs and jars
 
 
-def find(name: str, package: Package, folder: Path | None = None) -> Place:
+def find_installation(name: str, package: Package, folder: Path | None = None) -> Installation:
     """Locate the package of the backend ``name``, and list any missing parts.
 
     Searches ``folder``, by default our cache, and then the system.
@@ -75,7 +75,7 @@ def find(name: str, package: Package, folder: Path | None = None) -> Place:
     missing = [program for program in package.programs if shutil.which(program, path=path) is None]
     if package.java:
         oldest, newest = package.java
-        fitting = java.path_with(oldest, newest, path)
+        fitting = java.search_path_with_java(oldest, newest, path)
         path = fitting or path
         if fitting is None:
             missing.append(f"Java {oldest} to {newest}")
@@ -91,12 +91,12 @@ def find(name: str, package: Package, folder: Path | None = None) -> Place:
             _, artifact, version = entry.split(":")
             if not (root / JARS / f"{artifact}-{version}.jar").is_file():
                 missing.append(entry)
-    return Place(root, environment, tuple(missing))
+    return Installation(root, environment, tuple(missing))
 
 
-def version(package: Package, place: Place) -> str:
+def detect_version(package: Package, installation: Installation) -> str:
     """Return the version that the package's program reports, or "" if it reports none."""
-    if place.missing:
+    if installation.missing:
         return ""
     if package.maven:
         return package.maven[0].split(":")[-1]
@@ -109,7 +109,7 @@ def version(package: Package, place: Place) -> str:
             capture_output=True,
             text=True,
             timeout=VERSION_TIMEOUT_S,
-            env={**os.environ, **place.environment},
+            env={**os.environ, **installation.environment},
         )
     except (OSError, subprocess.TimeoutExpired):
         return ""
@@ -119,12 +119,15 @@ def version(package: Package, place: Place) -> str:
     return match[0] if match else ""
 
 
-def is_old(package: Package, found: str) -> bool:
+def is_version_too_old(package: Package, installed_version: str) -> bool:
     """Return whether a version is older than the oldest that is known to work."""
-    return bool(found) and tuple(map(int, found.split("."))) < package.version_min
+    return (
+        bool(installed_version)
+        and tuple(map(int, installed_version.split("."))) < package.version_min
+    )
 
 
-def how_to_get(name: str, package: Package) -> str:
+def install_hint(name: str, package: Package) -> str:
     """Return a hint on how to install a missing package on this machine."""
     ways = [f"replication systems --get {name}"]
     if package.debian and not package.maven and shutil.which("apt-get"):
@@ -135,67 +138,78 @@ def how_to_get(name: str, package: Package) -> str:
 # Fetching.
 
 
-def to_fetch(name: str, package: Package) -> dict[str, Package]:
-    """Return what has to be fetched before the backend ``name`` can run, by name, in order."""
-    if not find(name, package).missing:
+def packages_to_download(name: str, package: Package) -> dict[str, Package]:
+    """Return the packages to download for the backend ``name``, in download order.
+
+    The keys are package names. Maven comes first if it is needed and missing.
+    """
+    if not find_installation(name, package).missing:
         return {}
-    before = {"maven": MAVEN} if package.maven and find("maven", MAVEN).missing else {}
+    before = {"maven": MAVEN} if package.maven and find_installation("maven", MAVEN).missing else {}
     return {**before, name: package}
 
 
-def debian_packages(name: str, package: Package) -> list[str]:
+def missing_debian_packages(name: str, package: Package) -> list[str]:
     """Return the Debian packages that this machine lacks, including their dependencies."""
-    if set(find(name, package).missing) <= set(package.maven):
+    if set(find_installation(name, package).missing) <= set(package.maven):
         return []
-    wanted = [_offered(names) for names in package.debian]
-    output = _run(["apt-get", "install", "--simulate", "--no-install-recommends", *wanted])
+    wanted = [_first_available_package(names) for names in package.debian]
+    output = _run_tool(["apt-get", "install", "--simulate", "--no-install-recommends", *wanted])
     return re.findall(r"^Inst (\S+) \(", output, re.MULTILINE)
 
 
-def _offered(names: str) -> str:
-    """Return the first alternative in "this|that" that apt knows, or else the last."""
+def _first_available_package(names: str) -> str:
+    """Choose among alternative Debian packages, written as "this|that".
+
+    Returns the first alternative that apt knows, or the last if it knows no other.
+    """
     *others, last = names.split("|")
     for name in others:
-        with suppress(NotFetched):
-            _run(["apt-cache", "show", name])
+        with suppress(DownloadFailed):
+            _run_tool(["apt-cache", "show", name])
             return name
     return last
 
 
-def steps(package: Package, debian: Sequence[str]) -> int:
-    """Return the number of steps in ``fetch``: batches of Debian packages, Maven, and a check."""
-    return ceil(len(debian) / AT_ONCE) + bool(package.maven) + 1
+def count_download_steps(package: Package, debian: Sequence[str]) -> int:
+    """Return how many progress steps ``download_package`` yields for this package.
+
+    There is one per batch of Debian packages, one for Maven if needed, and a final check.
+    """
+    return ceil(len(debian) / APT_BATCH_SIZE) + bool(package.maven) + 1
 
 
-def fetch(name: str, package: Package, debian: Sequence[str]) -> Iterator[str]:
-    """Download a package into our cache; yield a description before each step.
+def download_package(name: str, package: Package, debian: Sequence[str]) -> Iterator[str]:
+    """Download a database into the cache, yielding a progress message before each step.
+
+    ``debian`` lists the Debian packages to download.
 
     Uses apt and Maven as configured on this machine. An existing copy is replaced only once the new
-    one works. Raises NotFetched.
+    one works. Raises DownloadFailed.
     """
     folder = CACHE / f"{name}.part"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     try:
-        for start in range(0, len(debian), AT_ONCE):
-            batch = debian[start : start + AT_ONCE]
+        for start in range(0, len(debian), APT_BATCH_SIZE):
+            batch = debian[start : start + APT_BATCH_SIZE]
             yield f"downloading {', '.join(batch)}"
-            _run(["apt-get", "download", *batch], folder)
+            _run_tool(["apt-get", "download", *batch], folder)
             for archive in folder.glob("*.deb"):
-                _run(["dpkg-deb", "--extract", archive.name, "."], folder)
+                _run_tool(["dpkg-deb", "--extract", archive.name, "."], folder)
                 archive.unlink()
-        _relink(folder)
+        _redirect_symlinks(folder)
         if package.maven:
             yield f"downloading {', '.join(package.maven)} with dependencies"
             _fetch_jars(name, package.maven, folder)
         yield "checking the installation"
-        installation = find(name, package, folder)
+        installation = find_installation(name, package, folder)
         if installation.missing:
-            raise NotFetched(
+            raise DownloadFailed(
                 f"{name} was downloaded, but {', '.join(installation.missing)} is still missing"
             )
-        if package.version and not version(package, installation):
-            raise NotFetched(
+        if package.version and not detect_version(package, installation):
+            raise DownloadFailed(
                 f"{name} was downloaded, but this command fails: {' '.join(package.version)}"
             )
         final = CACHE / (package.folder or name)
@@ -205,8 +219,8 @@ def fetch(name: str, package: Package, debian: Sequence[str]) -> Iterator[str]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def fetch_newest(name: str, package: Package) -> Iterator[str]:
-    """Like ``fetch``, but download the newest release from conda-forge.
+def download_newest_release(name: str, package: Package) -> Iterator[str]:
+    """Download a database's newest release from conda-forge, yielding progress messages.
 
     It is installed directly in its final folder, because its programs embed their install path.
     """
@@ -214,7 +228,7 @@ def fetch_newest(name: str, package: Package) -> Iterator[str]:
         raise ConfigError([f"{name}: conda-forge has no newer release; omit --newest"])
     client = next(filter(shutil.which, CONDA), None)
     if client is None:
-        raise NotFetched(
+        raise DownloadFailed(
             f"--newest needs {', '.join(CONDA[:-1])} or {CONDA[-1]}, but none is installed"
         )
     final = CACHE / (package.folder or name)
@@ -226,11 +240,13 @@ def fetch_newest(name: str, package: Package) -> Iterator[str]:
     try:
         yield f"downloading {', '.join(package.conda)}"
         channel_options = ["--channel", "conda-forge", "--override-channels"]
-        _run([client, "create", "--yes", "--prefix", str(final), *channel_options, *package.conda])
+        _run_tool(
+            [client, "create", "--yes", "--prefix", str(final), *channel_options, *package.conda]
+        )
         yield "checking the installation"
-        installation = find(name, package, final)
-        if installation.missing or not version(package, installation):
-            raise NotFetched(
+        installation = find_installation(name, package, final)
+        if installation.missing or not detect_version(package, installation):
+            raise DownloadFailed(
                 f"{name} was downloaded, but this command fails: {' '.join(package.version)}"
             )
     except BaseException:
@@ -241,8 +257,11 @@ def fetch_newest(name: str, package: Package) -> Iterator[str]:
     shutil.rmtree(backup, ignore_errors=True)
 
 
-def _relink(folder: Path) -> None:
-    """Redirect absolute symlinks to the unpacked files, since the package is not installed."""
+def _redirect_symlinks(folder: Path) -> None:
+    """Point the absolute symlinks in ``folder`` at their targets inside ``folder``.
+
+    The links assume a system-wide installation, but the packages are only unpacked.
+    """
     for link in folder.rglob("*"):
         if link.is_symlink() and (target := os.readlink(link)).startswith("/"):
             unpacked = folder / target.lstrip("/")
@@ -261,16 +280,16 @@ def _fetch_jars(name: str, artifacts: Sequence[str], folder: Path) -> None:
         )
     (folder / "pom.xml").write_text(POM.format(name=name, dependencies=dependencies))
     goal = ["dependency:copy-dependencies", "-DincludeScope=runtime", f"-DoutputDirectory={JARS}"]
-    maven = find("maven", MAVEN)
+    maven = find_installation("maven", MAVEN)
     environment = dict(maven.environment)
     if maven.root != Path("/"):  # downloaded: its Java has no trust store
-        java.write_authorities(folder / TRUSTED, maven.root)
-        trust_option = f"-Djavax.net.ssl.trustStore={folder / TRUSTED}"
+        java.write_trust_store(folder / TRUST_STORE_FILE, maven.root)
+        trust_option = f"-Djavax.net.ssl.trustStore={folder / TRUST_STORE_FILE}"
         environment["MAVEN_OPTS"] = f"{os.environ.get('MAVEN_OPTS', '')} {trust_option}"
-    _run(["mvn", "--batch-mode", "--quiet", *goal], folder, environment)
+    _run_tool(["mvn", "--batch-mode", "--quiet", *goal], folder, environment)
 
 
-def _run(
+def _run_tool(
     command: Sequence[str],
     folder: Path | None = None,
     environment: Mapping[str, str] = MappingProxyType({}),
@@ -286,12 +305,12 @@ def _run(
             env=env,
         )
     except FileNotFoundError:
-        raise NotFetched(f"the download needs {command[0]}, which is not installed") from None
+        raise DownloadFailed(f"the download needs {command[0]}, which is not installed") from None
     if result.returncode:
         output = (result.stderr + result.stdout).strip() or "failed without output"
         first = re.search(r"(?:^E: |\[ERROR\] )(\S.*)", output, re.MULTILINE)  # apt's and Maven's
         why = first[1] if first else output.splitlines()[-1]
         if why.startswith("Unable to locate package"):
             why += "; run apt-get update as root first"
-        raise NotFetched(f"{' '.join(command[:2])}: {why}")
+        raise DownloadFailed(f"{' '.join(command[:2])}: {why}")
     return result.stdout

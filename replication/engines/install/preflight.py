@@ -14,19 +14,27 @@ from replication.engines.attach import partitions
 from replication.engines.attach.site import Site
 from replication.engines.disk import control
 from replication.engines.engine import Engine
-from replication.engines.install.packages import find, how_to_get, is_old, version
+from replication.engines.install.packages import (
+    detect_version,
+    find_installation,
+    install_hint,
+    is_version_too_old,
+)
 from replication.engines.sandbox import namespaces
 from replication.errors import ConfigError
 from replication.plan.model import FaultKind, PlannedFault
 from replication.plan.plan import Plan
 from replication.protocol import Backend, Family
 
-TAKEN = [kind for kind in FaultKind if kind.form.on_databases]
+SUPPORTED_FAULT_KINDS = [kind for kind in FaultKind if kind.spec.supported_on_databases]
 
 
-def refuse(plan: Plan, families: Sequence[Family]) -> None:
-    """Raise ConfigError with every reason why these sides cannot run on this machine."""
-    processes.refuse(plan)
+def check_prerequisites(plan: Plan, families: Sequence[Family]) -> None:
+    """Check that this machine can run the plan's clusters for ``families``.
+
+    Raises ConfigError with every problem found.
+    """
+    processes.check_can_run_processes(plan)
     problems = []
     backends = {family: load_backend(plan.backends[family].path) for family in families}
     sites = [
@@ -43,13 +51,15 @@ def refuse(plan: Plan, families: Sequence[Family]) -> None:
                 f"{plan.name}: {problem}" for problem in backend.system.refusals(plan, family)
             ]
         if backend.engine is not None:
-            problems += [f"{plan.name}: {problem}" for problem in _problems(plan, family, backend)]
+            problems += [
+                f"{plan.name}: {problem}" for problem in _database_problems(plan, family, backend)
+            ]
     if problems:
         raise ConfigError(problems)
 
 
-def costs(plan: Plan, families: Sequence[Family]) -> Iterator[str]:
-    """Yield the memory use and startup time of each database to be started."""
+def describe_resource_needs(plan: Plan, families: Sequence[Family]) -> Iterator[str]:
+    """Yield a line with the memory use and startup time of each database to be started."""
     for family in families:
         backend = load_backend(plan.backends[family].path)
         if backend.engine is not None and backend.engine.site is None:
@@ -60,28 +70,34 @@ def costs(plan: Plan, families: Sequence[Family]) -> Iterator[str]:
             )
 
 
-def _problems(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
+def _database_problems(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
     engine = backend.engine
     assert engine is not None, "the backend is a real database"
-    yield from missing(backend, len(plan.nodes))
+    yield from missing_prerequisites(backend, len(plan.nodes))
     if engine.site is not None:
-        yield from _unfit(plan, engine.site)
+        yield from _site_mismatches(plan, engine.site)
     for fault in plan.faults:
-        if family in fault.targets and (why := _refusal(fault, plan, family, backend)):
+        if family in fault.targets and (
+            why := _unsupported_fault_reason(fault, plan, family, backend)
+        ):
             yield f"fault[{fault.number}]: cannot inject {fault.kind} into {backend.title}: {why}"
     if plan.regions and engine.site is not None:
         yield (
             f"{backend.title} is attached, so it cannot be placed in regions; use a scenario "
             "without cluster.regions"
         )
-    elif plan.regions and not namespaces.delays():
-        yield f"{backend.title} cannot be placed in regions: {_no_delays()}"
+    elif plan.regions and not namespaces.supports_netem():
+        yield f"{backend.title} cannot be placed in regions: {_packet_delay_unsupported_reason()}"
     if plan.replica_counts:
         yield f"{backend.title} does not support workload.replicas; use workload.consistency"
 
 
-def missing(backend: Backend, nodes: int) -> Iterator[str]:
-    """Yield what this machine lacks to connect to a database and, unless attached, to start it."""
+def missing_prerequisites(backend: Backend, nodes: int) -> Iterator[str]:
+    """Yield a message for each requirement of a database that this machine does not meet.
+
+    An attached cluster needs only the Python driver. A cluster that the run starts also needs the
+    database's programs, enough memory for ``nodes`` nodes and, for some databases, namespaces.
+    """
     assert backend.engine is not None, "the backend is a real database"
     package = backend.engine.package
     for driver in package.drivers:
@@ -90,38 +106,41 @@ def missing(backend: Backend, nodes: int) -> Iterator[str]:
             yield f"the Python driver for {backend.title} is not installed; run: {wanted}"
     if backend.engine.site is not None:
         return
-    installation = find(backend.name, package)
-    installed_version = version(package, installation)
+    installation = find_installation(backend.name, package)
+    installed_version = detect_version(package, installation)
     if installation.missing:
         lacking = f"is not installed ({', '.join(installation.missing)} not found)"
-        yield f"{backend.title} {lacking}; {how_to_get(backend.name, package)}"
+        yield f"{backend.title} {lacking}; {install_hint(backend.name, package)}"
     elif package.version and not installed_version:
         yield (
             f"`{' '.join(package.version)}` prints no version; check that the program is "
             f"{backend.title}"
         )
-    elif is_old(package, installed_version):
+    elif is_version_too_old(package, installed_version):
         oldest = ".".join(map(str, package.version_min))
         yield f"{backend.title} {installed_version} is too old, expected {oldest} or later"
-    if (free_mb := _free_mb()) < nodes * package.memory_mb:
+    if (free_mb := _free_memory_mb()) < nodes * package.memory_mb:
         needed = f"{nodes} nodes of {backend.title} need {nodes * package.memory_mb:,} MB"
         yield f"{needed} of memory, but only {free_mb:,} MB are free"
-    if not namespaces.namespaces() and not backend.engine.ports:
-        yield f"{backend.title} needs {_namespaces()}"
+    if not namespaces.supports_namespaces() and not backend.engine.ports:
+        yield f"{backend.title} needs {_missing_namespace_support()}"
 
 
-def _free_mb() -> int:
+def _free_memory_mb() -> int:
     match = re.search(r"MemAvailable: +(\d+) kB", Path("/proc/meminfo").read_text())
     return int(match[1]) // 1024 if match else sys.maxsize
 
 
-def _unfit(plan: Plan, site: Site) -> Iterator[str]:
-    """Yield the mismatches between a plan and an attached cluster."""
+def _site_mismatches(plan: Plan, site: Site) -> Iterator[str]:
+    """Yield a message for each reason why the plan cannot run on this attached cluster.
+
+    The node names may differ from the plan's, or credentials may be missing.
+    """
     if list(site.nodes) != list(plan.nodes):
         planned, actual = ", ".join(plan.nodes), ", ".join(site.nodes)
         hint = f"; add --set cluster.nodes={len(site.nodes)}" * (len(site.nodes) != len(plan.nodes))
         yield f"the scenario has nodes {planned}, but the cluster has {actual}{hint}"
-    yield from site.lacking()
+    yield from site.missing_credentials()
 
 
 NO_FUSE = (
@@ -131,34 +150,43 @@ NO_FUSE = (
 NO_DELAYS = "this kernel cannot delay packets (no sch_netem)"
 
 
-def _refusal(fault: PlannedFault, plan: Plan, family: Family, backend: Backend) -> str:
+def _unsupported_fault_reason(
+    fault: PlannedFault, plan: Plan, family: Family, backend: Backend
+) -> str:
     """Return why a fault cannot be injected into a database, or "" if it can."""
     assert backend.engine is not None, "the backend is a real database"
     engine: type[Engine] = backend.engine
     site = engine.site
     if fault.kind in engine.cannot:
         return engine.cannot[fault.kind]
-    if fault.kind not in TAKEN:
-        return f"expected {', '.join(TAKEN[:-1])} or {TAKEN[-1]}"
+    if fault.kind not in SUPPORTED_FAULT_KINDS:
+        return f"expected {', '.join(SUPPORTED_FAULT_KINDS[:-1])} or {SUPPORTED_FAULT_KINDS[-1]}"
     if fault.kind is FaultKind.LOSS and fault.loss < 1:
         return "partial packet loss is not supported; a link drops all packets or none"
-    if site is not None and fault.kind in partitions.OF_LINKS:
-        return partitions.refusal(fault, plan, family, site.faults["cut"])
-    if fault.kind in (FaultKind.DELAY, FaultKind.JITTER) and not namespaces.delays():
-        return _no_delays()
-    if fault.kind is FaultKind.DISK and not control.works():
-        return f"this needs {NO_FUSE if namespaces.namespaces() else _namespaces()}"
+    if site is not None and fault.kind in partitions.LINK_FAULT_KINDS:
+        return partitions.unsupported_partition_reason(fault, plan, family, site.faults["cut"])
+    if fault.kind in (FaultKind.DELAY, FaultKind.JITTER) and not namespaces.supports_netem():
+        return _packet_delay_unsupported_reason()
+    if fault.kind is FaultKind.DISK and not control.can_mount_disks():
+        return (
+            "this needs "
+            f"{NO_FUSE if namespaces.supports_namespaces() else _missing_namespace_support()}"
+        )
     return ""
 
 
-def _no_delays() -> str:
+def _packet_delay_unsupported_reason() -> str:
     """Return why this machine cannot delay packets."""
-    return NO_DELAYS if namespaces.namespaces() else f"this needs {_namespaces()}"
+    return (
+        NO_DELAYS
+        if namespaces.supports_namespaces()
+        else f"this needs {_missing_namespace_support()}"
+    )
 
 
-def _namespaces() -> str:
-    """Return what this machine lacks for network namespaces."""
-    tools = {name for tool, name in namespaces.TOOLS.items() if shutil.which(tool) is None}
+def _missing_namespace_support() -> str:
+    """Describe the missing tools or kernel feature that network namespaces need here."""
+    tools = {name for tool, name in namespaces.REQUIRED_TOOLS.items() if shutil.which(tool) is None}
     if tools:
         return f"{' and '.join(sorted(tools))} (not installed on this machine)"
     return (

@@ -12,35 +12,37 @@ from dataclasses import dataclass
 
 from replication.errors import ReplicationError
 
-NUMBERS = range(1, 255)
-SHIFTS = (5_000, 4_000, 3_000, 2_000)  # keeps the ports below the ephemeral range
+BLOCK_NUMBERS = range(1, 255)
+PORT_OFFSETS = (5_000, 4_000, 3_000, 2_000)  # keeps the ports below the ephemeral range
 # Second octet of a node's advertised address and, if there is a proxy between the nodes, of its
 # bind address and of its client proxy's address.
-TOLD, BOUND, DOOR = 77, 78, 79
+ADVERTISED_OCTET, BIND_OCTET, CLIENT_PROXY_OCTET = 77, 78, 79
 
 
-class NoStreet(ReplicationError):
+class NoFreeAddressBlock(ReplicationError):
     """No address block or port offset is free for another cluster."""
 
 
 @dataclass(frozen=True, slots=True)
-class Street:
+class AddressBlock:
     """The address block and port offset of one cluster."""
 
     number: int = 0
-    shift: int = 0  # offset added to the default ports
+    port_offset: int = 0  # offset added to the default ports
 
-    def address(self, house: int, kind: int = TOLD) -> str:
-        """Return the address with host number ``house``; ``kind`` is the second octet."""
-        return f"127.{kind}.{self.number}.{house}"
+    def address(self, host_number: int, second_octet: int = ADVERTISED_OCTET) -> str:
+        """Return the IP address of a host in this block."""
+        return f"127.{second_octet}.{self.number}.{host_number}"
 
 
-def take(ports: Iterable[int]) -> tuple[Street, socket.socket]:
-    """Reserve an address block with these ports free, until the returned socket is closed.
+def reserve_address_block(ports: Iterable[int]) -> tuple[AddressBlock, socket.socket]:
+    """Reserve a block of loopback addresses on which ``ports``, plus an offset, are free.
+
+    Returns the block and a socket. The reservation lasts until the socket is closed.
 
     The socket's abstract name is scoped to this process's network namespace, like the addresses.
     """
-    for number in NUMBERS:
+    for number in BLOCK_NUMBERS:
         claim = socket.socket(socket.AF_UNIX)
         try:
             claim.bind(f"\0replication street {number}")
@@ -48,16 +50,20 @@ def take(ports: Iterable[int]) -> tuple[Street, socket.socket]:
             claim.close()
             continue
         wanted = list(ports)
-        for shift in SHIFTS:
-            block = Street(number, shift)
-            if all(_is_free(block.address(1), port + shift) for port in wanted):
+        for shift in PORT_OFFSETS:
+            block = AddressBlock(number, shift)
+            if all(_is_port_free(block.address(1), port + shift) for port in wanted):
                 return block, claim
         claim.close()
-        raise NoStreet(f"ports {wanted} are in use on this machine at every offset in {SHIFTS}")
-    raise NoStreet(f"{len(NUMBERS)} clusters are running on this machine, the maximum; stop one")
+        raise NoFreeAddressBlock(
+            f"no free ports for the cluster: {wanted} are in use at every offset in {PORT_OFFSETS}"
+        )
+    raise NoFreeAddressBlock(
+        f"{len(BLOCK_NUMBERS)} clusters are running on this machine, the maximum; stop one"
+    )
 
 
-def _is_free(address: str, port: int) -> bool:
+def _is_port_free(address: str, port: int) -> bool:
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:

@@ -14,40 +14,44 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import ClassVar
 
-from replication.cluster.cpu_contention import cpu_s, descendants
-from replication.cluster.process import signal_and_confirm
+from replication.cluster.cpu_contention import process_cpu_s, process_tree
+from replication.cluster.process import pause_or_resume_processes
 from replication.engines.engine import Host
-from replication.engines.sandbox.namespaces import namespaces
+from replication.engines.sandbox.namespaces import supports_namespaces
 from replication.system import Evidence, NodeFailed
 
 LOG_TAIL_LINES = 5
-STATE_CHANGE_S = 2.0  # a JVM has hundreds of threads to stop
+STATE_CHANGE_TIMEOUT_S = 2.0  # a JVM has hundreds of threads to stop
 STOP_TIMEOUT_S = 30.0  # Cassandra flushes its memtables on shutdown
 # Runs a program as PID 1 of a new namespace: when it exits, the kernel kills its descendants.
-ALONE = ("unshare", "--pid", "--mount", "--fork", "--kill-child", "--mount-proc")
+PID_NAMESPACE_PREFIX = ("unshare", "--pid", "--mount", "--fork", "--kill-child", "--mount-proc")
 # Without namespaces, a program is killed when its parent exits.
-BOUND = ("setpriv", "--pdeathsig", "KILL")
+PARENT_DEATH_PREFIX = ("setpriv", "--pdeathsig", "KILL")
 
 
 class DatabaseNode:
-    """All programs of one node, which run together or not at all."""
+    """The processes of one database node, which are started, paused and killed together."""
 
-    speaks: ClassVar[bool] = False  # whether it communicates over standard input and output
+    uses_stdio: ClassVar[bool] = False  # whether it communicates over standard input and output
 
     def __init__(
-        self, host: Host, ends_by: signal.Signals, failed: Callable[[NodeFailed], None]
+        self, host: Host, stop_signal: signal.Signals, on_failure: Callable[[NodeFailed], None]
     ) -> None:
-        """``failed`` is called when a program exits unexpectedly."""
+        """Create the handle for a node without starting any process.
+
+        ``stop_signal`` shuts the node down gracefully. ``on_failure`` is called when one of its
+        programs exits unexpectedly.
+        """
         self.host = host
-        self._ends_by = ends_by
+        self._stop_signal = stop_signal
         self.paused = False
         self.cpu_seconds = 0.0  # of earlier processes, which have exited
-        self._failed = failed
-        self._running: list[asyncio.subprocess.Process] = []
-        self._asked = False  # whether an exit is expected
+        self._on_failure = on_failure
+        self._processes: list[asyncio.subprocess.Process] = []
+        self._is_exit_expected = False  # whether an exit is expected
         self._released = False  # if set, the node never starts again
-        self._starting = asyncio.Lock()
-        self._watching: set[asyncio.Task[None]] = set()
+        self._start_lock = asyncio.Lock()
+        self._exit_watchers: set[asyncio.Task[None]] = set()
 
     @property
     def name(self) -> str:
@@ -56,8 +60,10 @@ class DatabaseNode:
 
     @property
     def is_running(self) -> bool:
-        """Whether all its programs run, paused or not."""
-        return bool(self._running) and all(process.returncode is None for process in self._running)
+        """Whether all of the node's programs are running; paused programs count as running."""
+        return bool(self._processes) and all(
+            process.returncode is None for process in self._processes
+        )
 
     @property
     def log(self) -> Path:
@@ -65,8 +71,8 @@ class DatabaseNode:
         return self.host.log
 
     async def start(self, commands: Sequence[Sequence[str]]) -> None:
-        """Start the programs; raise NodeFailed if the node has been released."""
-        async with self._starting:
+        """Start one program per command; raise NodeFailed if ``release`` has been called."""
+        async with self._start_lock:
             if self._released:
                 raise NodeFailed(self.name, f"cannot start {self.name}: its cluster was stopped")
             await self._spawn(commands)
@@ -74,33 +80,39 @@ class DatabaseNode:
     async def _spawn(self, commands: Sequence[Sequence[str]]) -> None:
         assert not self.is_running, f"{self.name} is already running"
         await self.kill()  # any processes left from the previous start
-        self._running, self._asked, self.paused = [], False, False
+        self._processes, self._is_exit_expected, self.paused = [], False, False
         with self.log.open("ab") as log:
             for command in commands:
                 process = await asyncio.create_subprocess_exec(
-                    *(*self.host.entrance, *(ALONE if namespaces() else BOUND), *command),
-                    stdin=asyncio.subprocess.PIPE if self.speaks else asyncio.subprocess.DEVNULL,
-                    stdout=asyncio.subprocess.PIPE if self.speaks else log,
+                    *(
+                        *self.host.entrance,
+                        *(PID_NAMESPACE_PREFIX if supports_namespaces() else PARENT_DEATH_PREFIX),
+                        *command,
+                    ),
+                    stdin=asyncio.subprocess.PIPE
+                    if self.uses_stdio
+                    else asyncio.subprocess.DEVNULL,
+                    stdout=asyncio.subprocess.PIPE if self.uses_stdio else log,
                     stderr=log,
                     cwd=self.host.folder,
                     env={**os.environ, **self.host.environment},
                     start_new_session=True,
                 )
-                self._running.append(process)
-                watching = asyncio.create_task(self._watch(process))
-                self._watching.add(watching)
-                watching.add_done_callback(self._watching.discard)
+                self._processes.append(process)
+                watching = asyncio.create_task(self._watch_for_exit(process))
+                self._exit_watchers.add(watching)
+                watching.add_done_callback(self._exit_watchers.discard)
 
-    async def _watch(self, process: asyncio.subprocess.Process) -> None:
+    async def _watch_for_exit(self, process: asyncio.subprocess.Process) -> None:
         await process.wait()
-        if not self._asked:
-            self._failed(NodeFailed(self.name, self.words_of_end()))
+        if not self._is_exit_expected:
+            self._on_failure(NodeFailed(self.name, self.describe_exit()))
 
-    def words_of_end(self) -> str:
+    def describe_exit(self) -> str:
         """Return the message for an unexpected exit, with the last lines of the log."""
-        return f"node {self.name} exited unexpectedly; see {self.log}{self.tail()}"
+        return f"node {self.name} exited unexpectedly; see {self.log}{self.log_tail()}"
 
-    def tail(self) -> str:
+    def log_tail(self) -> str:
         """Return the last lines of the log, each preceded by a line break.
 
         Indented lines are skipped: they are stack traces.
@@ -112,35 +124,38 @@ class DatabaseNode:
 
     @property
     def pid(self) -> int | None:
-        """Return the process id of the database itself, while it runs."""
+        """The process id of the node's database server; None if the node is down."""
         return next(iter(self.pids()), None)
 
     def pids(self) -> list[int]:
-        """Return all processes of the node, the database itself first."""
+        """Return the ids of all the node's processes, the database server first."""
         return [
             pid
-            for process in self._running
+            for process in self._processes
             if process.returncode is None
-            for pid in _programs(process.pid)
+            for pid in _program_pids(process.pid)
         ]
 
-    def cpu_so_far(self) -> float:
+    def total_cpu_seconds(self) -> float:
         """Return the node's CPU time in seconds, summed across restarts."""
-        return self.cpu_seconds + sum(map(cpu_s, self.pids()))
+        return self.cpu_seconds + sum(map(process_cpu_s, self.pids()))
 
     async def kill(self) -> Evidence:
         """Kill all processes of the node with SIGKILL."""
         was_running, pids = self.is_running, self.pids()
         if pids:  # if one program has crashed, the others still run and hold their ports
-            await self._end(signal.SIGKILL, pids)
+            await self._signal_and_wait(signal.SIGKILL, pids)
         if not was_running:
             return Evidence(f"{self.name} was not running", False)
         return Evidence(f"{self.name} (pid {pids[0]}) was killed by SIGKILL", True)
 
     async def release(self) -> None:
-        """Kill the node and delete all but its log: some databases preallocate 100 MB per node."""
+        """Kill the node permanently, and delete all its files except the log.
+
+        The files are deleted because some databases preallocate 100 MB per node.
+        """
         self._released = True
-        async with self._starting:  # a program that is being started has no pid yet
+        async with self._start_lock:  # a program that is being started has no pid yet
             await self.kill()
         await asyncio.to_thread(self.wipe)
 
@@ -151,24 +166,24 @@ class DatabaseNode:
         pids = self.pids()
         await self.resume()
         # Each program shuts down its own child processes.
-        parents = [_programs(process.pid)[0] for process in self._running]
+        parents = [_program_pids(process.pid)[0] for process in self._processes]
         try:
             async with asyncio.timeout(STOP_TIMEOUT_S):
-                await self._end(self._ends_by, parents)
+                await self._signal_and_wait(self._stop_signal, parents)
         except TimeoutError:
-            await self._end(signal.SIGKILL, self.pids())
+            await self._signal_and_wait(signal.SIGKILL, self.pids())
             message = f"did not shut down within {STOP_TIMEOUT_S:g} s"
             return Evidence(f"{self.name} (pid {pids[0]}) {message}", False)
         return Evidence(f"{self.name} (pid {pids[0]}) shut down gracefully", True)
 
-    async def _end(self, number: signal.Signals, pids: Sequence[int]) -> None:
+    async def _signal_and_wait(self, number: signal.Signals, pids: Sequence[int]) -> None:
         """Send a signal to ``pids`` and wait until all of the node's programs have exited."""
-        self._asked = True
-        cpu_seconds = self.cpu_so_far()
-        self._signal(number, pids)
-        for process in self._running:
+        self._is_exit_expected = True
+        cpu_seconds = self.total_cpu_seconds()
+        self._send_signal(number, pids)
+        for process in self._processes:
             await process.wait()
-        self.cpu_seconds, self._running = cpu_seconds, []
+        self.cpu_seconds, self._processes = cpu_seconds, []
 
     async def pause(self) -> Evidence:
         """Pause all processes with SIGSTOP, and confirm in /proc that they have stopped."""
@@ -184,12 +199,12 @@ class DatabaseNode:
         return evidence
 
     async def _signal_and_confirm(self, number: signal.Signals) -> Evidence:
-        return await signal_and_confirm(
+        return await pause_or_resume_processes(
             self.name,
             number,
             lambda: self.pids() if self.is_running else [],
-            lambda pids: self._signal(number, pids),
-            STATE_CHANGE_S,
+            lambda pids: self._send_signal(number, pids),
+            STATE_CHANGE_TIMEOUT_S,
         )
 
     def wipe(self) -> Evidence:
@@ -202,15 +217,15 @@ class DatabaseNode:
                 shutil.rmtree(path) if path.is_dir() else path.unlink()
         return Evidence(f"the files of {self.name} ({size} bytes) were deleted", size > 0)
 
-    def _signal(self, number: signal.Signals, pids: Sequence[int]) -> None:
+    def _send_signal(self, number: signal.Signals, pids: Sequence[int]) -> None:
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)
 
 
-def _programs(pid: int) -> list[int]:
-    """Return the processes of the program that was started as ``pid``, parents first."""
-    pids = list(descendants(pid))
+def _program_pids(pid: int) -> list[int]:
+    """Return the PIDs of the program started as ``pid`` and its children, parents first."""
+    pids = list(process_tree(pid))
     # With namespaces, skip the first process: it is ``unshare``, which only waits for the program.
     # Before the program starts and after it exits, that is the only process.
-    return pids[1:] or pids if namespaces() else pids
+    return pids[1:] or pids if supports_namespaces() else pids

@@ -28,7 +28,10 @@ def bind_socket(host: str, port: int) -> socket.socket:
 
 
 class Listener:
-    """A proxy's listening socket for one port of one node. It can refuse connections for a time."""
+    """A proxy's listening socket for one port of one node.
+
+    It can refuse connections temporarily, to imitate a node that is down.
+    """
 
     def __init__(self, sock: socket.socket, port: int, node: str) -> None:
         self.port = port
@@ -66,7 +69,7 @@ class Listener:
 
 
 class BackgroundTasks:
-    """Keeps references to running tasks, which the event loop alone does not."""
+    """A set of background tasks, referenced here so that they are not garbage-collected."""
 
     def __init__(self) -> None:
         self._tasks: set[asyncio.Task[None]] = set()
@@ -91,10 +94,11 @@ async def relay(
     wait_for_link: Callable[[], Awaitable[object]],
     inspect: Callable[[bytes], Awaitable[bool]] | None = None,
 ) -> None:
-    """Forward one direction of a connection: its data, then its EOF, also after a reset.
+    """Copy data from ``reader`` to ``writer`` until the input ends, then send EOF.
 
-    ``wait_for_link`` is awaited before anything is forwarded, so it can hold traffic back.
-    ``inspect`` sees each chunk before that; if it returns False, the rest is replaced by the EOF.
+    EOF is also sent if the connection was reset. ``wait_for_link`` is awaited before anything is
+    forwarded, so it can hold traffic back. ``inspect`` is called with each chunk first. If it
+    returns False, that chunk and all later data are dropped, and EOF is sent.
     """
     with contextlib.suppress(ConnectionError):
         while data := await reader.read(CHUNK_BYTES):
@@ -108,7 +112,10 @@ async def relay(
 
 
 async def send_data(writer: asyncio.StreamWriter, data: bytes) -> None:
-    """Send ``data``; raise ConnectionError if the peer is gone (uvloop raises RuntimeError)."""
+    """Send ``data``; raise ConnectionError if the connection is closed.
+
+    uvloop alone would raise RuntimeError in that case.
+    """
     if writer.is_closing():
         raise ConnectionResetError
     writer.write(data)

@@ -203,7 +203,7 @@ def test_a_possibly_stale_final_read_proves_no_loss_if_a_replica_has_the_write(
 ) -> None:
     script = Script(promises=replace(REGISTER, fresh=fresh))
     written = script.write("c1", "k", 0, 1)
-    script.held("n1", "k", written)
+    script.final_contents("n1", "k", written)
     script.final("k")
     assert check("durability", script.history).counts["lost"] == lost
 
@@ -213,8 +213,8 @@ def test_a_write_on_one_replica_survives_only_in_a_leaderless_store() -> None:
         script = Script(register=register)
         script.write("c1", "k", 0, 10)
         script.write("c2", "k", 20, 30)
-        script.held("n1", "k", "c1:1")
-        script.held("n2", "k", "c2:1")
+        script.final_contents("n1", "k", "c1:1")
+        script.final_contents("n2", "k", "c2:1")
         assert check_durability(script, "c1:1").counts["lost"] == lost
 
 
@@ -224,7 +224,7 @@ def test_durability_is_unknown_for_keys_without_a_final_read() -> None:
     finding = check("durability", script.history)
     assert finding.verdict is Verdict.UNKNOWN
     assert "k could not be read at the end" in finding.coverage.notes[0]
-    script.held("n1", "k", "c1:1")
+    script.final_contents("n1", "k", "c1:1")
     assert check("durability", script.history).verdict is Verdict.VALID
     script.history.interrupted = True
     assert check("durability", script.history).verdict is Verdict.UNKNOWN
@@ -233,7 +233,7 @@ def test_durability_is_unknown_for_keys_without_a_final_read() -> None:
 def test_a_failed_write_that_only_a_replica_holds_is_visible() -> None:
     script = Script(register=False)
     script.write("c1", "k", 0, 10, outcome=FAIL, error="QuorumUnreachable")
-    script.held("n3", "k", "c1:1")
+    script.final_contents("n3", "k", "c1:1")
     finding = check("durability", script.history)
     assert finding.counts["failed_visible"] == 1
     assert "failed with QuorumUnreachable" in finding.witnesses[0].words
@@ -383,8 +383,8 @@ def test_diverged_replicas_are_reported_with_their_contents() -> None:
     script.write("c1", "k", 0, 1)
     script.sample(0, 1, "k")
     script.sample(900, 1, "k")
-    script.held("n2", "k", "c1:1")
-    script.held("n1", "k")
+    script.final_contents("n2", "k", "c1:1")
+    script.final_contents("n1", "k")
     finding = check("convergence", script.history)
     assert finding.verdict is Verdict.VIOLATED
     assert finding.promised
@@ -404,7 +404,7 @@ def test_convergence_allows_for_the_configured_transfer_rate(
     settled_ms: int, verdict: Verdict
 ) -> None:
     script = Script(promises=replace(SIBLINGS, bytes_per_s=100))
-    script.held("n1", "k", script.write("c1", "k", 0, 1, value="v" * 300))
+    script.final_contents("n1", "k", script.write("c1", "k", 0, 1, value="v" * 300))
     script.sample(settled_ms, 1, "k")
     finding = check("convergence", script.history)
     assert finding.verdict is verdict

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from replication.analysis.analyse import analyse, verdicts
+from replication.analysis.analyse import analyse, run_checks
 from replication.analysis.checks import CHECKS
 from replication.analysis.findings import Finding, Verdict
 from replication.analysis.view import View
@@ -23,12 +23,16 @@ from tests.support.histories import (
     SWAP,
     UNKNOWN,
     Script,
-    brute_force,
+    is_linearizable_by_brute_force,
     random_register,
     valid_leaderless,
     valid_register,
 )
-from tests.support.oracles.orders import broken_guarantees, keeps_causes, some_sequential_order
+from tests.support.oracles.orders import (
+    has_sequential_order,
+    is_causally_consistent,
+    violated_session_guarantees,
+)
 
 CHECK = {check.name: check for check in CHECKS}
 GUARANTEES = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads")
@@ -247,7 +251,7 @@ def test_sequential_check_agrees_with_brute_force() -> None:
         swaps = 0.4 if number % 2 else 0.0
         history = random_register(rng, operations=rng.randint(3, 6), span=10, swaps=swaps)
         finding = CHECK["sequential"].look(View(history))
-        possible = some_sequential_order(history.operations)
+        possible = has_sequential_order(history.operations)
         assert finding.verdict is not (Verdict.VIOLATED if possible else Verdict.VALID), history
         found[possible, finding.verdict] += 1
     assert found[True, Verdict.VALID] > 700, found
@@ -287,17 +291,21 @@ def test_no_check_passes_where_a_weaker_one_fails(promises: Promises) -> None:
             history = random_register(rng, operations=operations, span=24, swaps=swaps)
         else:
             history = random_versions(rng, promises)
-        view, found = View(history), verdicts(history)
-        assert (CHECK["causal"].look(view).violations == 0) is keeps_causes(view), history
+        view, found = View(history), run_checks(history)
+        assert (CHECK["causal"].look(view).violations == 0) is is_causally_consistent(view), history
         missed = {name for name in GUARANTEES if found[name].violations}
-        assert missed <= {*broken_guarantees(view)}, history
-        assert found["causal"].violations or not {*broken_guarantees(view)}, history
+        assert missed <= {*violated_session_guarantees(view)}, history
+        assert found["causal"].violations or not {*violated_session_guarantees(view)}, history
         worst = Verdict.VALID
         for names in (GUARANTEES, ("causal",), ("sequential",), ("linearizability",)):
             of_level = {found[name].verdict for name in names}
             assert worst is not Verdict.VIOLATED or Verdict.VALID not in of_level, (names, history)
             worst = Verdict.VIOLATED if Verdict.VIOLATED in of_level else worst
-        if promises is REGISTER and operations < 9 and brute_force(history.operations):
+        if (
+            promises is REGISTER
+            and operations < 9
+            and is_linearizable_by_brute_force(history.operations)
+        ):
             assert worst is not Verdict.VIOLATED, history
         broke.update(name for name, finding in found.items() if finding.violations)
     assert all(broke[name] > 1 for name in ORDER), broke

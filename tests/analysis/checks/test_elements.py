@@ -5,9 +5,14 @@ from random import Random
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.checks.elements import Addition, Look, judge_counter, judge_elements
+from replication.analysis.checks.elements import (
+    Addition,
+    ReadResult,
+    classify_elements,
+    out_of_bounds_reads,
+)
 from replication.analysis.findings import Verdict
-from replication.client.requests import updated
+from replication.client.requests import apply_update
 from replication.history import History, SeenVersion
 from replication.plan.model import Update
 from tests.support.histories import FAIL, OK, UNKNOWN, Script, valid_leaderless, valid_register
@@ -17,27 +22,29 @@ def add(number: int, start: int, end: int | None, *, failed: bool = False) -> Ad
     return Addition(number, f"e{number}", start, end, failed)
 
 
-def read_at(start: int, *shown: int, number: int = 0) -> Look:
-    return Look(100 + start, start, start + 1, tuple(f"e{element}" for element in shown), number)
+def read_at(start: int, *shown: int, number: int = 0) -> ReadResult:
+    return ReadResult(
+        100 + start, start, start + 1, tuple(f"e{element}" for element in shown), number
+    )
 
 
 def test_a_missing_element_is_lost_unless_it_reappears_and_was_stale() -> None:
     additions = [add(1, 0, 1), add(2, 0, 1)]
-    found = judge_elements(additions, [read_at(10, 1), read_at(20, 1, 2)])
+    found = classify_elements(additions, [read_at(10, 1), read_at(20, 1, 2)])
     assert (found.stable, found.lost) == (2, [])
     assert [(addition.element, ns) for addition, ns in found.stale] == [("e2", 9)]
-    found = judge_elements(additions, [read_at(10, 1, 2), read_at(20, 1)])
+    found = classify_elements(additions, [read_at(10, 1, 2), read_at(20, 1)])
     assert [addition.element for addition, _ in found.lost] == ["e2"]
     assert found.lost[0][1].invoke_ns == 20
 
 
 def classify_naively(
-    additions: list[Addition], reads: list[Look]
+    additions: list[Addition], reads: list[ReadResult]
 ) -> tuple[set[str], set[str], set[str]]:
     """Return the lost, stale and never-read elements, by scanning every read for each one."""
     lost, stale, never = set(), set(), set()
     for addition in additions:
-        shown = [read for read in reads if addition.element in read.shown]
+        shown = [read for read in reads if addition.element in read.elements]
         ends = [read.complete_ns for read in shown]
         ends += [addition.complete_ns] if addition.complete_ns is not None else []
         if not ends:
@@ -45,7 +52,7 @@ def classify_naively(
         absent = [
             read.invoke_ns
             for read in reads
-            if read.invoke_ns > min(ends) and addition.element not in read.shown
+            if read.invoke_ns > min(ends) and addition.element not in read.elements
         ]
         if absent and max(absent) > max((read.invoke_ns for read in shown), default=-1):
             lost.add(addition.element)
@@ -68,8 +75,8 @@ def test_element_classification_agrees_with_the_naive_oracle() -> None:
         for number in range(rng.randint(0, 6)):
             start = rng.randrange(25)
             shown = tuple(f"e{element}" for element in range(amount) if rng.random() < 0.6)
-            reads.append(Look(100 + number, start, start + 1 + rng.randrange(6), shown))
-        found = judge_elements(additions, reads)
+            reads.append(ReadResult(100 + number, start, start + 1 + rng.randrange(6), shown))
+        found = classify_elements(additions, reads)
         expected = classify_naively(additions, reads)
         assert {item.element for item, _ in found.lost} == expected[0]
         assert {item.element for item, _ in found.stale} == expected[1]
@@ -79,30 +86,34 @@ def test_element_classification_agrees_with_the_naive_oracle() -> None:
 
 
 def test_an_unread_element_is_never_read_unless_its_addition_is_indefinite() -> None:
-    found = judge_elements([add(1, 5, 9), add(2, 0, None)], [read_at(8)])
+    found = classify_elements([add(1, 5, 9), add(2, 0, None)], [read_at(8)])
     assert [item.element for item in found.never_read] == ["e1"]
     assert found.stable == 0
-    found = judge_elements([add(2, 0, None)], [read_at(8, 2), read_at(12)])
+    found = classify_elements([add(2, 0, None)], [read_at(8, 2), read_at(12)])
     assert [item.element for item, _ in found.lost] == ["e2"], "known from the first read of it"
 
 
 def test_duplicated_unexpected_and_failed_elements_are_found() -> None:
-    found = judge_elements([add(1, 0, 1), add(3, 0, 1, failed=True)], [read_at(5, 1, 1, 2, 3)])
+    found = classify_elements([add(1, 0, 1), add(3, 0, 1, failed=True)], [read_at(5, 1, 1, 2, 3)])
     assert [element for element, _ in found.duplicated] == ["e1"]
     assert [element for element, _ in found.unexpected] == ["e2", "e3"]
 
 
 def test_elements_of_a_list_keep_their_order() -> None:
     additions = [add(1, 0, 1), add(2, 0, 1)]
-    assert not judge_elements(additions, [read_at(5, 1), read_at(7, 1, 2)], ordered=True).reordered
-    assert judge_elements(additions, [read_at(5, 2, 1), read_at(7, 1, 2)], ordered=True).reordered
+    assert not classify_elements(
+        additions, [read_at(5, 1), read_at(7, 1, 2)], ordered=True
+    ).reordered
+    assert classify_elements(
+        additions, [read_at(5, 2, 1), read_at(7, 1, 2)], ordered=True
+    ).reordered
 
 
 def test_a_counter_lies_between_the_acknowledged_and_the_invoked_increments() -> None:
     additions = [add(1, 0, 1), add(2, 2, None), add(3, 4, 6), add(4, 0, 1, failed=True)]
     for number, outside in ((0, True), (1, False), (3, False), (4, True)):
-        assert bool(judge_counter(additions, [read_at(5, number=number)])) is outside
-    assert judge_counter(additions, [read_at(8, number=1)]) == [(read_at(8, number=1), 2, 3)]
+        assert bool(out_of_bounds_reads(additions, [read_at(5, number=number)])) is outside
+    assert out_of_bounds_reads(additions, [read_at(8, number=1)]) == [(read_at(8, number=1), 2, 3)]
 
 
 def workload(rng: Random, kind: Update, updates: int = 30) -> Script:
@@ -118,7 +129,7 @@ def workload(rng: Random, kind: Update, updates: int = 30) -> Script:
         script.read(client, "k", start, start + 2, seen=versions(current))
         amount = "1" if kind is Update.COUNT else f"{client}-{sequence(script, client)}"
         outcome = rng.choice((OK, OK, OK, UNKNOWN, FAIL))
-        value = updated(kind, values, amount)
+        value = apply_update(kind, values, amount)
         write_id = script.write(client, "k", start + 3, start + 5, value=value, outcome=outcome)
         if outcome is OK or (outcome is UNKNOWN and rng.random() < 0.5):
             current = write_id, value

@@ -8,9 +8,14 @@ import numpy as np
 from replication.analysis.checks import linearizability
 from replication.analysis.explain import explain
 from replication.analysis.findings import Finding, Verdict
-from replication.analysis.linearizability.models import INITIAL, Versions, registers, steps_of
-from replication.analysis.linearizability.search import Action, Budget, Order, Step, search
-from replication.analysis.linearizability.zones import BEFORE_ALL, Clusters, exclusions
+from replication.analysis.linearizability.models import (
+    INITIAL,
+    VersionedRegister,
+    build_search_steps,
+    register_histories,
+)
+from replication.analysis.linearizability.search import Action, Budget, SearchResult, Step, search
+from replication.analysis.linearizability.zones import BEFORE_ALL, ValueClusters, conflicting_zones
 from replication.analysis.verdicts import coverage
 from replication.analysis.view import View
 from replication.history import History, Operation, Phase
@@ -25,7 +30,7 @@ from tests.support.histories import (
     UNKNOWN,
     Script,
     at,
-    brute_force,
+    is_linearizable_by_brute_force,
     random_register,
     seen,
     valid_register,
@@ -44,16 +49,16 @@ def is_linearizable(history: History) -> bool:
 
 def by_search(history: History) -> bool:
     view = View(history)
-    found = registers(view)
+    found = register_histories(view)
     return not found.impossible_count and all(
         search_key(view, operations).verdict is Verdict.VALID
         for operations in found.operations.values()
     )
 
 
-def search_key(view: View, operations: list[Operation]) -> Order:
+def search_key(view: View, operations: list[Operation]) -> SearchResult:
     ordered = sorted(operations, key=lambda op: (op.invoke_ns, op.index))
-    steps, model = steps_of(view, ordered)
+    steps, model = build_search_steps(view, ordered)
     return search(steps, model, Budget())
 
 
@@ -61,7 +66,7 @@ def test_zones_agree_with_brute_force() -> None:
     rng, verdicts = Random(5), {True: 0, False: 0}
     for _ in range(3_000):
         history = random_register(rng, operations=rng.randint(1, 9))
-        expected = brute_force(history.operations)
+        expected = is_linearizable_by_brute_force(history.operations)
         verdicts[expected] += 1
         assert is_linearizable(history) is expected, history.operations
     assert min(verdicts.values()) > 500, verdicts
@@ -83,7 +88,7 @@ def test_the_search_agrees_with_brute_force() -> None:
     rng, verdicts = Random(7), {True: 0, False: 0}
     for _ in range(3_000):
         history = random_register(rng, operations=rng.randint(2, 8), keys=1, swaps=0.6)
-        expected = brute_force(history.operations)
+        expected = is_linearizable_by_brute_force(history.operations)
         verdicts[expected] += 1
         finding = check(history)
         assert "gave up" not in finding.summary
@@ -269,12 +274,15 @@ def test_the_search_returns_unknown_at_its_limits() -> None:
     view = View(script.history)
     covered = coverage(view, reads=True)
     budget = Budget(steps=20_000)
-    finding = linearizability.judge(view, covered, budget)
+    finding = linearizability.check_linearizability_with_coverage(view, covered, budget)
     assert -100 < budget.steps <= 0
     assert finding.verdict is Verdict.UNKNOWN
     assert "gave up" in finding.summary
     budget = Budget(memory_bytes=100_000)
-    assert linearizability.judge(view, covered, budget).verdict is Verdict.UNKNOWN
+    assert (
+        linearizability.check_linearizability_with_coverage(view, covered, budget).verdict
+        is Verdict.UNKNOWN
+    )
     assert budget.steps > 1_000_000
 
 
@@ -317,21 +325,21 @@ def test_the_search_returns_the_order_that_it_found() -> None:
         Step(1, 9, Action("cas", ("a", 1))),
         Step(2, 8, Action("read", result=INITIAL)),
     ]
-    order = search(steps, Versions(["a", "b"]), Budget())
+    order = search(steps, VersionedRegister(["a", "b"]), Budget())
     assert order.verdict is Verdict.VALID
     assert order.placed == [2, 0, 1]
 
 
 def test_times_too_wide_for_shifting_are_ranked() -> None:
-    clusters = Clusters(
+    clusters = ValueClusters(
         np.array([0, 0, 1, 1, 2], dtype=np.int64),
         np.array([BEFORE_ALL, 5, 2**62, 7, 3], dtype=np.int64),
         np.array([6, 1, 1, 2**61, 2], dtype=np.int64),
     )
-    assert exclusions(clusters).tolist() == [[0, 1]]
+    assert conflicting_zones(clusters).tolist() == [[0, 1]]
     clusters.first[3] = 2**62 + 5
     clusters.first[2], clusters.last[2] = 3, 2**62 + 9
-    assert exclusions(clusters).tolist() == [[0, 1], [2, 3]]
+    assert conflicting_zones(clusters).tolist() == [[0, 1], [2, 3]]
 
 
 def test_a_duplicate_write_id_makes_the_verdict_unknown() -> None:
@@ -390,6 +398,6 @@ def test_every_witness_is_a_proof_by_itself() -> None:
                 for op in history.operations
                 if op.write_id in returned and op not in named
             ]
-            assert not brute_force([*named, *known]), witness.words
+            assert not is_linearizable_by_brute_force([*named, *known]), witness.words
             judged += 1
     assert judged > 500

@@ -6,7 +6,7 @@ import pytest
 
 from replication import api
 from replication.analysis.findings import Finding, SideFindings, Verdict
-from replication.analysis.headline.template import answer
+from replication.analysis.headline.template import build_headline
 from tests.support.findings_sample import leader_crash
 from tests.support.oracles import recount
 from tests.support.paths import TESTS
@@ -29,18 +29,18 @@ def raft(check: str = "", violations: int = 0, **counts: int) -> SideFindings:
 def test_lost_updates_are_not_reported_as_lost_writes() -> None:
     side = raft("elements", 227, lost=227)
     side.conflicts.lost_update_count = 227
-    assert answer(LOST, {"leader": side}) == (
+    assert build_headline(LOST, {"leader": side}) == (
         "Raft lost 227 elements. Raft had 227 lost updates (clients overwrote each other)."
     )
     asked = "[{system} had {lost-updates:lost update}]."
-    assert answer(asked, {"leader": side}) == "Raft had 227 lost updates."
+    assert build_headline(asked, {"leader": side}) == "Raft had 227 lost updates."
 
 
 def test_a_replaced_sentence_keeps_its_other_metrics() -> None:
     side = raft()
     side.conflicts.lww_discarded_count = 48
     side.availability["writes"].fail = 3
-    assert answer(
+    assert build_headline(
         "[{system} lost {lost-writes} and refused {failed-writes}].", {"leader": side}
     ) == (
         "Raft lost 0 of 541 acknowledged writes and discarded 48 by last-write-wins. "
@@ -51,7 +51,9 @@ def test_a_replaced_sentence_keeps_its_other_metrics() -> None:
 def test_a_sentence_that_counts_every_loss_is_kept() -> None:
     side = raft("counter", 9, lost=5)
     side.conflicts.lost_count = 5
-    assert answer(LOST, {"leader": side}).startswith("Raft lost 5 of 541 acknowledged writes.")
+    assert build_headline(LOST, {"leader": side}).startswith(
+        "Raft lost 5 of 541 acknowledged writes."
+    )
 
 
 @pytest.mark.parametrize(
@@ -71,7 +73,7 @@ def test_a_sentence_that_counts_every_loss_is_kept() -> None:
 def test_a_violated_invariant_reaches_the_headline_even_if_not_guaranteed(
     check: str, violations: int, counts: dict[str, int], phrase: str
 ) -> None:
-    assert f"Raft {phrase}" in answer("", {"leader": raft(check, violations, **counts)})
+    assert f"Raft {phrase}" in build_headline("", {"leader": raft(check, violations, **counts)})
 
 
 @pytest.mark.long

@@ -7,12 +7,12 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.template import answer
-from replication.analysis.metrics.lookup import written
+from replication.analysis.headline.template import build_headline
+from replication.analysis.metrics.lookup import format_metric
 from replication.analysis.records.windows import ALL_CLIENTS, RequestMetrics, WindowMetrics
 from replication.backends.registry import load_backend
 from replication.plan.load import list_scenarios, load_scenario
-from replication.plan.metrics import MEASURES, Unit, answer_problems, unit_ns
+from replication.plan.metrics import METRICS, Unit, answer_template_errors, unit_ns
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from replication.simulation.execute import simulate
@@ -40,7 +40,7 @@ def test_bracketed_text_is_repeated_for_each_side() -> None:
     result["leaderless"].availability["writes"].longest_outage_ns = 6_400_000
     result["leaderless"].staleness.stale = 0
     titles = [item.title for item in result.values()]
-    headline = answer(OUTAGE, result)
+    headline = build_headline(OUTAGE, result)
     assert headline == (
         f"Writes were unavailable for 358 ms with {titles[0]}, for 6.40 ms with {titles[1]}."
     )
@@ -48,20 +48,23 @@ def test_bracketed_text_is_repeated_for_each_side() -> None:
 
 def test_a_sentence_that_no_side_can_fill_is_left_out() -> None:
     template = f"{OUTAGE} [All {{gossip-nodes}} nodes knew]."
-    assert answer(template, sides()) == answer(OUTAGE, sides())
+    assert build_headline(template, sides()) == build_headline(OUTAGE, sides())
 
 
 def test_lost_writes_are_reported_whatever_the_template_asks() -> None:
-    assert "lost 58 of 551 acknowledged writes." in answer(OUTAGE, sides(add_lost_writes))
+    assert "lost 58 of 551 acknowledged writes." in build_headline(OUTAGE, sides(add_lost_writes))
     asked = "[{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}]."
-    assert answer(asked, sides(add_lost_writes)).count("lost 58 of 551 acknowledged writes") == 1
+    assert (
+        build_headline(asked, sides(add_lost_writes)).count("lost 58 of 551 acknowledged writes")
+        == 1
+    )
 
 
 def test_stale_reads_are_reported_whatever_the_template_asks() -> None:
     result = sides()
     result["leaderless"].staleness.stale = 7
-    assert answer(OUTAGE, result).endswith("Dynamo-style returned 7 stale reads.")
-    headline = answer("[{system} returned {stale-reads:stale read}].", result)
+    assert build_headline(OUTAGE, result).endswith("Dynamo-style returned 7 stale reads.")
+    headline = build_headline("[{system} returned {stale-reads:stale read}].", result)
     assert headline == "Raft returned no stale reads, Dynamo-style 7."
 
 
@@ -73,7 +76,9 @@ def test_requests_refused_without_an_outage_are_reported() -> None:
         ]
         side.availability["writes"].longest_outage_ns = 209_000_000
 
-    assert "During the fault, Raft acknowledged 72.0 % of writes." in answer(OUTAGE, sides(refuse))
+    assert "During the fault, Raft acknowledged 72.0 % of writes." in build_headline(
+        OUTAGE, sides(refuse)
+    )
 
 
 def test_the_second_side_is_abbreviated_if_unambiguous() -> None:
@@ -82,27 +87,27 @@ def test_the_second_side_is_abbreviated_if_unambiguous() -> None:
     result["leaderless"].findings["durability"].counts = {"acknowledged": 498}
     result["leaderless"].conflicts.lost_count = 0
     result["leaderless"].staleness.stale = 0
-    headline = answer(f"[{{system}} lost {of}].", result)
+    headline = build_headline(f"[{{system}} lost {of}].", result)
     assert headline == "Raft lost 58 of 551 acknowledged writes, Dynamo-style 0 of 498."
-    headline = answer(f"[{{system}} lost {of} and refused {{failed-writes}}].", result)
+    headline = build_headline(f"[{{system}} lost {of} and refused {{failed-writes}}].", result)
     assert "; Dynamo-style lost 0 of 498 acknowledged writes and refused" in headline
 
 
 def test_latencies_on_simulated_and_real_disks_are_not_compared() -> None:
     result = sides()
     asked = f"{OUTAGE} A write took [{{write-p50}} with {{system}}]."
-    assert "A write took" in answer(asked, result)
+    assert "A write took" in build_headline(asked, result)
     result["leader"].simulated_disks = True
-    assert answer(asked, result) == answer(OUTAGE, result)
+    assert build_headline(asked, result) == build_headline(OUTAGE, result)
     result["leaderless"].simulated_disks = True
-    assert "A write took" in answer(asked, result), "both have such a disk"
+    assert "A write took" in build_headline(asked, result), "both have such a disk"
 
 
 def test_a_side_that_failed_to_run_comes_first_and_has_no_metrics() -> None:
     def fail(side: SideFindings) -> None:
         side.problems = ["n1 failed"]
 
-    headline = answer(OUTAGE, sides(fail))
+    headline = build_headline(OUTAGE, sides(fail))
     assert headline.startswith("Raft failed to run: n1 failed. Writes were unavailable for ")
     assert "with Raft" not in headline
 
@@ -111,7 +116,7 @@ def test_a_side_that_acknowledged_nothing_is_reported() -> None:
     def silence(side: SideFindings) -> None:
         side.operations = {"ok": 0, "fail": 9, "unknown": 0}
 
-    assert "acknowledged no operations." in answer(OUTAGE, sides(silence))
+    assert "acknowledged no operations." in build_headline(OUTAGE, sides(silence))
 
 
 @pytest.mark.parametrize(
@@ -123,25 +128,25 @@ def test_a_side_that_acknowledged_nothing_is_reported() -> None:
     ],
 )
 def test_an_invalid_template_is_rejected_before_the_run(template: str, problem: str) -> None:
-    assert any(problem in message for message in answer_problems(template))
+    assert any(problem in message for message in answer_template_errors(template))
 
 
 def test_the_headline_formats_numbers_like_the_table() -> None:
     def headline_value(nanoseconds: int) -> str:
         side = replace(sides()["leader"])
         side.availability["writes"].longest_outage_ns = nanoseconds
-        return answer("[{write-outage}].", {"leader": side}).partition(". ")[0].rstrip(".")
+        return build_headline("[{write-outage}].", {"leader": side}).partition(". ")[0].rstrip(".")
 
     result = [
         headline_value(item) for item in (6_440_000, 358_400_000, 2_830_000_000, 41_200_000_000)
     ]
     assert result == ["6.44 ms", "358 ms", "2.83 s", "41.2 s"]
     values = (6_440_000, 358_400_000, 2_830_000_000, 41_200_000_000)
-    assert result == [written("write-outage", item) for item in values]
+    assert result == [format_metric("write-outage", item) for item in values]
 
 
 def test_the_path_of_every_duration_names_its_unit() -> None:
-    for metric in MEASURES:
+    for metric in METRICS:
         assert (unit_ns(metric.path) > 0) == (metric.unit is Unit.DURATION), metric.name
 
 
@@ -172,7 +177,7 @@ def test_every_scenario_is_answered_from_its_run(name: str) -> None:
         family.value: analyse(simulate(plan, family).history)
         for family in plan.sides(tuple(Family))
     }
-    headline = answer(plan.answer, result)
+    headline = build_headline(plan.answer, result)
     assert headline
     assert not set("[]{}") & set(headline)
     assert any(side.title in headline for side in result.values()) or len(result) == 1

@@ -9,19 +9,27 @@ from typing import Any
 import pytest
 
 from replication.analysis.findings import Verdict
-from replication.analysis.linearizability.models import MODELS, UNREAD
+from replication.analysis.linearizability.models import MODELS, NO_RESULT
 from replication.analysis.linearizability.search import Budget, Step, search
 from replication.analysis.linearizability.zones import (
     INITIAL_VALUE,
     RegisterColumns,
-    contradictions,
+    find_zone_violations,
 )
-from replication.analysis.objects.calls import Call, Calls
-from replication.analysis.objects.checker import judge_calls
-from replication.analysis.objects.model_inference import models_for
+from replication.analysis.objects.calls import Call, CallHistory
+from replication.analysis.objects.checker import check_calls
+from replication.analysis.objects.model_inference import matching_models
 from replication.analysis.view import NEVER
 from replication.history import History, Outcome
-from tests.support.histories import FAIL, GET, OK, UNKNOWN, brute_force, random_register, seen
+from tests.support.histories import (
+    FAIL,
+    GET,
+    OK,
+    UNKNOWN,
+    is_linearizable_by_brute_force,
+    random_register,
+    seen,
+)
 from tests.support.oracles import zones
 from tests.support.random_calls import cas_history
 
@@ -43,21 +51,21 @@ def columns_of(history: History) -> RegisterColumns:
         ended = NEVER if op.outcome is UNKNOWN or op.complete_ns is None else op.complete_ns
         return keys.setdefault(op.key, len(keys)), value, write, op.invoke_ns, ended
 
-    return RegisterColumns.of(
+    return RegisterColumns.from_rows(
         numbered(op)
         for op in history.operations
         if op.outcome is OK or (op.kind is not GET and op.outcome is not FAIL)
     )
 
 
-def calls_of(history: History) -> Calls:
-    return Calls(
+def calls_of(history: History) -> CallHistory:
+    return CallHistory(
         [
             Call(
                 op.client,
                 "read" if op.kind is GET else "write",
                 None if op.kind is GET else op.write_id,
-                (op.seen[0].write_id if op.seen else None) if op.kind is GET else UNREAD,
+                (op.seen[0].write_id if op.seen else None) if op.kind is GET else NO_RESULT,
                 op.key,
                 op.invoke_ns,
                 None if op.outcome is UNKNOWN else op.complete_ns,
@@ -72,9 +80,9 @@ def calls_of(history: History) -> Calls:
 def by_search(history: History) -> bool:
     """Check with the general search, bypassing the zone algorithm."""
     calls = calls_of(history)
-    extra = Call("x", "refused", ("never", "never"), UNREAD, "other", 0, 1, FAIL, 0)
+    extra = Call("x", "refused", ("never", "never"), NO_RESULT, "other", 0, 1, FAIL, 0)
     calls.calls.append(extra)
-    finding = judge_calls(calls, "cas-register", None, Budget())
+    finding = check_calls(calls, "cas-register", None, Budget())
     assert finding.verdict is not Verdict.UNKNOWN
     return finding.verdict is Verdict.VALID
 
@@ -85,11 +93,11 @@ def test_zones_in_columns_agree_with_brute_force() -> None:
         history = random_register(
             rng, operations=rng.randint(1, 12), span=rng.choice((6, 12, 24)), keys=3
         )
-        expected = brute_force(history.operations)
+        expected = is_linearizable_by_brute_force(history.operations)
         verdicts[expected] += 1
         columns = columns_of(history)
-        assert (not contradictions(columns).rows) is expected, history.operations
-        assert zones.holds(columns) is expected
+        assert (not find_zone_violations(columns).rows) is expected, history.operations
+        assert zones.is_linearizable(columns) is expected
     assert min(verdicts.values()) > SAMPLES // 8, verdicts
 
 
@@ -100,7 +108,7 @@ def test_zones_in_columns_agree_with_the_general_search() -> None:
         make_reads_plausible(rng, history)
         expected = by_search(history)
         verdicts[expected] += 1
-        assert (not contradictions(columns_of(history)).rows) is expected
+        assert (not find_zone_violations(columns_of(history)).rows) is expected
     assert min(verdicts.values()) > SAMPLES // 80, verdicts
 
 
@@ -129,7 +137,7 @@ def test_the_search_agrees_with_brute_force_for_every_model(model: str) -> None:
         calls = random_calls(rng, model, rng.randint(2, 6))
         expected = some_order(calls, model)
         verdicts[expected] += 1
-        finding = judge_calls(Calls(calls), model, None, Budget())
+        finding = check_calls(CallHistory(calls), model, None, Budget())
         assert "gave up" not in finding.summary
         assert (finding.verdict is not Verdict.VIOLATED) is expected, calls
         assert bool(finding.witnesses) is not expected
@@ -138,7 +146,7 @@ def test_the_search_agrees_with_brute_force_for_every_model(model: str) -> None:
 
 def some_order(calls: Sequence[Call], model: str) -> bool:
     """Try every subset that has all completed operations, in every order that time allows."""
-    specification = MODELS[model].make(None)
+    specification = MODELS[model].create(None)
     ended = [call for call in calls if call.complete_ns is not None]
     open_calls = [call for call in calls if call.complete_ns is None]
     for chosen in range(1 << len(open_calls)):
@@ -171,7 +179,7 @@ def random_calls(rng: Random, model: str, amount: int) -> list[Call]:
         if model == "append" and name == "write":
             name = "append"
         argument: Any = None
-        result: Any = UNREAD
+        result: Any = NO_RESULT
         if name == "read":
             result = random_result(rng, model, amount)
         elif name == "dequeue":
@@ -202,7 +210,7 @@ def random_result(rng: Random, model: str, amount: int) -> Any:
 def test_valid_compare_and_sets_of_many_clients_are_decided() -> None:
     for seed in range(12):
         calls = cas_history(Random(seed), 90, 20, 0.05)
-        finding = judge_calls(Calls(calls), "cas-register", None, Budget())
+        finding = check_calls(CallHistory(calls), "cas-register", None, Budget())
         assert finding.verdict is Verdict.VALID, seed
 
 
@@ -211,23 +219,23 @@ def test_a_stale_read_is_found_among_compare_and_sets() -> None:
         calls = cas_history(Random(seed), 90, 5, 0.02)
         last = max(call.complete_ns or call.invoke_ns for call in calls)
         calls += [
-            Call("w", "write", 7, UNREAD, None, last + 1, last + 2, OK_, 900),
-            Call("w", "write", 6, UNREAD, None, last + 3, last + 4, OK_, 901),
+            Call("w", "write", 7, NO_RESULT, None, last + 1, last + 2, OK_, 900),
+            Call("w", "write", 6, NO_RESULT, None, last + 3, last + 4, OK_, 901),
             Call("r", "read", None, 7, None, last + 5, last + 6, OK_, 902),
         ]
-        finding = judge_calls(Calls(calls), "cas-register", None, Budget())
+        finding = check_calls(CallHistory(calls), "cas-register", None, Budget())
         assert finding.verdict is Verdict.VIOLATED, seed
         assert 902 in finding.witnesses[0].operations
 
 
 def test_limits_apply_within_one_object_and_give_unknown() -> None:
-    calls = [Call(f"p{n}", "add", 1 << n, UNREAD, None, 0, 1_000, OK_, n) for n in range(40)]
+    calls = [Call(f"p{n}", "add", 1 << n, NO_RESULT, None, 0, 1_000, OK_, n) for n in range(40)]
     calls.append(Call("r", "read", None, 3**20, None, 1, 999, OK_, 99))
     for budget in (
         Budget(steps=3_000),
         Budget(memory_bytes=100_000),
     ):
-        finding = judge_calls(Calls(calls), "counter", None, budget)
+        finding = check_calls(CallHistory(calls), "counter", None, budget)
         assert finding.verdict is Verdict.UNKNOWN
         assert "gave up" in finding.summary
 
@@ -236,10 +244,10 @@ def test_every_violating_object_is_named() -> None:
     calls = []
     for key in ("a", "b", "c"):
         calls += [
-            Call("p", "acquire", None, UNREAD, key, 0, 1, OK_, 1),
-            Call("q", "acquire", None, UNREAD, key, 2, 3, OK_, 2),
+            Call("p", "acquire", None, NO_RESULT, key, 0, 1, OK_, 1),
+            Call("q", "acquire", None, NO_RESULT, key, 2, 3, OK_, 2),
         ]
-    finding = judge_calls(Calls(calls), "mutex", None, Budget())
+    finding = check_calls(CallHistory(calls), "mutex", None, Budget())
     assert (finding.violations, finding.verdict) == (3, Verdict.VIOLATED)
     assert '3 of 3 keys are not linearizable: "a", "b" and "c"' in finding.coverage.notes
     assert [witness.key for witness in finding.witnesses] == ["a", "b", "c"]
@@ -262,15 +270,15 @@ def test_the_model_is_inferred_from_the_operations(
     names: tuple[str, ...], result: Any, expected: str
 ) -> None:
     calls = [Call("p", name, 1, result, None, 0, 1, OK_, 1) for name in names]
-    assert models_for(calls)[0] == expected
+    assert matching_models(calls)[0] == expected
 
 
 def test_a_failed_search_returns_the_longest_valid_order() -> None:
-    model = MODELS["register"].make(0)
+    model = MODELS["register"].create(0)
     steps = [
         Step(call.invoke_ns, call.complete_ns, call.action)
         for call in (
-            Call("p", "write", 1, UNREAD, None, 0, 1, OK_, 1),
+            Call("p", "write", 1, NO_RESULT, None, 0, 1, OK_, 1),
             Call("q", "read", None, 5, None, 2, 3, OK_, 2),
         )
     ]

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from replication.analysis.metrics.background import gossip, push_pull_rounds
+from replication.analysis.metrics.background import gossip_report, push_pull_rounds
 from replication.analysis.view import View
 from tests.support.histories import SIBLINGS, Script
 
@@ -35,7 +35,7 @@ def test_rounds_are_counted_until_the_last_node_has_the_update() -> None:
     add_incarnation_event(script, "n2", "n2", 1, 1_000)
     for node, ms in (("n1", 1_003), ("n3", 1_010), ("n4", 1_021), ("n5", 1_009)):
         add_incarnation_event(script, node, "n2", 1, ms)
-    result = gossip(View(script.history))
+    result = gossip_report(View(script.history))
     assert result is not None
     assert (result.nodes, result.count, result.unheard, result.rounds_worst) == (5, 1, 0, 3)
     (spread,) = result.spreads
@@ -50,7 +50,7 @@ def test_a_later_incarnation_implies_the_earlier_update() -> None:
         add_incarnation_event(script, node, "n2", 1, 1_005)
     add_incarnation_event(script, "n2", "n2", 2, 1_008)
     add_incarnation_event(script, "n5", "n2", 2, 1_012)
-    result = gossip(View(script.history))
+    result = gossip_report(View(script.history))
     assert result is not None
     assert [(spread.rounds, spread.heard) for spread in result.spreads] == [(2, 4), (None, 1)]
     assert (result.count, result.unheard, result.rounds_mean) == (2, 1, 2)
@@ -62,13 +62,13 @@ def test_crashed_nodes_need_not_receive_an_update() -> None:
     add_incarnation_event(script, "n2", "n2", 1, 1_000)
     for node in ("n1", "n3", "n4"):
         add_incarnation_event(script, node, "n2", 1, 1_005)
-    result = gossip(View(script.history))
+    result = gossip_report(View(script.history))
     assert result is not None
     assert [(spread.rounds, spread.of) for spread in result.spreads] == [(1, 3)]
 
 
 def test_no_gossip_report_without_an_announcement() -> None:
-    assert gossip(View(gossip_script().history)) is None
+    assert gossip_report(View(gossip_script().history)) is None
     quiet = gossip_script()
     add_incarnation_event(quiet, "n1", "n2", 1, 1_000)
-    assert gossip(View(quiet.history)) is None
+    assert gossip_report(View(quiet.history)) is None

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.metrics.conflicts import TOLD_MAX
+from replication.analysis.metrics.conflicts import LISTED_MAX
 from replication.analysis.metrics.diagrams import KEY_OPERATIONS_MAX
-from replication.analysis.records.data import ConflictLedger
+from replication.analysis.records.data import ConflictReport
 from replication.promises import Promises
 from tests.support.histories import (
     DELETE,
@@ -26,7 +26,7 @@ def leaderless_script(**fields: object) -> Script:
     return Script(register=False, **fields)
 
 
-def conflict_report(script: Script) -> ConflictLedger:
+def conflict_report(script: Script) -> ConflictReport:
     return analyse(script.history).conflicts
 
 
@@ -101,7 +101,7 @@ def test_the_list_of_pairs_is_capped_and_the_count_is_not() -> None:
     for number in range(20):
         script.write(f"c{number}", "k", number, number + 0.5)
     result = conflict_report(script)
-    assert (result.pair_count, len(result.pairs)) == (20 * 19 // 2, TOLD_MAX)
+    assert (result.pair_count, len(result.pairs)) == (20 * 19 // 2, LISTED_MAX)
 
 
 def test_a_write_lost_in_a_conflict_has_a_cause() -> None:

@@ -7,11 +7,11 @@ from copy import deepcopy
 import pytest
 from click.testing import CliRunner
 
-from replication.analysis.headline.template import answer
-from replication.analysis.metrics.control import differs
-from replication.analysis.metrics.lookup import over_seeds
+from replication.analysis.headline.template import build_headline
+from replication.analysis.metrics.control import differs_from_control
+from replication.analysis.metrics.lookup import combine_seeds
 from replication.cli import main
-from replication.plan.metrics import find_measure
+from replication.plan.metrics import find_metric
 from tests.support.findings_sample import leader_crash
 
 SHORT = ("run.duration=4s", "fault[1].at=2s", "fault[1].for=1s", "rate=60/s", "cluster.nodes=3")
@@ -43,7 +43,7 @@ def simulate(tmp_path):
     ],
 )
 def test_noise_is_not_an_effect(name, value, control, expected):
-    assert differs(find_measure(name), value, control) is expected
+    assert differs_from_control(find_metric(name), value, control) is expected
 
 
 @pytest.mark.long
@@ -84,7 +84,9 @@ def test_a_loss_with_one_seed_is_not_hidden_by_the_median():
     runs = [deepcopy(leader_crash().sides["leader"]) for _ in range(3)]
     for run, lost in zip(runs, (0, 7, 0), strict=True):
         run.conflicts.lost_count = lost
-    headline = answer("[{system} lost {lost-writes:write}].", {"leader": over_seeds(runs)})
+    headline = build_headline(
+        "[{system} lost {lost-writes:write}].", {"leader": combine_seeds(runs)}
+    )
     assert headline.startswith("Raft lost no writes.")
     assert headline.endswith("up to 7 in 1 of 3 seeds.")
 

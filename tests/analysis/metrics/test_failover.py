@@ -7,7 +7,10 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.diagrams import OPERATIONS_MAX
-from replication.analysis.metrics.failover import detection_ns, heard_before_ns
+from replication.analysis.metrics.failover import (
+    mean_silence_before_fault_ns,
+    predict_detection_time_ns,
+)
 from replication.promises import Election
 from tests.support.histories import FAIL, MS, REGISTER, UNKNOWN, Script, at
 
@@ -38,7 +41,7 @@ def failover_script(**fields: object) -> Script:
 
 @pytest.mark.parametrize("followers", [1, 2, 4, 8])
 def test_predicted_detection_matches_sampled_timeouts(followers: int) -> None:
-    mean, low, high = detection_ns(300, 600, 50, followers)
+    mean, low, high = predict_detection_time_ns(300, 600, 50, followers)
     rng = Random(7)
     drawn = sorted(
         min(rng.uniform(300, 600) for _ in range(followers)) - rng.uniform(0, 50)
@@ -49,7 +52,7 @@ def test_predicted_detection_matches_sampled_timeouts(followers: int) -> None:
 
 
 def test_with_a_fixed_timeout_only_the_heartbeat_phase_is_random() -> None:
-    assert detection_ns(300, 300, 50, 4) == pytest.approx((275, 252.5, 297.5), abs=0.1)
+    assert predict_detection_time_ns(300, 300, 50, 4) == pytest.approx((275, 252.5, 297.5), abs=0.1)
 
 
 def test_a_prediction_reports_its_inputs() -> None:
@@ -81,7 +84,9 @@ def test_time_since_the_last_heartbeat_or_write_matches_sampling(gap_ns: int | N
         min(rng.uniform(0, 50), rng.expovariate(1 / gap_ns) if gap_ns else 50)
         for _ in range(50_000)
     ]
-    assert heard_before_ns(50, gap_ns) == pytest.approx(sum(drawn) / len(drawn), rel=0.02)
+    assert mean_silence_before_fault_ns(50, gap_ns) == pytest.approx(
+        sum(drawn) / len(drawn), rel=0.02
+    )
 
 
 def test_only_the_highest_priority_followers_compete() -> None:

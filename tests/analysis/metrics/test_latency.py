@@ -4,10 +4,10 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.template import answer
-from replication.analysis.metrics.lookup import measure, spelled
+from replication.analysis.headline.template import build_headline
+from replication.analysis.metrics.lookup import metric_value, path_segment
 from replication.protocol import Family
-from replication.report.rows import short
+from replication.report.rows import headline_rows
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs
 
@@ -18,7 +18,7 @@ ROUND_TRIPS = {"west": {"eu.mid 1": "40ms", "east": "80ms"}, "eu.mid 1": {"east"
 @pytest.fixture(scope="module")
 def sides() -> dict[str, SideFindings]:
     cluster = {"nodes": 3, "regions": REGIONS, "round_trips": ROUND_TRIPS}
-    plan = short_runs.plan(cluster=cluster, arrival={"kind": "closed"}, duration="3s")
+    plan = short_runs.short_plan(cluster=cluster, arrival={"kind": "closed"}, duration="3s")
     return {family.value: analyse(simulate(plan, family).history) for family in Family}
 
 
@@ -29,18 +29,18 @@ def test_a_write_is_fastest_in_the_region_of_the_leader(sides: dict[str, SideFin
     ]
     latencies = {region.writes.p50_ms or 0: region.name for region in side.regions}
     assert [latencies[min(latencies)]] == side.leader_regions
-    assert measure(side, "write-p50-by-region") == max(latencies)
-    assert measure(side, f"regions.{spelled(REGIONS[1])}.writes.p50_ms") in latencies
+    assert metric_value(side, "write-p50-by-region") == max(latencies)
+    assert metric_value(side, f"regions.{path_segment(REGIONS[1])}.writes.p50_ms") in latencies
 
 
 def test_tables_have_a_row_for_each_region(sides: dict[str, SideFindings]) -> None:
     columns = {name: [side] for name, side in sides.items()}
-    labels = [row.label for row in short(columns, ["write-p50-by-region"])]
+    labels = [row.label for row in headline_rows(columns, ["write-p50-by-region"])]
     assert [f"Write latency, median, from {region}" in labels for region in REGIONS] == [True] * 3
 
 
 def test_only_a_side_with_a_leader_reports_its_region(sides: dict[str, SideFindings]) -> None:
-    headline = answer("[{system}'s leader was in {leader-region}].", sides)
+    headline = build_headline("[{system}'s leader was in {leader-region}].", sides)
     assert headline == f"Raft's leader was in {sides['leader'].leader_regions[0]}."
 
 

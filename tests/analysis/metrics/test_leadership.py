@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.records.service import Leadership, Percentiles, SnapshotInstall
-from replication.report.details import failovers
+from replication.report.details import failover_chapters
 from tests.support.findings_sample import leader_crash
 from tests.support.histories import LOAD_START_NS, MS, Script, at
 
@@ -121,7 +121,7 @@ def test_elections_before_the_load_and_after_it_do_not_count() -> None:
 def test_a_leaderless_side_has_no_election_metrics() -> None:
     side = analyse(Script(register=False).history)
     assert side.leadership is None
-    assert measure(side, "elections") is None
+    assert metric_value(side, "elections") is None
 
 
 def script_with_snapshot() -> Script:
@@ -149,8 +149,8 @@ def test_a_snapshot_reports_size_duration_and_client_latency() -> None:
 def test_the_report_has_a_row_for_a_snapshot() -> None:
     side = analyse(script_with_snapshot().history)
     names = ("snapshots", "snapshot-bytes", "snapshot-time", "snapshot-p99")
-    assert [measure(side, name) for name in names] == [1, 2**20, 500 * MS, 20.0]
-    (chapter,) = failovers(replace(leader_crash(), sides={"leader": side}))
+    assert [metric_value(side, name) for name in names] == [1, 2**20, 500 * MS, 20.0]
+    (chapter,) = failover_chapters(replace(leader_crash(), sides={"leader": side}))
     (row,) = next(table.rows for table in chapter.tables if "Snapshots" in table.title)
     assert row[:7] == ["n5", "n1", "40", "3.000 s", "500 ms", "1.00 MiB", "2.00 MiB"]
     assert row[-3:] == ["10", "20.0 ms", "4.00 ms"]
@@ -161,7 +161,7 @@ def test_snapshots_before_the_workload_are_ignored() -> None:
     script.event(-100, "n5", "snapshot_installed", sender="n1", index=9, bytes=1, duration_ns=MS)
     side = analyse(script.history)
     assert side.snapshots == []
-    assert measure(side, "snapshots") == 0
+    assert metric_value(side, "snapshots") == 0
 
 
 def test_bytes_sent_are_unknown_if_the_sender_did_not_report_them() -> None:

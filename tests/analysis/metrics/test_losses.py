@@ -9,9 +9,9 @@ from tests.support.histories import LAST_WRITE_WINS, REGISTER, SIBLINGS, SWAP, S
 def losses_by_kind(script: Script) -> dict[str, list[str | None]]:
     view = View(script.history)
     return {
-        kind.__name__: [write.write_id for write in view.once(kind)]
+        kind.__name__: [write.write_id for write in view.cached(kind)]
         for kind in (lost_writes, lost_updates, lww_discarded)
-        if view.once(kind)
+        if view.cached(kind)
     }
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from replication import api
 from replication.analysis.analyse import analyse
-from replication.analysis.headline.template import answer
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.headline.template import build_headline
+from replication.analysis.metrics.lookup import metric_value
 from tests.support.histories import FAIL, MS, UNKNOWN, Script
 
 RATES = {"leader-crash": 150, "leader-pause": 150, "wan-leader-crash": 100}
@@ -72,8 +72,8 @@ def test_a_read_modify_write_is_due_when_its_read_is_due():
         script.read(f"c{due}", "k", due, read_ms)
         script.write(f"c{due}", "k", read_ms + 0.001, read_ms + 1)
     side = analyse(script.history)
-    assert measure(side, "write-outage") == pytest.approx(302 * MS, abs=MS)
-    assert measure(side, "write-max") == pytest.approx(302, abs=1)
+    assert metric_value(side, "write-outage") == pytest.approx(302 * MS, abs=MS)
+    assert metric_value(side, "write-max") == pytest.approx(302, abs=1)
 
 
 def test_a_closed_loop_has_an_outage_while_all_its_clients_are_blocked():
@@ -90,13 +90,15 @@ def test_a_side_without_an_outage_has_its_failures_counted_instead():
         script.write("c1", f"k{due}", due, due + 1, **({} if due % 500 else {"outcome": UNKNOWN}))
     sides = {"leaderless": analyse(script.history)}
     expected = "Dynamo had no outage; 2 of its 100 writes failed or timed out."
-    assert answer(OUTAGE, sides) == expected
-    assert answer("No write was served [for {write-outage} with {system}].", sides) == expected
+    assert build_headline(OUTAGE, sides) == expected
+    assert (
+        build_headline("No write was served [for {write-outage} with {system}].", sides) == expected
+    )
 
 
 def assert_outage_matches_the_timeline(side):
     [failover] = side.failovers
-    first_write_ns = measure(side, "first-write")
+    first_write_ns = metric_value(side, "first-write")
     result = side.availability["writes"]
     assert failover.write_outage_ns == result.longest_outage_ns
     assert abs(result.longest_outage_ns - first_write_ns) <= result.outage_resolution_ns
@@ -108,7 +110,7 @@ def assert_outage_matches_the_timeline(side):
 def test_the_outage_agrees_with_the_failover_timeline(name, factor):
     """Odd seeds read before they write, and even seeds do not. Dynamo runs one of each."""
     wanted = [
-        api.Virtual(
+        api.SimulationRequest(
             api.load_scenario(
                 name,
                 [
@@ -125,7 +127,7 @@ def test_the_outage_agrees_with_the_failover_timeline(name, factor):
     for run in api.simulate_each(wanted, runs=None, workers=1):
         assert_outage_matches_the_timeline(run.sides["leader"])
         if dynamo := run.sides.get("leaderless"):
-            assert measure(dynamo, "write-outage") == 0, run.seed
+            assert metric_value(dynamo, "write-outage") == 0, run.seed
 
 
 @pytest.mark.long
@@ -136,6 +138,6 @@ def test_the_outage_agrees_with_the_failover_timeline_on_real_processes(tmp_path
     side = run.sides["leader"]
     [failover] = side.failovers
     # A busy machine may stall again later, so the longest outage of the run is not compared.
-    difference_ns = failover.write_outage_ns - measure(side, "first-write")
+    difference_ns = failover.write_outage_ns - metric_value(side, "first-write")
     resolution_ns = side.availability["writes"].outage_resolution_ns
     assert abs(difference_ns) <= resolution_ns or side.machine.too_busy

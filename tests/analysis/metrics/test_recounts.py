@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from replication import api
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.lookup import metric_value
 from tests.support.oracles import recount
 
 SHORT = ("run.duration=3s", "run.warmup=0s", "expect=[]", "moment=[]")
@@ -63,7 +63,7 @@ def test_metrics_match_a_recount_from_the_history(
     findings = api.simulate(scenario, 1, tmp_path, families=[side])
     run = recount.read_records(Path(findings.folder or "") / side / "history.jsonl")
     recounted = {metric: RECOUNTS[metric](run) for metric in metrics}
-    assert {metric: measure(findings.sides[side], metric) for metric in metrics} == recounted
+    assert {metric: metric_value(findings.sides[side], metric) for metric in metrics} == recounted
     assert all(recounted[metric] > 0 for metric in nonzero), recounted
     availability = recount.fault_writes_acknowledged(run) if run.faults else None
-    assert measure(findings.sides[side], "fault-writes-acknowledged") == availability
+    assert metric_value(findings.sides[side], "fault-writes-acknowledged") == availability

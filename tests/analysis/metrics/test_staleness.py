@@ -5,11 +5,16 @@ from pathlib import Path
 
 import pytest
 
-from replication.analysis.metrics.staleness import pbs
-from replication.analysis.records.data import Pbs
+from replication.analysis.metrics.staleness import analyse_pbs
+from replication.analysis.records.data import PbsReport
 from replication.analysis.view import View
 from replication.history import History
-from replication.plan.hardware import DiskSettings, Exponential, NetworkSettings, SimulationSettings
+from replication.plan.hardware import (
+    DiskSettings,
+    ExponentialDelay,
+    NetworkSettings,
+    SimulationSettings,
+)
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
@@ -50,14 +55,14 @@ def simulate_quorums(
     path = folder / "partial-quorums.toml"
     path.write_text(SCENARIO.format(r=r, w=w, seconds=seconds, rate=rate))
     settings = SimulationSettings(
-        network=NetworkSettings(within=Exponential(0, 5 * MS)), disk=DiskSettings(sync=sync)
+        network=NetworkSettings(within=ExponentialDelay(0, 5 * MS)), disk=DiskSettings(sync=sync)
     )
     plan = make_plan(load_scenario(path), 3)
     return simulate(plan, Family.LEADERLESS, settings, invariants=False, closely=True).history
 
 
-def pbs_report(script: Script) -> Pbs:
-    result = pbs(View(script.history))
+def pbs_report(script: Script) -> PbsReport:
+    result = analyse_pbs(View(script.history))
     assert result is not None
     return result
 
@@ -68,13 +73,13 @@ def leaderless_script(**fields: object) -> Script:
 
 @pytest.mark.long
 def test_prediction_and_measurement_differ_by_less_than_a_percentage_point(tmp_path: Path) -> None:
-    result = pbs(View(simulate_quorums(tmp_path, r=1, w=1, seconds=8, rate=2000)))
+    result = analyse_pbs(View(simulate_quorums(tmp_path, r=1, w=1, seconds=8, rate=2000)))
     assert result is not None
     assert result.rmse is not None
     assert result.rmse_by_chance is not None
     assert result.rmse < 0.01
     assert result.rmse < 1.5 * result.rmse_by_chance
-    assert min(bucket.share for bucket in result.bins) < 0.7
+    assert min(bucket.fresh_fraction for bucket in result.bins) < 0.7
     reads = sum(bucket.reads for bucket in result.bins)
     fresh = sum(bucket.fresh for bucket in result.bins)
     expected = sum(bucket.reads * (bucket.predicted or 0) for bucket in result.bins)
@@ -89,7 +94,7 @@ def test_prediction_and_measurement_differ_by_less_than_a_percentage_point(tmp_p
 
 
 def test_overlapping_quorums_are_predicted_and_found_never_stale(tmp_path: Path) -> None:
-    result = pbs(View(simulate_quorums(tmp_path, r=2, w=2, seconds=3, rate=1000)))
+    result = analyse_pbs(View(simulate_quorums(tmp_path, r=2, w=2, seconds=3, rate=1000)))
     assert result is not None
     assert result.bins
     assert all(bucket.fresh == bucket.reads for bucket in result.bins)
@@ -156,8 +161,8 @@ def test_reads_during_handoff_are_excluded_and_purged_deletes_count_as_fresh() -
 
 
 def test_pbs_needs_quorums_and_overlapping_quorums_need_no_delays() -> None:
-    assert pbs(View(Script().history)) is None
-    assert pbs(View(leaderless_script(promises=replace(QUORUM, n=0)).history)) is None
+    assert analyse_pbs(View(Script().history)) is None
+    assert analyse_pbs(View(leaderless_script(promises=replace(QUORUM, n=0)).history)) is None
     script = leaderless_script(promises=LAST_WRITE_WINS)
     script.read("c2", "k", 5, 6, script.write("c1", "k", 0, 2))
     assert [bucket.predicted for bucket in pbs_report(script).bins] == [1.0]

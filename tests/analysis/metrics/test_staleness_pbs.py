@@ -8,15 +8,15 @@ import numpy as np
 import pytest
 
 from replication.analysis.metrics.staleness import (
+    CoordinatorPlacement,
     Draws,
-    Legs,
-    Own,
     Sampler,
-    Visibility,
+    VisibilityTrials,
+    WarsDelays,
+    empirical_sampler,
     miss_probability,
-    observed,
-    visibility,
-    within_versions,
+    probability_within_versions,
+    simulate_visibility,
 )
 
 TRIALS = 50_000
@@ -42,7 +42,7 @@ def mixture(share: float, one: Sampler, other: Sampler) -> Sampler:
     return draw
 
 
-class Trials(Visibility):
+class Trials(VisibilityTrials):
     """Trial results with quantile queries."""
 
     def fresh_at(self, t: float) -> float:
@@ -66,22 +66,22 @@ FAST = mixture(0.9122, pareto(0.235, 10), exponential(1.66))
 DISK_WRITE = mixture(0.38, pareto(1.05, 1.51), exponential(0.183))
 YMMR_WRITE = mixture(0.939, pareto(3, 3.5), exponential(0.0028))
 YMMR = mixture(0.982, pareto(1.5, 3.8), exponential(0.0217))
-SSD_LEGS = Legs(FAST, FAST, FAST, FAST)
-DISK_LEGS = Legs(DISK_WRITE, FAST, FAST, FAST)
-YMMR_LEGS = Legs(YMMR_WRITE, YMMR, YMMR, YMMR)
+SSD_LEGS = WarsDelays(FAST, FAST, FAST, FAST)
+DISK_LEGS = WarsDelays(DISK_WRITE, FAST, FAST, FAST)
+YMMR_LEGS = WarsDelays(YMMR_WRITE, YMMR, YMMR, YMMR)
 
 
 def run_trials(
-    legs: Legs,
+    legs: WarsDelays,
     r: int,
     w: int,
     n: int = 3,
     seed: int = 1,
-    own: Own = Own.NONE,
+    own: CoordinatorPlacement = CoordinatorPlacement.NONE,
     trials: int = TRIALS,
 ) -> Trials:
     rng = np.random.default_rng(seed)
-    result = visibility(legs, n, r, w, trials=trials, rng=rng, own=own)
+    result = simulate_visibility(legs, n, r, w, trials=trials, rng=rng, own=own)
     return Trials(result.thresholds, result.read_latencies, result.write_latencies)
 
 
@@ -99,7 +99,7 @@ def run_trials(
 def test_k_staleness_matches_the_table_in_the_paper(
     n: int, r: int, w: int, expected: dict[int, float]
 ) -> None:
-    assert {k: round(within_versions(n, r, w, k), 4) for k in expected} == expected
+    assert {k: round(probability_within_versions(n, r, w, k), 4) for k in expected} == expected
 
 
 def test_overlapping_quorums_never_miss() -> None:
@@ -140,7 +140,7 @@ def test_the_heavy_tail_of_ymmr_matches_the_paper() -> None:
     ("legs", "read", "write"),
     [(SSD_LEGS, 0.65, 0.65), (DISK_LEGS, 0.66, 10.97), (YMMR_LEGS, 5.56, 10.83)],
 )
-def test_latencies_of_single_replica_quorums(legs: Legs, read: float, write: float) -> None:
+def test_latencies_of_single_replica_quorums(legs: WarsDelays, read: float, write: float) -> None:
     # At the p99.9 of a heavy tail 50,000 trials spread by 6 %; the mean of twelve runs does not.
     result = [run_trials(legs, 1, 1, seed=seed) for seed in range(1, 13)]
     reads = [item.read_latency(0.999) for item in result]
@@ -153,7 +153,7 @@ def test_latencies_of_single_replica_quorums(legs: Legs, read: float, write: flo
     ("legs", "w", "expected"),
     [(DISK_LEGS, 2, 21.05), (DISK_LEGS, 3, 112.6), (YMMR_LEGS, 2, 437), (YMMR_LEGS, 3, 1_868)],
 )
-def test_latencies_of_larger_write_quorums(legs: Legs, w: int, expected: float) -> None:
+def test_latencies_of_larger_write_quorums(legs: WarsDelays, w: int, expected: float) -> None:
     result = [run_trials(legs, 1, w, seed=seed).write_latency(0.999) for seed in range(1, 5)]
     assert sum(result) / len(result) == pytest.approx(expected, rel=0.05)
 
@@ -165,17 +165,19 @@ def test_more_replicas_make_stale_reads_more_likely() -> None:
 
 def test_exponential_delays() -> None:
     one = exponential(1.0)
-    quick = run_trials(Legs(exponential(4.0), one, one, one), 1, 1)
+    quick = run_trials(WarsDelays(exponential(4.0), one, one, one), 1, 1)
     assert quick.fresh_at(0) == pytest.approx(0.943, abs=0.01)
     assert quick.fresh_until(0.999) == pytest.approx(1.02, rel=0.1)
-    slow = run_trials(Legs(exponential(0.1), one, one, one), 1, 1)
+    slow = run_trials(WarsDelays(exponential(0.1), one, one, one), 1, 1)
     assert slow.fresh_at(0) == pytest.approx(0.420, abs=0.01)
     assert slow.fresh_until(0.999) == pytest.approx(63.4, rel=0.1)
 
 
 def test_reading_through_the_write_coordinator_is_always_fresh() -> None:
-    assert run_trials(DISK_LEGS, 1, 1, own=Own.SAME).fresh_at(0) == 1.0
-    apart = run_trials(DISK_LEGS, 1, 1, own=Own.APART)  # fresh once the one copy has arrived
+    assert run_trials(DISK_LEGS, 1, 1, own=CoordinatorPlacement.SAME).fresh_at(0) == 1.0
+    apart = run_trials(
+        DISK_LEGS, 1, 1, own=CoordinatorPlacement.APART
+    )  # fresh once the one copy has arrived
     draws = DISK_WRITE(np.random.default_rng(3), TRIALS, 1)
     for t in (0.5, 5, 20):
         assert apart.fresh_at(t) == pytest.approx(float((draws <= t).mean()), abs=0.01)
@@ -185,22 +187,24 @@ def test_the_coordinators_fsync_gives_other_replicas_a_head_start() -> None:
     def always(delay: float) -> Sampler:
         return lambda rng, trials, replicas: np.full((trials, replicas), delay)
 
-    slow = Legs(DISK_WRITE, always(1000), FAST, FAST, own=always(5))
-    apart = run_trials(slow, 1, 1, own=Own.APART)
+    slow = WarsDelays(DISK_WRITE, always(1000), FAST, FAST, own=always(5))
+    apart = run_trials(slow, 1, 1, own=CoordinatorPlacement.APART)
     draws = DISK_WRITE(np.random.default_rng(3), TRIALS, 1)
     for t in (0, 5, 20):
         assert apart.fresh_at(t) == pytest.approx(float((draws <= t + 5).mean()), abs=0.01)
     assert apart.write_latency(0.5) == 5
-    quick = Legs(always(1), always(1), FAST, FAST, own=always(5))
-    assert run_trials(quick, 1, 1, own=Own.APART).write_latency(0.5) == 2, (
+    quick = WarsDelays(always(1), always(1), FAST, FAST, own=always(5))
+    assert run_trials(quick, 1, 1, own=CoordinatorPlacement.APART).write_latency(0.5) == 2, (
         "another replica acknowledges first"
     )
 
 
 def test_sampling_measured_delays_matches_their_distribution() -> None:
     rng = np.random.default_rng(5)
-    measured = [observed(leg(rng, 40_000, 1).ravel()) for leg in (DISK_WRITE, FAST, FAST, FAST)]
-    result, exact = run_trials(Legs(*measured), 1, 1), run_trials(DISK_LEGS, 1, 1)
+    measured = [
+        empirical_sampler(leg(rng, 40_000, 1).ravel()) for leg in (DISK_WRITE, FAST, FAST, FAST)
+    ]
+    result, exact = run_trials(WarsDelays(*measured), 1, 1), run_trials(DISK_LEGS, 1, 1)
     for t in (0, 1, 5, 10, 20):
         assert result.fresh_at(t) == pytest.approx(exact.fresh_at(t), abs=0.01)
 

@@ -4,7 +4,7 @@ import pytest
 
 from replication import api
 from replication.analysis.analyse import analyse
-from replication.analysis.metrics.lookup import measure
+from replication.analysis.metrics.lookup import metric_value
 from replication.report import windows
 from replication.report.summary import summarize
 from tests.support.histories import FAIL, OK, Script
@@ -46,16 +46,18 @@ def partitioned_side():
 
 def test_a_fault_is_not_averaged_with_healthy_time():
     side = partitioned_side()
-    rates = [measure(side, f"windows.{p}.writes.ok_share") for p in ("before", "during", "after")]
+    rates = [
+        metric_value(side, f"windows.{p}.writes.ok_share") for p in ("before", "during", "after")
+    ]
     assert rates == [1, 0.5, 1]
-    assert measure(side, "writes-acknowledged") == 0.86
+    assert metric_value(side, "writes-acknowledged") == 0.86
 
 
 def test_a_write_that_waited_for_the_healing_was_not_acknowledged_during_the_partition():
     side = partitioned_side()
-    assert measure(side, "fault-late-writes") == 1
-    assert measure(side, "windows.during_minority_side.writes.ok_share") == 0
-    assert measure(side, "windows.during_majority_side.writes.ok_share") == 1
+    assert metric_value(side, "fault-late-writes") == 1
+    assert metric_value(side, "windows.during_minority_side.writes.ok_share") == 0
+    assert metric_value(side, "windows.during_majority_side.writes.ok_share") == 1
 
 
 def test_before_and_after_contain_no_other_fault():
@@ -74,11 +76,13 @@ def test_before_and_after_contain_no_other_fault():
 def test_an_isolated_region_reaches_the_headline_and_the_tables(tmp_path):
     path = tmp_path / "region.toml"
     path.write_text(REGION_OUTAGE)
-    [run] = api.simulate_each([api.Virtual(api.load_scenario(path))], runs=None, workers=1)
+    [run] = api.simulate_each(
+        [api.SimulationRequest(api.load_scenario(path))], runs=None, workers=1
+    )
     assert "(Frankfurt: 0 %)" in run.answer
-    rows = {row.label: row.text("leader") for row in summarize(run).short}
+    rows = {row.label: row.text("leader") for row in summarize(run).headline_rows}
     assert rows["… Frankfurt"] == "0 %"
-    [table] = windows.tables(run)
+    [table] = windows.fault_window_tables(run)
     assert table.columns == ["", "Raft before", "Raft during", "Raft after"]
     frankfurt = next(row for row in table.rows if row[0] == "… Frankfurt")
     assert frankfurt[1:3] == ["100 %", "0 %"]
@@ -87,6 +91,10 @@ def test_an_isolated_region_reaches_the_headline_and_the_tables(tmp_path):
 @pytest.mark.long
 def test_conflicts_come_from_the_partition_when_clients_read_before_they_write():
     scenario = api.load_scenario("split-writers", ["rate=60/s"], ["leaderless"])
-    [run] = api.simulate_each([api.Virtual(scenario, 1, ["leaderless"])], runs=None, workers=1)
+    [run] = api.simulate_each(
+        [api.SimulationRequest(scenario, 1, ["leaderless"])], runs=None, workers=1
+    )
     side = run.sides["leaderless"]
-    assert measure(side, "fault-conflicts") > 10 > 3 >= measure(side, "baseline-conflicts")
+    assert (
+        metric_value(side, "fault-conflicts") > 10 > 3 >= metric_value(side, "baseline-conflicts")
+    )

@@ -8,18 +8,24 @@ import pytest
 from click.testing import CliRunner
 
 from replication.analysis.findings import Verdict
-from replication.analysis.linearizability.models import UNREAD
-from replication.analysis.objects.calls import Call, Calls
-from replication.analysis.objects.checker import judge_calls
-from replication.analysis.objects.levels import CAUSAL, EQUAL, SEQUENTIAL, SESSIONS, levels_of
+from replication.analysis.linearizability.models import NO_RESULT
+from replication.analysis.objects.calls import Call, CallHistory
+from replication.analysis.objects.checker import check_calls
+from replication.analysis.objects.levels import (
+    CAUSAL,
+    CONVERGENCE,
+    SEQUENTIAL,
+    SESSIONS,
+    check_weaker_levels,
+)
 from replication.cli import main
 from replication.history import Outcome
 from tests.support.oracles.consistency_levels import (
-    in_session,
-    in_time,
-    missing,
+    has_valid_order,
+    precedes_in_real_time,
+    precedes_in_session,
     random_calls,
-    some_order,
+    violated_levels,
 )
 
 VALID, VIOLATED, UNKNOWN = Verdict.VALID, Verdict.VIOLATED, Verdict.UNKNOWN
@@ -30,14 +36,19 @@ def compare_with_oracle(model: str, amount: int, seed: int) -> Counter[tuple[Ver
     rng, counts = Random(seed), Counter[tuple[Verdict, ...]]()
     for _ in range(amount):
         calls = random_calls(rng, model)
-        if not any(call.reads for call in calls):
+        if not any(call.is_completed_read for call in calls):
             continue
         linearizable, sequential = (
-            some_order(calls, model, relation) for relation in (in_time, in_session)
+            has_valid_order(calls, model, relation)
+            for relation in (precedes_in_real_time, precedes_in_session)
         )
-        missed = {*missing(calls, model)}
-        assert (judge_calls(Calls(calls), model, None).verdict is VALID) is linearizable, calls
-        found = levels_of(calls, model, dict.fromkeys(call.key for call in calls)).verdicts
+        missed = {*violated_levels(calls, model)}
+        assert (check_calls(CallHistory(calls), model, None).verdict is VALID) is linearizable, (
+            calls
+        )
+        found = check_weaker_levels(
+            calls, model, dict.fromkeys(call.key for call in calls)
+        ).verdicts
         assert found[SEQUENTIAL] is not (VIOLATED if sequential else VALID), calls
         assert (found[CAUSAL] is VALID) is not missed, calls
         assert found[SESSIONS] is UNKNOWN or (found[SESSIONS] is VIOLATED) is ("session" in missed)
@@ -76,8 +87,13 @@ DIVERGED = STALE.replace("c,read,x,2", "c,read,x,1")
     [
         (STALE, None, 1, "✘ FAIL  Linearizable as register: process b read 1 from"),
         (STALE, SEQUENTIAL, 0, "✔ PASS  Sequential as register: every read satisfies this level"),
-        (STALE, EQUAL, 0, "✔ PASS  Equal in the end as register"),
-        (DIVERGED, EQUAL, 1, "✘ FAIL  Equal in the end as register: After all writes had ended"),
+        (STALE, CONVERGENCE, 0, "✔ PASS  Equal in the end as register"),
+        (
+            DIVERGED,
+            CONVERGENCE,
+            1,
+            "✘ FAIL  Equal in the end as register: After all writes had ended",
+        ),
         (DIVERGED, SEQUENTIAL, 0, "✔ PASS  Sequential as register"),
         (STALE, "serializable", 2, "--level serializable does not apply to single operations"),
     ],
@@ -96,14 +112,14 @@ def test_the_level_option_decides_the_verdict(
 
 def test_weaker_levels_are_unknown_if_reads_do_not_identify_their_writes() -> None:
     calls = [
-        Call("a", "write", 1, UNREAD, None, 0, 1, Outcome.OK, 1),
-        Call("a", "write", 2, UNREAD, None, 2, 3, Outcome.OK, 2),
-        Call("a", "write", 1, UNREAD, None, 4, 5, Outcome.OK, 3),
+        Call("a", "write", 1, NO_RESULT, None, 0, 1, Outcome.OK, 1),
+        Call("a", "write", 2, NO_RESULT, None, 2, 3, Outcome.OK, 2),
+        Call("a", "write", 1, NO_RESULT, None, 4, 5, Outcome.OK, 3),
         Call("b", "read", None, 2, None, 6, 7, Outcome.OK, 4),
     ]
-    finding = judge_calls(Calls(calls), None, None)
+    finding = check_calls(CallHistory(calls), None, None)
     assert finding.verdict is VIOLATED
     assert "weaker levels cannot be checked: some values were written more than once" in (
         finding.coverage.notes
     )
-    assert judge_calls(Calls(calls), None, None, level=CAUSAL).verdict is UNKNOWN
+    assert check_calls(CallHistory(calls), None, None, level=CAUSAL).verdict is UNKNOWN

@@ -6,12 +6,16 @@ from random import Random
 import pytest
 
 from replication.analysis.findings import Verdict
-from replication.analysis.transactions.history import Transactions
+from replication.analysis.transactions.history import TransactionHistory
 from replication.analysis.transactions.isolation import Level, TransactionFinding
-from replication.analysis.transactions.levels import judge_transactions
+from replication.analysis.transactions.levels import check_transactions
 from replication.errors import ConfigError
-from tests.support.oracles.isolation_levels import random_transactions, strongest, transactions
-from tests.support.oracles.simulated_stores import STORES, simulated
+from tests.support.oracles.isolation_levels import (
+    parse_transactions,
+    random_transactions,
+    strongest_level,
+)
+from tests.support.oracles.simulated_stores import STORES, simulate_store
 
 NONE, UNCOMMITTED, COMMITTED, ATOMIC, SNAPSHOT, SERIALIZABLE, STRICT = Level
 LISTS = {
@@ -94,7 +98,7 @@ REGISTERS = {
 @pytest.mark.parametrize("name", [*LISTS, *REGISTERS])
 def test_small_history_satisfies_exactly_the_expected_level(name: str) -> None:
     expected, texts = (LISTS | REGISTERS)[name]
-    finding = judge_transactions(transactions(*texts))
+    finding = check_transactions(parse_transactions(*texts))
     assert strongest_valid_level(finding) is expected, finding.summary
 
 
@@ -109,13 +113,13 @@ def compare_random_histories(seeds: Iterable[int], *, lists: bool) -> None:
     """Compare the checker with brute force on two to five random transactions per seed."""
     for seed in seeds:
         texts = random_transactions(Random(seed), lists=lists)
-        assert_matches_brute_force(transactions(*texts), f"seed {seed}: {texts}")
+        assert_matches_brute_force(parse_transactions(*texts), f"seed {seed}: {texts}")
 
 
-def assert_matches_brute_force(history: Transactions, label: str) -> None:
-    level = strongest_valid_level(judge_transactions(history))
+def assert_matches_brute_force(history: TransactionHistory, label: str) -> None:
+    level = strongest_valid_level(check_transactions(history))
     # The brute-force oracle does not distinguish the levels below read committed.
-    assert (level if level >= COMMITTED else NONE) is strongest(history), label
+    assert (level if level >= COMMITTED else NONE) is strongest_level(history), label
 
 
 def test_random_list_histories_match_brute_force() -> None:
@@ -131,7 +135,7 @@ def test_small_histories_of_simulated_stores_match_brute_force(store: str) -> No
     """These histories have more unobserved writes, and thus more possible version orders."""
     for seed in range(10):
         for lists in (True, False):
-            history = simulated(store, lists=lists, size=5, clients=4, keys="abc", seed=seed)
+            history = simulate_store(store, lists=lists, size=5, clients=4, keys="abc", seed=seed)
             assert_matches_brute_force(history, f"seed {seed}, lists {lists}")
 
 
@@ -149,30 +153,30 @@ def test_simulated_store_satisfies_exactly_the_level_it_implements(store: str, l
     expected = STORES[store][1]
     if not lists and expected is NONE:
         expected = UNCOMMITTED  # register reads do not reveal the order of writes
-    finding = judge_transactions(simulated(store, lists=lists))
+    finding = check_transactions(simulate_store(store, lists=lists))
     assert strongest_valid_level(finding) is expected, finding.summary
 
 
 def test_list_read_that_returns_a_scalar_is_rejected() -> None:
-    history = transactions("x+1", "x=1")
+    history = parse_transactions("x+1", "x=1")
     history.all[1].actions = [("r", "x", 1)]
     with pytest.raises(ConfigError, match=r'line 3: a read returned 1 from "x", expected a list'):
-        judge_transactions(history)
+        check_transactions(history)
 
 
 def test_verdict_is_unknown_without_reads() -> None:
-    finding = judge_transactions(transactions("x+1", "x+2"))
+    finding = check_transactions(parse_transactions("x+1", "x+2"))
     assert (finding.verdict, finding.reason) == (Verdict.UNKNOWN, "no read completed")
 
 
 def test_initial_values_are_inferred_unless_given() -> None:
-    lists, registers = transactions("x=12 x+3", "x=123"), transactions("x=1 x:2", "x=2")
-    finding = judge_transactions(lists)
+    lists, registers = parse_transactions("x=12 x+3", "x=123"), parse_transactions("x=1 x:2", "x=2")
+    finding = check_transactions(lists)
     assert strongest_valid_level(finding) is STRICT
     assert finding.coverage.notes == [
         'values that were read but never written are assumed to be initial values: [1, 2] in "x"'
     ]
-    assert strongest_valid_level(judge_transactions(lists, initial={"x": (1, 2)})) is STRICT
-    assert strongest_valid_level(judge_transactions(lists, initial={"x": (1, 2, 4)})) is NONE
-    assert strongest_valid_level(judge_transactions(registers, initial={"x": 1})) is STRICT
-    assert strongest_valid_level(judge_transactions(registers, initial={"x": 3})) is NONE
+    assert strongest_valid_level(check_transactions(lists, initial={"x": (1, 2)})) is STRICT
+    assert strongest_valid_level(check_transactions(lists, initial={"x": (1, 2, 4)})) is NONE
+    assert strongest_valid_level(check_transactions(registers, initial={"x": 1})) is STRICT
+    assert strongest_valid_level(check_transactions(registers, initial={"x": 3})) is NONE

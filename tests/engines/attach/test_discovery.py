@@ -14,9 +14,9 @@ import pytest
 from click.testing import CliRunner
 
 from replication.cli import main
-from replication.engines.attach.discovery import describe
+from replication.engines.attach.discovery import generate_site_file
 from replication.engines.attach.site import read_site
-from replication.engines.attach.system import AttachedNode, cut_off
+from replication.engines.attach.system import AttachedNode, apply_partition
 from replication.engines.engine import Host
 from replication.errors import ConfigError
 from replication.plan.model import LinkRule
@@ -51,7 +51,7 @@ def generate_site(folder: Path, name: str, text: str | bytes, engine: str | None
     file = folder / name
     file.parent.mkdir(exist_ok=True)
     file.write_bytes(text.encode() if isinstance(text, str) else text)
-    return tomllib.loads(describe(file, engine))
+    return tomllib.loads(generate_site_file(file, engine))
 
 
 def generation_error(folder: Path, name: str, text: str, engine: str | None = None) -> str:
@@ -129,14 +129,14 @@ def test_pods_are_addressed_by_stable_dns_names(tmp_path: Path) -> None:
     assert site["engine"] == "postgresql"
     assert site["nodes"]["n2"] == "pg-1.pg-headless.shop.svc"
     assert (site["user"], site["password_from"]) == ("shop", "POSTGRESQL_PASSWORD")
-    assert "get secret pg " in describe(tmp_path / "pods.json", None)
+    assert "get secret pg " in generate_site_file(tmp_path / "pods.json", None)
 
 
 def test_pod_without_a_controller_is_never_deleted(tmp_path: Path) -> None:
     pods: Any = json.loads(json.dumps(PODS))
     del pods["items"][1]["metadata"]["ownerReferences"]
     assert generate_site(tmp_path, "pods.json", json.dumps(pods))["faults"] == {}
-    assert "No faults can be injected" in describe(tmp_path / "pods.json", None)
+    assert "No faults can be injected" in generate_site_file(tmp_path / "pods.json", None)
 
 
 HOSTS = "# our databases\nadmin@10.0.0.1\n\n  admin@10.0.0.2\t# the old one\nssh://admin@10.0.0.3:2222\n"
@@ -200,7 +200,7 @@ def test_generated_fault_commands_are_valid_for_each_tool(
     monkeypatch.setenv("FAKE_COMMANDS_LOG", str(call_log))
     generate_site(file.parent, name, text, engine)
     shop = tmp_path / "shop.toml"
-    shop.write_text(describe(file, engine))
+    shop.write_text(generate_site_file(file, engine))
     site = read_site(shop)
     assert set(site.faults) == set(expected_calls)
     nodes = {
@@ -214,8 +214,8 @@ def test_generated_fault_commands_are_valid_for_each_tool(
         "stop": nodes["n1"].terminate,
         "pause": nodes["n1"].pause,
         "resume": nodes["n1"].resume,
-        "cut": lambda: cut_off(nodes, cuts),
-        "heal": lambda: cut_off(nodes, []),
+        "cut": lambda: apply_partition(nodes, cuts),
+        "heal": lambda: apply_partition(nodes, []),
     }
 
     async def run_commands() -> None:

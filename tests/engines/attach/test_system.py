@@ -13,12 +13,12 @@ from leaderless.cassandra import Cassandra, CassandraSettings
 from leaderless.cassandra import backend as cassandra_backend
 from replication import api
 from replication.engines.attach import run, system
-from replication.engines.attach.partitions import cuts
-from replication.engines.attach.run import said_by, tidy, to_its_end
+from replication.engines.attach.partitions import nodes_to_isolate
+from replication.engines.attach.run import delete_test_keys, driver_error_message, run_uncancellable
 from replication.engines.attach.site import read_site
 from replication.engines.attach.system import AttachedNode, attached
 from replication.engines.engine import Host
-from replication.engines.install.preflight import refuse
+from replication.engines.install.preflight import check_prerequisites
 from replication.errors import ConfigError, Indefinite, NotLeader, QuorumUnreachable
 from replication.plan.model import LinkRule
 from replication.protocol import Family
@@ -44,7 +44,7 @@ def shop(tmp_path: Path) -> Path:
 
 def check_scenario(shop: Path, scenario: str, *overrides: str) -> None:
     chosen = api.load_scenario(scenario, [f'cluster.leader="attach:{shop}"', *overrides])
-    refuse(chosen.plan, (Family.LEADER,))
+    check_prerequisites(chosen.plan, (Family.LEADER,))
 
 
 def preflight_error(shop: Path, scenario: str, *overrides: str) -> str:
@@ -54,7 +54,7 @@ def preflight_error(shop: Path, scenario: str, *overrides: str) -> str:
 
 
 def test_fault_without_a_command_is_rejected_before_the_run(shop: Path) -> None:
-    refuse(
+    check_prerequisites(
         api.load_scenario("real-crash", [f'cluster.leader="attach:{shop}"']).plan, (Family.LEADER,)
     )
     assert (
@@ -92,12 +92,12 @@ def test_command_output_is_the_fault_evidence(shop: Path) -> None:
 
     async def exercise() -> None:
         killed = await node.kill()
-        assert (killed.words, killed.shown) == ("kill n1: n1 at 10.0.0.1 is dead", True)
+        assert (killed.description, killed.confirmed) == ("kill n1: n1 at 10.0.0.1 is dead", True)
         assert not node.is_running
         await node.release()
         assert node.is_running, "the node is restored"
         paused = await node.pause()
-        assert (paused.words, paused.shown) == ("pause n1: exit code 7", False)
+        assert (paused.description, paused.confirmed) == ("pause n1: exit code 7", False)
         assert not node.paused
 
     asyncio.run(exercise())
@@ -133,7 +133,7 @@ def test_node_started_by_a_command_outlives_the_runner(shop: Path) -> None:
     os.set_inheritable(inherited, True)
     evidence = uvloop.run(attached_node(shop).pause())
     os.close(other)
-    pid = int(evidence.words.split()[-1])
+    pid = int(evidence.description.split()[-1])
     try:
         assert not Path(f"/proc/{pid}/fd/{inherited}").exists()
         assert os.getsid(pid) != os.getsid(0)
@@ -151,7 +151,7 @@ def test_unavailable_compare_and_set_is_indefinite_on_attached_cassandra(
     async def unavailable(*_: object) -> None:
         raise QuorumUnreachable(2, 1)
 
-    monkeypatch.setattr(Cassandra, "_ask", unavailable)
+    monkeypatch.setattr(Cassandra, "_query", unavailable)
     shop.write_text(SHOP.replace("etcd", "cassandra"))
     host = Host("n1", "", "", Path())
     for backend, expected_error in (
@@ -225,7 +225,7 @@ class FakeAttachedEngine:
         self.late = ["mine/run/b"]
         self.moved_out: list[str] = []
 
-    async def forget(self, host: Host, prefix: str) -> None:
+    async def delete_prefix(self, host: Host, prefix: str) -> None:
         if host.node != "n2":
             raise NotLeader("n2", 1)
         self.keys = {key for key in self.keys if not key.startswith(prefix)}
@@ -235,16 +235,16 @@ class FakeAttachedEngine:
         self.late.clear()
         return {key: "" for key in self.keys if key.startswith(prefix)}
 
-    async def move_out(self, host: Host) -> None:
+    async def drop_test_table(self, host: Host) -> None:
         self.moved_out.append(host.node)
 
-    def how_to_forget(self, prefix: str) -> str:
+    def delete_prefix_command(self, prefix: str) -> str:
         return f"delete {prefix}"
 
 
 def test_cleanup_deletes_only_the_test_keys() -> None:
     cluster: Any = FakeAttachedEngine()
-    assert asyncio.run(tidy(cluster, ["n1", "n2"], "mine/run/")) == ""
+    assert asyncio.run(delete_test_keys(cluster, ["n1", "n2"], "mine/run/")) == ""
     assert cluster.keys == {"theirs"}
     assert cluster.moved_out == ["n1", "n2"]
 
@@ -253,8 +253,8 @@ def test_failed_cleanup_reports_the_manual_delete_command(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     cluster: Any = FakeAttachedEngine()
-    monkeypatch.setattr(run, "TIDY_S", 0.01)
-    problem = asyncio.run(tidy(cluster, ["n1"], "mine/run/"))
+    monkeypatch.setattr(run, "CLEANUP_TIMEOUT_S", 0.01)
+    problem = asyncio.run(delete_test_keys(cluster, ["n1"], "mine/run/"))
     assert (
         problem
         == "test keys remain in the cluster (still present on n1). To delete them: delete mine/run/"
@@ -269,7 +269,7 @@ def test_cancellation_does_not_interrupt_cleanup() -> None:
             await proceed.wait()
             done.append("left")
 
-        cleanup = asyncio.create_task(to_its_end(clean_up()))
+        cleanup = asyncio.create_task(run_uncancellable(clean_up()))
         for _ in range(3):
             await asyncio.sleep(0)
             cleanup.cancel()
@@ -282,18 +282,21 @@ def test_cancellation_does_not_interrupt_cleanup() -> None:
 
 
 def test_driver_error_message_is_extracted() -> None:
-    assert said_by(ValueError(1045, "Access denied for user 'shop'")) == (
+    assert driver_error_message(ValueError(1045, "Access denied for user 'shop'")) == (
         "Access denied for user 'shop'"
     )
-    assert said_by(ConnectionRefusedError(111, "Connection refused")) == "Connection refused"
-    assert said_by(NotLeader("n2", 1)) == str(NotLeader("n2", 1)).rstrip(".")
-    assert said_by(TimeoutError()) == "TimeoutError"
+    assert (
+        driver_error_message(ConnectionRefusedError(111, "Connection refused"))
+        == "Connection refused"
+    )
+    assert driver_error_message(NotLeader("n2", 1)) == str(NotLeader("n2", 1)).rstrip(".")
+    assert driver_error_message(TimeoutError()) == "TimeoutError"
 
 
 def test_failed_start_command_is_retried(
     shop: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(system, "AGAIN_S", 0.0)
+    monkeypatch.setattr(system, "RETRY_INTERVAL_S", 0.0)
     start = f"echo x >> {tmp_path}/tries; test $(wc -l < {tmp_path}/tries) = 3"
     shop.write_text(SHOP.replace('start = "true"', f'start = "{start}"'))
     node = attached_node(shop)
@@ -314,14 +317,14 @@ def partition_rules(one: str, other: str) -> list[LinkRule]:
 
 def test_partition_isolates_as_few_nodes_as_possible() -> None:
     nodes = ["n1", "n2", "n3", "n4", "n5"]
-    assert cuts(partition_rules("n3 c1", "n1 n2 n4 n5 c2"), nodes) == {
+    assert nodes_to_isolate(partition_rules("n3 c1", "n1 n2 n4 n5 c2"), nodes) == {
         "n3": ["n1", "n2", "n4", "n5"]
     }
-    assert cuts(partition_rules("n1 n2", "n3 n4 n5"), nodes) == {
+    assert nodes_to_isolate(partition_rules("n1 n2", "n3 n4 n5"), nodes) == {
         "n1": ["n3", "n4", "n5"],
         "n2": ["n3", "n4", "n5"],
     }
-    assert cuts(partition_rules("c1", "n1"), nodes) == {}
+    assert nodes_to_isolate(partition_rules("c1", "n1"), nodes) == {}
 
 
 def test_partition_that_the_cut_command_cannot_create_is_rejected(shop: Path) -> None:
@@ -342,11 +345,11 @@ def test_release_heals_a_remaining_partition(shop: Path) -> None:
     node = attached_node(shop)
 
     async def exercise() -> None:
-        (evidence,) = await node.cut_off(["10.0.0.2", "10.0.0.3"])
+        (evidence,) = await node.isolate_from(["10.0.0.2", "10.0.0.3"])
         assert evidence == Evidence("cut n1: not to 10.0.0.2,10.0.0.3", True)
-        assert node.cut_off_from
+        assert node.isolated_from
         await node.release()
-        assert not node.cut_off_from
-        assert list(node.mending()) == ["echo whole"]
+        assert not node.isolated_from
+        assert list(node.recovery_commands()) == ["echo whole"]
 
     asyncio.run(exercise())

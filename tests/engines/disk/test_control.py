@@ -12,17 +12,17 @@ import pytest
 
 from replication import api
 from replication.analysis.findings import SideFindings
-from replication.engines.disk.control import works
-from replication.engines.sandbox.namespaces import APART
+from replication.engines.disk.control import can_mount_disks
+from replication.engines.sandbox.namespaces import UNSHARE_PREFIX
 from replication.protocol import Family
-from tests.support.harness.databases import place_of
+from tests.support.harness.databases import require_installation
 from tests.support.paths import ROOT
 
 pytestmark = [
     pytest.mark.long,
     pytest.mark.engines,
     pytest.mark.processes,
-    pytest.mark.skipif(not works(), reason="no namespaces or no FUSE here"),
+    pytest.mark.skipif(not can_mount_disks(), reason="no namespaces or no FUSE here"),
 ]
 
 SHORT = (
@@ -38,7 +38,7 @@ MOMENTS_S = [0.3, 0.8, 1.5, 2, 3, 4, 5, 5.5, 6, 8] if CAMPAIGN else [2]
 
 def run_power_loss(name: str, runs: Path, *overrides: str) -> SideFindings:
     """Return the findings for a database whose nodes all lost power."""
-    place_of(name)
+    require_installation(name)
     chosen = api.load_scenario("power-cut", [f"cluster.leader={name}", *SHORT, *overrides])
     side = api.run(chosen, (Family.LEADER,), runs=runs).sides["leader"]
     assert side.problems == []
@@ -81,10 +81,10 @@ def test_writes_survive_power_loss_only_if_synced_before_acknowledgement(
 ) -> None:
     system, *settings = chosen.split()
     side, name = system.split("=")
-    place_of(name)
+    require_installation(name)
     overrides = [f"cluster.{system}", *(f"{side}.{name}.{setting}" for setting in settings)]
     module = ("-m", "tests.support.harness.power_cuts", str(tmp_path), str(cuts))
-    command = (*APART, sys.executable, *module, *overrides)
+    command = (*UNSHARE_PREFIX, sys.executable, *module, *overrides)
     process = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True)
     counts = json.loads(process.stdout.splitlines()[-1])
     assert counts["acknowledged"] > 0
@@ -96,7 +96,7 @@ def test_writes_survive_power_loss_only_if_synced_before_acknowledgement(
 def test_interrupted_run_leaves_no_mounts_or_processes(
     number: signal.Signals, moment_s: float, tmp_path: Path
 ) -> None:
-    place_of("etcd")
+    require_installation("etcd")
     chosen = ("power-cut", "--side", "leader", "--leader", "etcd", "--out", str(tmp_path))
     changes = [f"--set={override}" for override in SHORT]
     run = subprocess.Popen(
@@ -125,7 +125,7 @@ def test_failed_start_leaves_no_mounts_or_processes(
     monkeypatch.setenv("PATH", f"{program.parent}:{os.environ['PATH']}")
     chosen = api.load_scenario("power-cut", ["cluster.leader=etcd", *SHORT])
     side = api.run(chosen, (Family.LEADER,), runs=tmp_path / "runs").sides["leader"]
-    assert "exited unexpectedly (if the message is DatabaseNode's)" in side.problems[0]
+    assert "exited unexpectedly" in side.problems[0]
     assert leftovers(tmp_path) == []
 
 

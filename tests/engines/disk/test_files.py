@@ -7,18 +7,24 @@ from pathlib import Path
 
 import pytest
 
-from replication.engines.disk.control import works
-from replication.engines.sandbox.namespaces import APART
+from replication.engines.disk.control import can_mount_disks
+from replication.engines.sandbox.namespaces import UNSHARE_PREFIX
 from tests.support.paths import ROOT
 
 pytestmark = [
     pytest.mark.processes,
-    pytest.mark.skipif(not works(), reason="no namespaces or no FUSE here"),
+    pytest.mark.skipif(not can_mount_disks(), reason="no namespaces or no FUSE here"),
 ]
 
 
 def run_in_namespace(module: str, *arguments: object) -> list[str]:
-    command = (*APART, sys.executable, "-m", f"tests.support.{module}", *map(str, arguments))
+    command = (
+        *UNSHARE_PREFIX,
+        sys.executable,
+        "-m",
+        f"tests.support.{module}",
+        *map(str, arguments),
+    )
     process = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True)
     assert not process.returncode, process.stderr.decode()
     return process.stdout.decode().splitlines()

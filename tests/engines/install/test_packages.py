@@ -53,16 +53,16 @@ def write_script(path: Path, text: str) -> None:
 
 
 def test_package_is_downloaded_unpacked_and_checked(machine: Path) -> None:
-    assert packages.find("served", PACKAGE).missing == ("served",)
-    missing = packages.debian_packages("served", PACKAGE)
+    assert packages.find_installation("served", PACKAGE).missing == ("served",)
+    missing = packages.missing_debian_packages("served", PACKAGE)
     assert missing == ["served-server"]
-    steps = list(packages.fetch("served", PACKAGE, missing))
+    steps = list(packages.download_package("served", PACKAGE, missing))
     assert steps == ["downloading served-server", "checking the installation"]
-    assert packages.debian_packages("served", PACKAGE) == []
-    installation = packages.find("served", PACKAGE)
+    assert packages.missing_debian_packages("served", PACKAGE) == []
+    installation = packages.find_installation("served", PACKAGE)
     assert installation.missing == ()
     assert installation.root == packages.CACHE / "served"
-    assert packages.version(PACKAGE, installation) == "2.9.1"
+    assert packages.detect_version(PACKAGE, installation) == "2.9.1"
 
 
 JARS = Package(
@@ -98,23 +98,27 @@ def test_maven_and_java_are_downloaded_if_missing_or_too_new(
     monkeypatch.setattr(packages, "MAVEN", replace(packages.MAVEN, folders=()))
     write_script(machine / "dpkg-deb", FAKE_DPKG_DEB_WITH_JAVA)
     write_script(machine / "java", "#!/bin/sh\necho 'openjdk version \"25.0.3\"' >&2")
-    assert packages.find("served", JARS).missing == ("Java 17 to 23", *JARS.maven)
-    wanted = packages.to_fetch("served", JARS)
+    assert packages.find_installation("served", JARS).missing == ("Java 17 to 23", *JARS.maven)
+    wanted = packages.packages_to_download("served", JARS)
     assert list(wanted) == ["maven", "served"]
     for name, package in wanted.items():
-        debian = packages.debian_packages(name, package)
-        assert len(list(packages.fetch(name, package, debian))) == packages.steps(package, debian)
+        debian = packages.missing_debian_packages(name, package)
+        assert len(
+            list(packages.download_package(name, package, debian))
+        ) == packages.count_download_steps(package, debian)
     shutil.rmtree(packages.CACHE / "maven")
-    assert packages.to_fetch("served", JARS) == {}, "Maven is not needed once the jars exist"
-    installation = packages.find("served", JARS)
+    assert packages.packages_to_download("served", JARS) == {}, (
+        "Maven is not needed once the jars exist"
+    )
+    installation = packages.find_installation("served", JARS)
     [fetched_by] = (installation.root / "jars").iterdir()
     assert "trustStore=" in fetched_by.read_text()
 
 
 def test_versions_are_compared_as_numbers() -> None:
-    assert packages.is_old(PACKAGE, "2.9.1")
-    assert not packages.is_old(PACKAGE, "2.10")
-    assert not packages.is_old(PACKAGE, "")
+    assert packages.is_version_too_old(PACKAGE, "2.9.1")
+    assert not packages.is_version_too_old(PACKAGE, "2.10")
+    assert not packages.is_version_too_old(PACKAGE, "")
 
 
 @pytest.mark.parametrize(
@@ -128,8 +132,8 @@ def test_failed_download_reports_the_reason_and_leaves_no_files(
     machine: Path, name: str, text: str, why: str
 ) -> None:
     write_script(machine / name, text)
-    with pytest.raises(packages.NotFetched, match=why):
-        list(packages.fetch("served", PACKAGE, ["served-server"]))
+    with pytest.raises(packages.DownloadFailed, match=why):
+        list(packages.download_package("served", PACKAGE, ["served-server"]))
     assert list(packages.CACHE.iterdir()) == []
 
 
@@ -154,24 +158,24 @@ chmod +x "$4/bin/$8"
 
 
 def test_newest_release_replaces_the_cached_one(machine: Path) -> None:
-    list(packages.fetch("served", PACKAGE, ["served-server"]))
+    list(packages.download_package("served", PACKAGE, ["served-server"]))
     newer = replace(PACKAGE, conda=("served",))
     write_script(machine / "micromamba", FAKE_MICROMAMBA)
-    steps = list(packages.fetch_newest("served", newer))
+    steps = list(packages.download_newest_release("served", newer))
     assert steps == ["downloading served", "checking the installation"]
-    assert packages.version(newer, packages.find("served", newer)) == "3.0.0"
+    assert packages.detect_version(newer, packages.find_installation("served", newer)) == "3.0.0"
     # A failed download keeps the existing installation.
     write_script(machine / "micromamba", "#!/bin/sh\necho no such package >&2; exit 1")
-    with pytest.raises(packages.NotFetched, match="no such package"):
-        list(packages.fetch_newest("served", newer))
-    assert packages.version(newer, packages.find("served", newer)) == "3.0.0"
+    with pytest.raises(packages.DownloadFailed, match="no such package"):
+        list(packages.download_newest_release("served", newer))
+    assert packages.detect_version(newer, packages.find_installation("served", newer)) == "3.0.0"
     assert [folder.name for folder in packages.CACHE.iterdir()] == ["served"]
 
 
 def test_newest_release_needs_a_conda_client_and_package(machine: Path) -> None:
     with pytest.raises(
-        packages.NotFetched, match="micromamba, mamba or conda, but none is installed"
+        packages.DownloadFailed, match="micromamba, mamba or conda, but none is installed"
     ):
-        list(packages.fetch_newest("served", replace(PACKAGE, conda=("served",))))
+        list(packages.download_newest_release("served", replace(PACKAGE, conda=("served",))))
     with pytest.raises(ConfigError, match="conda-forge has no newer release"):
-        list(packages.fetch_newest("served", PACKAGE))
+        list(packages.download_newest_release("served", PACKAGE))

@@ -10,7 +10,7 @@ from replication.cli import main
 from replication.engines.disk import control
 from replication.engines.engine import Package
 from replication.engines.install import packages
-from replication.engines.install.preflight import refuse
+from replication.engines.install.preflight import check_prerequisites
 from replication.engines.sandbox import namespaces
 from replication.plan.plan import Plan
 from replication.protocol import Family
@@ -24,24 +24,24 @@ def plan(name: str, *overrides: str) -> Plan:
 
 def preflight_error(plan: Plan) -> str:
     with pytest.raises(api.ConfigError) as caught:
-        refuse(plan, LEADER)
+        check_prerequisites(plan, LEADER)
     return str(caught.value)
 
 
 @pytest.fixture
 def installed(monkeypatch: pytest.MonkeyPatch) -> None:
     """Pretend that all packages are installed, and that namespaces work but packet delays don't."""
-    found = packages.Place(Path("/"), {}, ())
-    monkeypatch.setattr("replication.engines.install.preflight.find", lambda *_: found)
-    monkeypatch.setattr("replication.engines.install.preflight.version", lambda *_: "99.0")
-    monkeypatch.setattr(namespaces, "namespaces", lambda: True)
-    monkeypatch.setattr(namespaces, "delays", lambda: False)
+    found = packages.Installation(Path("/"), {}, ())
+    monkeypatch.setattr("replication.engines.install.preflight.find_installation", lambda *_: found)
+    monkeypatch.setattr("replication.engines.install.preflight.detect_version", lambda *_: "99.0")
+    monkeypatch.setattr(namespaces, "supports_namespaces", lambda: True)
+    monkeypatch.setattr(namespaces, "supports_netem", lambda: False)
 
 
 @pytest.mark.usefixtures("installed")
 @pytest.mark.parametrize("name", ["real-crash", "real-partition", "real-pause", "leader-crash"])
 def test_database_supports_crashes_partitions_and_pauses(name: str) -> None:
-    refuse(plan(name), LEADER)
+    check_prerequisites(plan(name), LEADER)
 
 
 @pytest.mark.usefixtures("installed")
@@ -73,8 +73,8 @@ def test_delay_fault_needs_kernel_support() -> None:
 def test_without_namespaces_partitions_work_but_delays_do_not(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(namespaces, "namespaces", lambda: False)
-    refuse(plan("real-partition"), LEADER)
+    monkeypatch.setattr(namespaces, "supports_namespaces", lambda: False)
+    check_prerequisites(plan("real-partition"), LEADER)
     message = preflight_error(plan("real-crash", "fault[1].kind=delay", "fault[1].delay=20ms"))
     assert "cannot inject delay into etcd: this needs user namespaces, which are" in message
     message = preflight_error(plan("real-crash", "cluster.leader=patroni"))
@@ -89,12 +89,12 @@ def test_disk_faults_need_namespaces_and_fuse(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     cut = plan("power-cut")
-    monkeypatch.setattr(control, "works", lambda: True)
-    refuse(cut, LEADER)
-    monkeypatch.setattr(control, "works", lambda: False)
+    monkeypatch.setattr(control, "can_mount_disks", lambda: True)
+    check_prerequisites(cut, LEADER)
+    monkeypatch.setattr(control, "can_mount_disks", lambda: False)
     message = "cannot inject disk into etcd: this needs"
     assert f"{message} FUSE, which is unavailable on this machine; make" in preflight_error(cut)
-    monkeypatch.setattr(namespaces, "namespaces", lambda: False)
+    monkeypatch.setattr(namespaces, "supports_namespaces", lambda: False)
     assert f"{message} user namespaces, which are disabled on this machine; in " in preflight_error(
         cut
     )
@@ -121,14 +121,14 @@ def test_etcd_says_why_it_cannot_be_wiped(name: str) -> None:
 def test_cassandra_says_why_it_cannot_be_wiped() -> None:
     wiped = plan("real-crash", "cluster.leaderless=cassandra", "fault[1].kind=wipe")
     with pytest.raises(api.ConfigError, match="a node that has lost its files cannot restart"):
-        refuse(wiped, (Family.LEADERLESS,))
+        check_prerequisites(wiped, (Family.LEADERLESS,))
 
 
 def test_missing_database_is_reported_with_the_install_command(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
-    monkeypatch.setattr(namespaces, "namespaces", lambda: True)
+    monkeypatch.setattr(namespaces, "supports_namespaces", lambda: True)
     monkeypatch.setattr(packages, "CACHE", tmp_path)
     message = preflight_error(plan("real-crash"))
     assert (
@@ -147,12 +147,12 @@ def test_failing_program_has_no_version(exit_code: int, version: str, tmp_path: 
     package = Package(
         programs=("fetched", "sh"), version=("fetched", "--version"), memory_mb=0, start_s=0
     )
-    installation = packages.find("fetched", package, tmp_path)
+    installation = packages.find_installation("fetched", package, tmp_path)
     assert not installation.missing
-    assert packages.version(package, installation) == version
+    assert packages.detect_version(package, installation) == version
 
 
 def test_a_database_is_not_simulated() -> None:
     result = CliRunner().invoke(main, ["simulate", "real-crash", "--leader", "etcd"])
     assert result.exit_code == 2
-    assert "etcd is a real database" in result.output
+    assert "etcd cannot be simulated: it is a real database" in result.output

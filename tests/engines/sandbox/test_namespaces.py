@@ -11,7 +11,11 @@ from pathlib import Path
 import pytest
 
 from replication.engines.sandbox import namespaces
-from replication.engines.sandbox.namespaces import APART, UNPRIVILEGED, Network
+from replication.engines.sandbox.namespaces import (
+    DROP_ROOT_PREFIX,
+    UNSHARE_PREFIX,
+    NamespaceNetwork,
+)
 from replication.plan.model import LinkRule
 from tests.support.paths import TESTS
 
@@ -24,12 +28,14 @@ def tc_commands(
     """Return the ``tc`` commands for these faults on the link from n1 to n2."""
     lines: list[str] = []
 
-    async def run(self: Network, node: str, tool: str, commands: Iterable[str]) -> None:
+    async def run(self: NamespaceNetwork, node: str, tool: str, commands: Iterable[str]) -> None:
         lines.extend(line for line in commands if tool == "tc")
 
-    monkeypatch.setattr(Network, "_run", run)
+    monkeypatch.setattr(NamespaceNetwork, "_run_batch", run)
     asyncio.run(
-        Network(["n1", "n2"], folder).set_rules([LinkRule("n1", "n2", **fault) for fault in faults])
+        NamespaceNetwork(["n1", "n2"], folder).set_rules(
+            [LinkRule("n1", "n2", **fault) for fault in faults]
+        )
     )
     return lines
 
@@ -42,7 +48,7 @@ def test_the_unprivileged_user_keeps_the_file_access_of_root(tmp_path: Path) -> 
     folder.mkdir(0o700)
     for command in ("touch", "test -w", "rm", "rmdir"):
         place = folder if command == "rmdir" else folder / "file"
-        subprocess.run([*UNPRIVILEGED, *command.split(), place], check=True)
+        subprocess.run([*DROP_ROOT_PREFIX, *command.split(), place], check=True)
 
 
 def test_faults_of_one_link_add_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -64,14 +70,14 @@ def measure_round_trips(
 ) -> list[tuple[list[float], int, int]]:
     """Return for each case the round trips in ms, and how many packets were dropped and delayed."""
     script = TESTS / "support/harness/namespaces.py"
-    command = (*APART, sys.executable, str(script), str(folder), *map(json.dumps, cases))
+    command = (*UNSHARE_PREFIX, sys.executable, str(script), str(folder), *map(json.dumps, cases))
     done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=True)
     results = [json.loads(line) for line in done.stdout.splitlines()]
     return [(case["ms"], case["dropped"], case["delayed"]) for case in results]
 
 
 @pytest.mark.processes
-@pytest.mark.skipif(not namespaces.namespaces(), reason="no user namespaces here")
+@pytest.mark.skipif(not namespaces.supports_namespaces(), reason="no user namespaces here")
 def test_a_partition_drops_every_packet_and_counts_only_those(tmp_path: Path) -> None:
     healthy, partitioned, healed = measure_round_trips(tmp_path, [], [{"loss": 1}], [])
     assert len(healthy[0]) == len(healed[0]) > 0
@@ -80,7 +86,7 @@ def test_a_partition_drops_every_packet_and_counts_only_those(tmp_path: Path) ->
 
 
 @pytest.mark.processes
-@pytest.mark.skipif(not namespaces.delays(), reason="this kernel can't delay packets")
+@pytest.mark.skipif(not namespaces.supports_netem(), reason="this kernel can't delay packets")
 def test_packets_are_delayed_by_the_sum_of_the_faults_on_a_link(tmp_path: Path) -> None:
     region, slow, jittery = {"delay_ns": 20 * MS}, {"delay_ns": 30 * MS}, {"jitter_ns": 40 * MS}
     jitter, both, healed = measure_round_trips(tmp_path, [jittery], [region, slow], [region])

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import uvloop
 
-from replication.engines.sandbox.partition_proxy import Proxy
+from replication.engines.sandbox.partition_proxy import PartitionProxy
 from replication.engines.sandbox.relay import LINGER_RESET
 from replication.plan.model import LinkRule
 from replication.system import Link, NodeFailed
@@ -25,14 +25,14 @@ class ProxiedNodes:
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port = free.getsockname()[1]
         self.folder = folder
-        self.proxy = Proxy(["n1", "n2", "n3"], folder, [self.port])
+        self.proxy = PartitionProxy(["n1", "n2", "n3"], folder, [self.port])
         self.server: asyncio.Server
         self.accepted: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]]
 
     async def start(self) -> None:
         self.accepted = asyncio.Queue()
         self.server = await asyncio.start_server(
-            lambda *ends: self.accepted.put_nowait(ends), self.proxy.binds("n1"), self.port
+            lambda *ends: self.accepted.put_nowait(ends), self.proxy.bind_address("n1"), self.port
         )
         await self.proxy.start()
 
@@ -60,7 +60,7 @@ class ProxiedNodes:
 
     async def wait_until_held_back(self, link: Link) -> None:
         """Return once traffic was held back on a link."""
-        while not (await self.proxy.struck("dropped", [link]))[link]:
+        while not (await self.proxy.affected_message_counts("dropped", [link]))[link]:
             pass
 
 
@@ -154,7 +154,7 @@ def test_a_partition_holds_back_eof(tmp_path: Path) -> None:
 
 def test_a_second_proxy_on_the_same_address_fails_to_start(tmp_path: Path) -> None:
     async def scenario(nodes: ProxiedNodes) -> None:
-        second = Proxy(["n1"], tmp_path, [nodes.port])
+        second = PartitionProxy(["n1"], tmp_path, [nodes.port])
         with pytest.raises(NodeFailed, match="Address already in use"):
             await second.start()
         await second.stop()

@@ -11,9 +11,9 @@ from leader.multi_leader import AsyncCore, CertifiedCore, Mode, MultiLeaderSetti
 from leader.multi_leader.certified import raft_settings
 from leader.multi_leader.settings import Read, Topology
 from leader.raft import RaftSettings
-from replication.client.requests import elements
+from replication.client.requests import split_elements
 from replication.errors import Conflict, InvalidRequest, OperationError, Overloaded
-from replication.fuzz.seeds import run_seed, swarm
+from replication.fuzz.seeds import run_seed, run_seeds
 from replication.fuzz.shrinking import shrink_seed
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
@@ -22,23 +22,23 @@ from replication.simulation.execute import simulate
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
 from tests.support.faulty.planted_multi_leader import (
-    AddsAgain,
     AnswersBeforeTheFlush,
-    BooksAlone,
+    CertifiesPerNode,
+    ComparesLocally,
     ComparesTimesOnly,
-    DoesNotPassOn,
-    DropsNothing,
-    DropsOnlyItsOwn,
-    ForgetsDeletesAtOnce,
+    DoesNotForward,
+    FloodsAllWrites,
+    FloodsForeignWrites,
     HomeMoves,
     IgnoresUnknownDeletes,
     IgnoresUnknownUpdates,
-    JudgesByWhoItIs,
-    KeepsAnIndex,
-    KeepsTheRefused,
-    KeepsTheTimeOfApplying,
+    IndexesRejectedWrites,
+    PurgesTombstonesEarly,
+    ReappliesDuplicates,
+    RestampsReplicatedWrites,
+    UsesCertificationIndex,
 )
-from tests.support.harness.multi_leader_cluster import NOTHING_LOST, Leaders
+from tests.support.harness.multi_leader_cluster import NOTHING_LOST, MultiLeaderCluster
 from tests.support.harness.raft_cluster import (
     MS,
     SECOND,
@@ -68,7 +68,7 @@ def test_multi_leader_meets_its_guarantees_under_random_faults() -> None:
     """Every invariant at every step, then each mode's guarantees. CI draws other seeds."""
     raw = tomllib.loads(STORM.read_text())
     raw["cluster"]["leader"] = "multi_leader"
-    for result in swarm(raw, "storm", product(range(1, 6), [Family.LEADER])):
+    for result in run_seeds(raw, "storm", product(range(1, 6), [Family.LEADER])):
         assert result.failure is None, result
 
 
@@ -99,7 +99,7 @@ def test_counters_and_sets_lose_no_updates(kind: str) -> None:
     assert len(finals) == 3
     for key, final in finals.items():
         value = final.seen[0].value or ""
-        actual = int(value) if kind == "counter" else len(elements(value))
+        actual = int(value) if kind == "counter" else len(split_elements(value))
         assert actual == sum(item.key == key for item in acknowledged) > 50
 
 
@@ -107,10 +107,10 @@ def test_counters_and_sets_lose_no_updates(kind: str) -> None:
 @pytest.mark.parametrize(
     ("planted", "check"),
     [
-        ("compares-times-only", "Equal writes make equal replicas"),
-        ("keeps-the-time-of-applying", "A number names one write"),
-        ("ignores-unknown-deletes", "Equal writes make equal replicas"),
-        ("forgets-deletes-at-once", "Equal writes make equal replicas"),
+        ("compares-times-only", "Strong convergence"),
+        ("keeps-the-time-of-applying", "Unique sequence numbers"),
+        ("ignores-unknown-deletes", "Strong convergence"),
+        ("forgets-deletes-at-once", "Strong convergence"),
     ],
 )
 def test_the_fuzzer_finds_and_shrinks_a_planted_bug(planted: str, check: str) -> None:
@@ -127,7 +127,7 @@ def test_the_fuzzer_finds_and_shrinks_a_planted_bug(planted: str, check: str) ->
             "duration": ["500ms", "1s"], "rate": ["100/s", "300/s"],
         },
     }  # fmt: skip
-    results = swarm(raw, planted, product(range(1, 101), [Family.LEADER]))
+    results = run_seeds(raw, planted, product(range(1, 101), [Family.LEADER]))
     result = next(outcome for outcome in results if outcome.failure)
     assert result.failure is not None
     assert result.failure.check == check
@@ -148,41 +148,41 @@ def test_concurrent_writes_to_a_key_are_resolved_as_configured(
     settings: dict[str, object], expected: list[bytes]
 ) -> None:
     """Last-write-wins discards one, or both become siblings, or the home leader orders them."""
-    leaders = Leaders(**settings)  # type: ignore[arg-type]
-    home = leaders.cores["n1"].home_of("k")
+    leaders = MultiLeaderCluster(**settings)  # type: ignore[arg-type]
+    home = leaders.cores["n1"].home_leader_of("k")
     first = leaders.submit("n1" if home == "n1" else home, put("k", b"a", "one"))
     leaders.pass_time(MS)
     second = leaders.submit("n2", put("k", b"b", "other"))
     leaders.run(SECOND)
     for request_id in (first, second):
         assert isinstance(leaders.replies[request_id], storage_pb2.PutResponse)
-    assert leaders.everywhere() == [expected] * 3
+    assert leaders.read_all_nodes() == [expected] * 3
 
 
 @pytest.mark.parametrize(("versions", "expected"), [("lww", b"old"), ("hlc", b"new")])
 def test_a_fast_clock_beats_a_later_write_with_lww_but_not_with_hlc(
     versions: str, expected: bytes
 ) -> None:
-    leaders = Leaders(versions=Versions(versions))
+    leaders = MultiLeaderCluster(versions=Versions(versions))
     leaders.write("n2", "k", b"old", "one", skew_ns=5 * SECOND)
     leaders.run(SECOND)
     leaders.write("n1", "k", b"new", "other")
     leaders.run(SECOND)
-    assert leaders.everywhere() == [[expected]] * 3
+    assert leaders.read_all_nodes() == [[expected]] * 3
 
 
 @pytest.mark.parametrize(("core", "agree"), [(None, True), (ComparesTimesOnly, False)])
 def test_writes_with_equal_timestamps_converge(core: type | None, agree: bool) -> None:
-    leaders = Leaders(core_type=core) if core else Leaders()
+    leaders = MultiLeaderCluster(core_type=core) if core else MultiLeaderCluster()
     leaders.write("n1", "k", b"a", "one")
     leaders.write("n2", "k", b"b", "other")
     leaders.run(SECOND)
     assert (leaders.read("n1") == leaders.read("n2")) is agree
 
 
-@pytest.mark.parametrize(("core", "agree"), [(None, True), (KeepsTheTimeOfApplying, False)])
+@pytest.mark.parametrize(("core", "agree"), [(None, True), (RestampsReplicatedWrites, False)])
 def test_a_write_keeps_the_timestamp_of_its_origin(core: type | None, agree: bool) -> None:
-    leaders = Leaders(core_type=core) if core else Leaders()
+    leaders = MultiLeaderCluster(core_type=core) if core else MultiLeaderCluster()
     leaders.write("n1", "k", b"1", "one")
     leaders.pass_time(MS)
     leaders.write("n1", "k", b"2", "one")
@@ -200,7 +200,7 @@ def test_a_write_keeps_the_timestamp_of_its_origin(core: type | None, agree: boo
 @pytest.mark.parametrize("causal", [True, False])
 def test_causal_delivery_applies_a_reply_only_after_its_post(causal: bool) -> None:
     """n1's post is late at n3, where n2's reply to it arrives first (Kleppmann, figure 5-9)."""
-    leaders = Leaders(causal=causal, relay_after_ns=HOUR_NS)
+    leaders = MultiLeaderCluster(causal=causal, relay_after_ns=HOUR_NS)
     leaders.write("n1", "post", b"who?", "one")
     leaders.run(100 * MS, drop=on_link("n1", "n3"))
     assert leaders.read("n2", "post") == [b"who?"]
@@ -215,7 +215,9 @@ def test_an_update_that_arrives_before_its_insert_is_kept(
     core: type | None, expected: list[bytes]
 ) -> None:
     settings = {"causal": False, "relay_after_ns": HOUR_NS}
-    leaders = Leaders(core_type=core, **settings) if core else Leaders(**settings)  # type: ignore[arg-type]
+    leaders = (
+        MultiLeaderCluster(core_type=core, **settings) if core else MultiLeaderCluster(**settings)
+    )  # type: ignore[arg-type]
     leaders.write("n1", "k", b"a", "one")
     leaders.run(100 * MS, drop=on_link("n1", "n3"))
     read = leaders.answer("n2", get("k"))
@@ -227,12 +229,12 @@ def test_an_update_that_arrives_before_its_insert_is_kept(
     assert leaders.read("n3") == expected
 
 
-def replicate_all(leaders: Leaders, source: str, to: str) -> None:
+def replicate_all(leaders: MultiLeaderCluster, source: str, to: str) -> None:
     """Deliver all writes of ``source`` to ``to``."""
     core = leaders.cores[source]
     assert isinstance(core, AsyncCore)
-    for record in core.log.behind(core.origin, 0, 9):
-        core._tell(to, [record], gap=False)
+    for record in core.log.records_after(core.origin, 0, 9):
+        core._send_records(to, [record], gap=False)
     leaders.run(SECOND)
 
 
@@ -241,7 +243,9 @@ def test_a_delete_that_arrives_before_its_insert_is_kept(
     core: type | None, expected: list[bytes]
 ) -> None:
     settings = {"causal": False, "relay_after_ns": HOUR_NS}
-    leaders = Leaders(core_type=core, **settings) if core else Leaders(**settings)  # type: ignore[arg-type]
+    leaders = (
+        MultiLeaderCluster(core_type=core, **settings) if core else MultiLeaderCluster(**settings)
+    )  # type: ignore[arg-type]
     leaders.write("n1", "k", b"a", "one")
     leaders.run(100 * MS, drop=on_link("n1", "n3"))
     leaders.submit("n2", delete("k", "other"))
@@ -250,24 +254,26 @@ def test_a_delete_that_arrives_before_its_insert_is_kept(
     assert leaders.read("n3") == expected
 
 
-@pytest.mark.parametrize(("core", "expected"), [(None, [[]] * 3), (ForgetsDeletesAtOnce, None)])
+@pytest.mark.parametrize(("core", "expected"), [(None, [[]] * 3), (PurgesTombstonesEarly, None)])
 def test_a_deleted_key_stays_deleted(core: type | None, expected: list[list[bytes]] | None) -> None:
     """An older write arrives after the delete, and after an early purge of its tombstone."""
-    leaders = Leaders(core_type=core) if core else Leaders()
+    leaders = MultiLeaderCluster(core_type=core) if core else MultiLeaderCluster()
     leaders.write("n2", "k", b"old", "one")
     leaders.pass_time(MS)
     leaders.submit("n1", delete("k", "other"))
     leaders.run(400 * MS, drop=involving("n2"))
     leaders.run(2 * SECOND)
-    actual = leaders.everywhere()
+    actual = leaders.read_all_nodes()
     assert actual == expected if expected is not None else actual != [[]] * 3
     if expected is not None:
-        assert not any(core.keys.held for core in leaders.cores.values()), "tombstone purged"
+        assert not any(core.keys.siblings_by_key for core in leaders.cores.values()), (
+            "tombstone purged"
+        )
 
 
 @pytest.mark.parametrize(("relay_after_ns", "expected"), [(500 * MS, [b"a"]), (HOUR_NS, [])])
 def test_a_dead_node_does_not_break_a_ring(relay_after_ns: int, expected: list[bytes]) -> None:
-    leaders = Leaders(topology=Topology.RING, relay_after_ns=relay_after_ns)
+    leaders = MultiLeaderCluster(topology=Topology.RING, relay_after_ns=relay_after_ns)
     leaders.write("n1", "k", b"a", "one")
     leaders.run(2 * SECOND, drop=involving("n2"))
     assert leaders.read("n3") == expected
@@ -277,17 +283,19 @@ def test_a_dead_node_does_not_break_a_ring(relay_after_ns: int, expected: list[b
 def test_a_write_is_relayed_after_its_origin_crashes(
     relay_after_ns: int, expected: list[bytes]
 ) -> None:
-    leaders = Leaders(relay_after_ns=relay_after_ns)
+    leaders = MultiLeaderCluster(relay_after_ns=relay_after_ns)
     leaders.write("n1", "k", b"a", "one")
     leaders.deliver(drop=lambda envelope: envelope.to != "n2")
     leaders.run(2 * SECOND, drop=involving("n1"))
     assert leaders.read("n3") == expected
 
 
-@pytest.mark.parametrize(("core", "expected"), [(None, [b"a"]), (DoesNotPassOn, [])])
+@pytest.mark.parametrize(("core", "expected"), [(None, [b"a"]), (DoesNotForward, [])])
 def test_the_hub_of_a_star_forwards_writes(core: type | None, expected: list[bytes]) -> None:
     settings = {"topology": Topology.STAR, "relay_after_ns": HOUR_NS}
-    leaders = Leaders(core_type=core, **settings) if core else Leaders(**settings)  # type: ignore[arg-type]
+    leaders = (
+        MultiLeaderCluster(core_type=core, **settings) if core else MultiLeaderCluster(**settings)
+    )  # type: ignore[arg-type]
     leaders.write("n2", "k", b"a", "one")
     leaders.run(SECOND)
     assert leaders.read("n3") == expected
@@ -295,7 +303,7 @@ def test_the_hub_of_a_star_forwards_writes(core: type | None, expected: list[byt
 
 @pytest.mark.parametrize("topology", list(Topology))
 def test_a_write_does_not_circulate_forever(topology: Topology) -> None:
-    leaders = Leaders(topology=topology)
+    leaders = MultiLeaderCluster(topology=topology)
     leaders.write("n2", "k", b"a", "one")
     leaders.run(SECOND)
     sent = [core.status().counters["records_sent"] for core in leaders.cores.values()]
@@ -308,16 +316,16 @@ def test_a_write_does_not_circulate_forever(topology: Topology) -> None:
     ("core", "size", "ends"),
     [
         (None, 3, True),
-        (DropsOnlyItsOwn, 3, False),
-        (DropsOnlyItsOwn, 2, True),
-        (DropsNothing, 2, False),
+        (FloodsForeignWrites, 3, False),
+        (FloodsForeignWrites, 2, True),
+        (FloodsAllWrites, 2, False),
     ],
 )
 def test_a_write_whose_origin_crashed_does_not_circulate_forever(
     core: type | None, size: int, ends: bool
 ) -> None:
     """Dropping one's own writes ends the loop only while their origin is alive (two nodes)."""
-    leaders = Leaders(size, core) if core else Leaders(size)
+    leaders = MultiLeaderCluster(size, core) if core else MultiLeaderCluster(size)
     leaders.write("n2", "k", b"a", "one")
     leaders.deliver()
     for _ in range(100):
@@ -330,7 +338,7 @@ def test_a_new_home_leader_waits_for_the_writes_of_the_old_one(
     waits: bool, expected: list[bytes]
 ) -> None:
     """Otherwise a key with a single leader gets siblings, which clients do not expect."""
-    leaders = Leaders(core_type=HomeMoves, home=True)
+    leaders = MultiLeaderCluster(core_type=HomeMoves, home=True)
     leaders.write("n1", "k", b"1", "one")
     for core in leaders.cores.values():
         core.home = "n2"
@@ -342,11 +350,11 @@ def test_a_new_home_leader_waits_for_the_writes_of_the_old_one(
         assert isinstance(read, storage_pb2.GetResponse)
         leaders.write("n2", "k", b"2", "other", context=read.context)
         leaders.run(SECOND)
-    assert leaders.everywhere() == [expected] * 3
+    assert leaders.read_all_nodes() == [expected] * 3
 
 
 def test_a_room_is_double_booked_by_local_compare_and_set() -> None:
-    leaders = Leaders(core_type=BooksAlone)
+    leaders = MultiLeaderCluster(core_type=ComparesLocally)
     booked = [
         leaders.submit(node, compare_and_set("room", None, client.encode(), client))
         for node, client in (("n1", "ada"), ("n2", "bob"))
@@ -356,21 +364,21 @@ def test_a_room_is_double_booked_by_local_compare_and_set() -> None:
 
 
 def test_a_room_is_booked_once_only_where_it_has_one_leader() -> None:
-    leaders = Leaders()
+    leaders = MultiLeaderCluster()
     number = leaders.submit("n1", compare_and_set("room", None, b"ada"))
     assert isinstance(leaders.replies[number], InvalidRequest)
-    leaders = Leaders(home=True)
+    leaders = MultiLeaderCluster(home=True)
     ada = leaders.submit("n1", compare_and_set("room", None, b"ada", "ada"))
     bob = leaders.submit("n2", compare_and_set("room", None, b"bob", "bob"))
     leaders.run(SECOND)
     refused = [isinstance(leaders.replies[request_id], Conflict) for request_id in (ada, bob)]
     assert sorted(refused) == [False, True]
-    assert leaders.everywhere("room") == [[b"bob" if refused[0] else b"ada"]] * 3
+    assert leaders.read_all_nodes("room") == [[b"bob" if refused[0] else b"ada"]] * 3
 
 
-@pytest.mark.parametrize(("core", "counted"), [(None, b"2"), (AddsAgain, b"3")])
+@pytest.mark.parametrize(("core", "counted"), [(None, b"2"), (ReappliesDuplicates, b"3")])
 def test_a_duplicated_increment_counts_once(core: type | None, counted: bytes) -> None:
-    leaders = Leaders(core_type=core or AsyncCore, versions=Versions.DVV)
+    leaders = MultiLeaderCluster(core_type=core or AsyncCore, versions=Versions.DVV)
     leaders.write("n1", "k", b"1", "one", update=storage_pb2.UPDATE_INCREMENT)
     repeated = [
         Envelope(envelope.sender, envelope.to, envelope.message) for envelope in leaders.in_flight
@@ -383,7 +391,7 @@ def test_a_duplicated_increment_counts_once(core: type | None, counted: bytes) -
 
 def test_a_removal_keeps_a_concurrent_addition() -> None:
     """Unless its client has read that; both additions are of one leader."""
-    leaders = Leaders(versions=Versions.DVV)
+    leaders = MultiLeaderCluster(versions=Versions.DVV)
     leaders.write("n1", "k", b"milk", "one", update=storage_pb2.UPDATE_ADD)
     mine = leaders.write("n1", "k", b"milk", "other", update=storage_pb2.UPDATE_ADD)
     assert isinstance(mine, storage_pb2.PutResponse)
@@ -394,13 +402,13 @@ def test_a_removal_keeps_a_concurrent_addition() -> None:
     assert isinstance(read, storage_pb2.GetResponse)
     leaders.write("n1", "k", b"milk", "other", **{**removal, "context": read.context})
     leaders.run(SECOND)
-    assert leaders.everywhere() == [[]] * 3
+    assert leaders.read_all_nodes() == [[]] * 3
 
 
 def test_a_duplicated_put_does_not_overwrite_a_later_one() -> None:
     """Seed 374 of storm: the home leader treated a duplicate message as a second write."""
-    leaders = Leaders(home=True)
-    home = leaders.cores["n1"].home_of("k")
+    leaders = MultiLeaderCluster(home=True)
+    home = leaders.cores["n1"].home_leader_of("k")
     away = next(node for node in leaders.names if node != home)
     leaders.submit(away, put("k", b"old", "one"))
     late = [envelope for envelope in leaders.in_flight if envelope.message.HasField("proposal")]
@@ -408,11 +416,11 @@ def test_a_duplicated_put_does_not_overwrite_a_later_one() -> None:
     leaders.submit(home, put("k", b"new", "other"))
     leaders.in_flight += late
     leaders.run(SECOND)
-    assert leaders.everywhere() == [[b"new"]] * 3
+    assert leaders.read_all_nodes() == [[b"new"]] * 3
 
 
 def test_a_leader_that_lags_beyond_the_log_gets_a_snapshot() -> None:
-    leaders = Leaders(log_entries_max=2)
+    leaders = MultiLeaderCluster(log_entries_max=2)
     for number in range(6):
         leaders.write("n1", f"k{number}", b"v", "one")
     leaders.run(SECOND, drop=involving("n3"))
@@ -425,9 +433,9 @@ def test_a_leader_that_lags_beyond_the_log_gets_a_snapshot() -> None:
 # Certified.
 
 
-def certified_cluster(core: type = CertifiedCore, **settings: object) -> Leaders:
+def certified_cluster(core: type = CertifiedCore, **settings: object) -> MultiLeaderCluster:
     """Return a certified cluster of three after its first election."""
-    leaders = Leaders(core_type=core, mode=Mode.CERTIFIED, **settings)
+    leaders = MultiLeaderCluster(core_type=core, mode=Mode.CERTIFIED, **settings)
     leaders.run(2 * SECOND)
     return leaders
 
@@ -485,8 +493,8 @@ def test_write_skew_is_prevented_only_within_one_key(keys: tuple[str, str], both
     ("core", "clean", "expected"),
     [
         (CertifiedCore, [], [b"new"] * 3),
-        (KeepsAnIndex, ["n1"], [b"late", b"new", b"new"]),
-        (KeepsAnIndex, ["n1", "n2", "n3"], [b"late"] * 3),
+        (UsesCertificationIndex, ["n1"], [b"late", b"new", b"new"]),
+        (UsesCertificationIndex, ["n1", "n2", "n3"], [b"late"] * 3),
     ],
 )
 def test_a_write_based_on_an_old_version_is_rejected_by_all(
@@ -509,7 +517,9 @@ def test_a_write_based_on_an_old_version_is_rejected_by_all(
     assert applied_values(leaders) == expected
 
 
-@pytest.mark.parametrize(("core", "refused"), [(CertifiedCore, False), (KeepsTheRefused, True)])
+@pytest.mark.parametrize(
+    ("core", "refused"), [(CertifiedCore, False), (IndexesRejectedWrites, True)]
+)
 def test_a_rejected_write_does_not_block_later_writes(core: type, refused: bool) -> None:
     leaders = certified_cluster(core, check_reads=True)
     late = put("k", b"late", "other")
@@ -521,7 +531,7 @@ def test_a_rejected_write_does_not_block_later_writes(core: type, refused: bool)
     assert isinstance(leaders.answer("n2", repeated), Conflict) is refused
 
 
-@pytest.mark.parametrize(("core", "agree"), [(CertifiedCore, True), (JudgesByWhoItIs, False)])
+@pytest.mark.parametrize(("core", "agree"), [(CertifiedCore, True), (CertifiesPerNode, False)])
 def test_all_leaders_come_to_one_verdict(core: type, agree: bool) -> None:
     leaders = certified_cluster(core, check_reads=True)
     late = put("k", b"late", "other")
@@ -532,7 +542,9 @@ def test_all_leaders_come_to_one_verdict(core: type, agree: bool) -> None:
     assert (len(set(applied_values(leaders))) == 1) is agree
 
 
-@pytest.mark.parametrize(("core", "agree"), [(CertifiedCore, True), (KeepsAnIndex, False)])
+@pytest.mark.parametrize(
+    ("core", "agree"), [(CertifiedCore, True), (UsesCertificationIndex, False)]
+)
 def test_a_node_restored_from_a_snapshot_certifies_like_the_others(
     core: type, agree: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -572,7 +584,7 @@ def keep_logs_short(monkeypatch: pytest.MonkeyPatch, entries: int) -> None:
     monkeypatch.setattr(certified_module, "raft_settings", short)
 
 
-def write_without_n3(leaders: Leaders) -> None:
+def write_without_n3(leaders: MultiLeaderCluster) -> None:
     """Write k, and another key forty times, while n3 is isolated."""
     raft_leader = next(node for node in ("n1", "n2") if leaders.cores[node].status().leader != "n3")
     for number in range(41):
@@ -581,7 +593,7 @@ def write_without_n3(leaders: Leaders) -> None:
         leaders.run(20 * MS, drop=involving("n3"))
 
 
-def applied_values(leaders: Leaders) -> list[bytes]:
+def applied_values(leaders: MultiLeaderCluster) -> list[bytes]:
     """Return what each leader has applied of k."""
     return [core.raft.replica.machine.get("k").value for core in leaders.cores.values()]
 

@@ -5,9 +5,9 @@ from itertools import groupby, product
 import pytest
 
 from leader.v1 import multi_leader_pb2 as messages
-from replication.fuzz.seeds import swarm
+from replication.fuzz.seeds import run_seeds
 from replication.protocol import Family
-from tests.support.harness.multi_leader_cluster import Leaders
+from tests.support.harness.multi_leader_cluster import MultiLeaderCluster
 from tests.support.harness.raft_cluster import MS, SECOND, Envelope, Rule, delete, get
 
 INVOLVES_N3: Rule = lambda envelope: "n3" in (envelope.sender, envelope.to)  # noqa: E731
@@ -32,22 +32,22 @@ def carries_records(envelope: Envelope) -> bool:
     return bool(envelope.message.news.records)  # type: ignore[attr-defined]
 
 
-def cluster_with_lagging_n3() -> Leaders:
+def cluster_with_lagging_n3() -> MultiLeaderCluster:
     """Return leaders of which n3 lacks six keys, and gets them one by one."""
-    leaders = Leaders(log_entries_max=1, copy_bytes_max=1, relay_after_ns=100 * MS)
+    leaders = MultiLeaderCluster(log_entries_max=1, copy_bytes_max=1, relay_after_ns=100 * MS)
     for number in range(6):
         leaders.write("n1", f"k{number}", b"v", "one")
     leaders.run(200 * MS, drop=INVOLVES_N3)
     return leaders
 
 
-def visible_key_count(leaders: Leaders, node: str) -> int:
+def visible_key_count(leaders: MultiLeaderCluster, node: str) -> int:
     """Return how many of the keys ``node`` shows."""
     return sum(leaders.read(node, f"k{number}") == [b"v"] for number in range(6))
 
 
 def test_a_snapshot_exposes_no_reply_before_its_post() -> None:
-    leaders = Leaders(log_entries_max=1, copy_bytes_max=1)
+    leaders = MultiLeaderCluster(log_entries_max=1, copy_bytes_max=1)
     leaders.write("n1", "post", b"who?", "one")
     leaders.run(10 * MS, drop=INVOLVES_N3)
     leaders.write("n2", "a reply", b"me", "other")
@@ -109,7 +109,7 @@ def test_delayed_and_duplicated_pages_change_nothing() -> None:
 
 def test_a_snapshot_does_not_resurrect_a_deleted_key() -> None:
     """The snapshot predates a delete whose tombstone has been purged since."""
-    leaders = Leaders(log_entries_max=1, copy_bytes_max=1, causal=False)
+    leaders = MultiLeaderCluster(log_entries_max=1, copy_bytes_max=1, causal=False)
     leaders.write("n1", "z", b"1", "one")
     leaders.run(100 * MS)
     context = leaders.answer("n3", get("z", local=True)).context  # type: ignore[union-attr]
@@ -135,10 +135,10 @@ def test_a_snapshot_does_not_resurrect_a_deleted_key() -> None:
         drop=lambda envelope: "n2" in (envelope.sender, envelope.to) or pages_from(1)(envelope),
     )
     assert leaders.read("n1", "z") == []
-    assert "z" not in leaders.cores["n3"].keys.held, "the tombstone is purged"
+    assert "z" not in leaders.cores["n3"].keys.siblings_by_key, "the tombstone is purged"
     leaders.run(SECOND)
     assert visible_key_count(leaders, "n3") == 6
-    assert leaders.everywhere("z") == [[]] * 3
+    assert leaders.read_all_nodes("z") == [[]] * 3
 
 
 @pytest.mark.long
@@ -149,7 +149,7 @@ def test_a_snapshot_does_not_resurrect_a_deleted_key() -> None:
         (
             "tests.support.faulty.planted_multi_leader:shows_half_copies",
             "leaders-shows-half-copies",
-            {"Equal writes make equal replicas"},
+            {"Strong convergence"},
         ),
     ],
 )
@@ -164,5 +164,5 @@ def test_the_fuzzer_finds_a_partly_installed_snapshot(
         "workload": {"mix": {"get": 0.3, "put": 0.5, "delete": 0.2}},
         "swarm": {"nodes": [3], "keys": [5, 9], "fault_kinds": ["restart", "partition", "wipe"]},
     }
-    results = [*swarm(raw, "copies", product(range(1, 9), [Family.LEADER]))]
+    results = [*run_seeds(raw, "copies", product(range(1, 9), [Family.LEADER]))]
     assert {outcome.failure.check for outcome in results if outcome.failure is not None} == broken

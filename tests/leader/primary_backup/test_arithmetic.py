@@ -8,7 +8,12 @@ from hypothesis import strategies as st
 
 from leader.primary_backup import PrimaryBackupSettings, backend
 from leader.primary_backup.log import Database, Log
-from leader.primary_backup.settings import Mode, is_lossless, lossless_standbys, reached_by
+from leader.primary_backup.settings import (
+    Mode,
+    is_lossless,
+    nth_highest_value,
+    standbys_needed_for_lossless_failover,
+)
 from leader.raft.log import SPACE, log_key
 from leader.raft.membership import majority
 from leader.v1 import primary_backup_pb2
@@ -26,7 +31,7 @@ def test_with_fewer_standbys_some_majority_misses_a_write(members: int) -> None:
     for standbys in range(members):
         holders = set(range(standbys + 1))  # by symmetry any set of this size
         met = all(holders & set(chosen) for chosen in combinations(nodes, majority(members)))
-        assert met == (standbys >= lossless_standbys(members))
+        assert met == (standbys >= standbys_needed_for_lossless_failover(members))
 
 
 @given(st.lists(st.integers(0, 9), max_size=7), st.integers(1, 7))
@@ -38,7 +43,7 @@ def test_reached_by_is_the_highest_level_that_so_many_have_reached(
         for level in range(10)
         if sum(reached_level >= level for reached_level in levels) >= count
     ]
-    assert reached_by(levels, count) == (max(reached) if reached else 0)
+    assert nth_highest_value(levels, count) == (max(reached) if reached else 0)
 
 
 def record(epoch: int, key: str = "", value: bytes = b"") -> bytes:
@@ -60,7 +65,7 @@ EPOCHS = st.lists(st.integers(1, 4), max_size=12).map(sorted)
 
 @given(EPOCHS, st.integers(0, 12), st.integers(0, 5))
 def test_last_not_above_passes_whole_epochs(epochs: list[int], index: int, epoch: int) -> None:
-    result = log_of(*epochs).last_not_above(index, epoch)
+    result = log_of(*epochs).last_index_with_term_at_most(index, epoch)
     fits = [
         candidate
         for candidate in range(min(index, len(epochs)) + 1)
@@ -77,7 +82,7 @@ def test_a_trimmed_log_still_knows_where_each_epoch_began(epochs: list[int], unt
     log.trim(until)
     assert [log.epoch_at(index) for index in range(1, len(epochs) + 1)] == epochs
     copy = Log()
-    copy.begin_at(until, log.history())
+    copy.restart_at_checkpoint(until, log.epoch_history())
     assert [copy.epoch_at(index) for index in range(1, until + 1)] == epochs[:until]
 
 
@@ -89,7 +94,7 @@ def test_truncated_records_are_erased_before_new_ones_are_written() -> None:
     first, *rest = log.take_writes()
     assert first == Erase(SPACE, log_key(2), None)
     assert len(rest) == 1
-    assert log.history() == [
+    assert log.epoch_history() == [
         primary_backup_pb2.EpochStart(epoch=1, index=1),
         primary_backup_pb2.EpochStart(epoch=2, index=2),
     ]

@@ -43,7 +43,7 @@ def test_semi_sync_waits_for_the_configured_number_of_standbys() -> None:
     cluster.isolate(first)
     assert isinstance(cluster.result(primary, put("k", b"1", sequence=1)), PUT)
     cluster.isolate(first, second)
-    number = cluster.ask(primary, put("k", b"2", sequence=2), timeout_ns=100 * MS)
+    number = cluster.submit(primary, put("k", b"2", sequence=2), timeout_ns=100 * MS)
     assert number not in cluster.results
     cluster.run(101)
     # Two standbys hold it, which is enough for every majority: it is not lost, only unacknowledged.
@@ -55,7 +55,7 @@ def test_sync_writes_block_while_a_standby_is_down_and_resume_when_it_returns() 
     primary = cluster.primary()
     failed = cluster.others(primary)[0]
     cluster.kill(failed)
-    number = cluster.ask(primary, put("k", b"v"), timeout_ns=10 * SECOND)
+    number = cluster.submit(primary, put("k", b"v"), timeout_ns=10 * SECOND)
     cluster.run(1000)
     assert number not in cluster.results
     assert read(cluster, primary, "k") == b"v", "a majority has it, so readers may"
@@ -69,18 +69,20 @@ def test_sync_continues_without_a_removed_standby_and_waits_for_it_once_it_retur
     primary = cluster.primary()
     failed, other = cluster.others(primary)
     cluster.kill(failed)
-    number = cluster.ask(primary, put("k", b"v"), timeout_ns=10 * SECOND)
+    number = cluster.submit(primary, put("k", b"v"), timeout_ns=10 * SECOND)
     cluster.run(300)
     assert isinstance(cluster.results[number], PUT)
     cluster.start(failed)
     cluster.run(300)
-    changes = [event.acknowledgement_changed for event in cluster.told("acknowledgement_changed")]
+    changes = [
+        event.acknowledgement_changed for event in cluster.events_of("acknowledgement_changed")
+    ]
     assert [change.standbys for change in changes] == [1, 2]
     assert failed in changes[0].reason
     # Never fewer than any majority needs: without both nothing is acknowledged.
     cluster.isolate(primary, failed)
     cluster.kill(failed)
-    number = cluster.ask(primary, put("k", b"w", sequence=2), timeout_ns=10 * SECOND)
+    number = cluster.submit(primary, put("k", b"w", sequence=2), timeout_ns=10 * SECOND)
     cluster.run(290)
     assert number not in cluster.results
     assert cluster.value(other, "k") == b"v"
@@ -91,15 +93,16 @@ def test_semi_sync_falls_back_to_async_and_returns_when_standbys_have_caught_up(
     cluster = Cluster(async_after_ns=200 * MS, fencing=False)
     primary = cluster.primary()
     cluster.isolate(primary)
-    number = cluster.ask(primary, put("k", b"1", sequence=1), timeout_ns=10 * SECOND)
+    number = cluster.submit(primary, put("k", b"1", sequence=1), timeout_ns=10 * SECOND)
     assert number not in cluster.results
     cluster.run(201)
     assert isinstance(cluster.results[number], PUT)
     assert isinstance(cluster.result(primary, put("k", b"2", sequence=2)), PUT)
-    cluster.mend()
+    cluster.heal()
     cluster.run(100)
     changes = [
-        event.acknowledgement_changed.standbys for event in cluster.told("acknowledgement_changed")
+        event.acknowledgement_changed.standbys
+        for event in cluster.events_of("acknowledgement_changed")
     ]
     assert changes == [0, 1]
 
@@ -108,12 +111,12 @@ def test_a_compare_and_set_sees_unacknowledged_writes() -> None:
     cluster = Cluster()
     primary = cluster.primary()
     cluster.isolate(primary)
-    waiting = cluster.ask(primary, put("k", b"1", "a"))
-    lost = cluster.ask(primary, compare_and_set("k", None, b"2", "b"))
-    won = cluster.ask(primary, compare_and_set("k", b"1", b"3", "c"))
-    removed = cluster.ask(primary, delete("k", "d"))
-    recreated = cluster.ask(primary, compare_and_set("k", None, b"4", "e"))
-    cluster.mend()
+    waiting = cluster.submit(primary, put("k", b"1", "a"))
+    lost = cluster.submit(primary, compare_and_set("k", None, b"2", "b"))
+    won = cluster.submit(primary, compare_and_set("k", b"1", b"3", "c"))
+    removed = cluster.submit(primary, delete("k", "d"))
+    recreated = cluster.submit(primary, compare_and_set("k", None, b"4", "e"))
+    cluster.heal()
     cluster.run(60)
     assert all(number in cluster.results for number in (waiting, won, removed, recreated))
     assert isinstance(cluster.results[lost], Conflict)
@@ -126,9 +129,9 @@ def test_an_uncommitted_write_causes_no_conflict_response() -> None:
     cluster = Cluster()
     old = cluster.primary()
     cluster.isolate(old)
-    cluster.ask(old, put("k", b"1", "a"))
-    early = cluster.ask(old, compare_and_set("k", None, b"2", "b"), timeout_ns=100 * MS)
-    late = cluster.ask(old, compare_and_set("k", None, b"3", "c"))
+    cluster.submit(old, put("k", b"1", "a"))
+    early = cluster.submit(old, compare_and_set("k", None, b"2", "b"), timeout_ns=100 * MS)
+    late = cluster.submit(old, compare_and_set("k", None, b"3", "c"))
     assert read(cluster, old, "k") is None
     assert not {early, late} & cluster.results.keys()
     cluster.run(101)
@@ -152,14 +155,16 @@ def test_a_new_primary_compares_with_what_its_predecessor_had_acknowledged() -> 
     cluster = Cluster()
     old = cluster.primary()
     successor, behind = cluster.others(old)
-    cluster.cut = {frozenset((old, behind))}
+    cluster.broken_links = {frozenset((old, behind))}
     assert isinstance(cluster.result(old, put("k", b"1", "a")), PUT)
     cluster.kill(old)
-    cluster.loses = lambda message: bool(message.replicate.records)
+    cluster.should_drop = lambda message: bool(message.replicate.records)
     assert cluster.successor(old) == successor
-    second = cluster.ask(successor, compare_and_set("k", None, b"2", "b"), timeout_ns=10 * SECOND)
-    third = cluster.ask(successor, compare_and_set("k", b"1", b"3", "c"), timeout_ns=10 * SECOND)
-    cluster.loses = lambda _: False
+    second = cluster.submit(
+        successor, compare_and_set("k", None, b"2", "b"), timeout_ns=10 * SECOND
+    )
+    third = cluster.submit(successor, compare_and_set("k", b"1", b"3", "c"), timeout_ns=10 * SECOND)
+    cluster.should_drop = lambda _: False
     cluster.run(60)
     assert isinstance(cluster.results[second], Conflict)
     assert isinstance(cluster.results[third], storage_pb2.CompareAndSetResponse)
@@ -216,8 +221,8 @@ def test_a_primary_rejects_writes_beyond_its_unacknowledged_limit() -> None:
     cluster = Cluster(unacknowledged_records_max=2)
     primary = cluster.primary()
     cluster.isolate(primary)
-    cluster.ask(primary, put("a", b"v", "a"))
-    cluster.ask(primary, put("b", b"v", "b"))
+    cluster.submit(primary, put("a", b"v", "a"))
+    cluster.submit(primary, put("b", b"v", "b"))
     assert isinstance(cluster.result(primary, put("c", b"v", "c")), Overloaded)
 
 
@@ -231,12 +236,12 @@ def test_a_minority_that_suspects_the_primary_causes_no_failover() -> None:
     cluster.isolate(isolated)
     cluster.run(2000)
     assert cluster.primaries() == [primary]
-    assert [event.peer_suspected.peer for event in cluster.told("peer_suspected", isolated)] == [
-        primary
-    ]
-    cluster.mend()
+    assert [
+        event.peer_suspected.peer for event in cluster.events_of("peer_suspected", isolated)
+    ] == [primary]
+    cluster.heal()
     cluster.run(100)
-    assert [event.peer_trusted.peer for event in cluster.told("peer_trusted", isolated)] == [
+    assert [event.peer_trusted.peer for event in cluster.events_of("peer_trusted", isolated)] == [
         primary
     ]
     assert cluster.cores[primary].replica.state.epoch == 1
@@ -247,10 +252,10 @@ def test_the_most_advanced_standby_is_promoted_in_a_new_epoch(fencing: bool) -> 
     cluster = Cluster(5, mode=Mode.ASYNC, fencing=fencing)
     old = cluster.primary()
     advanced, *behind = cluster.others(old)
-    cluster.cut = {frozenset((old, name)) for name in behind}
+    cluster.broken_links = {frozenset((old, name)) for name in behind}
     cluster.result(old, put("k", b"v"))
     cluster.kill(old)
-    cluster.mend()
+    cluster.heal()
     new = cluster.successor(old)
     assert new == advanced
     assert cluster.cores[new].replica.state.config_epoch == 2
@@ -296,15 +301,19 @@ def test_a_voter_refuses_the_old_primary_before_it_knows_the_new_one() -> None:
     cluster = Cluster(3)
     old = cluster.primary()
     voter, other = cluster.others(old)
-    cluster.cut = {frozenset((old, voter)), frozenset((old, other)), frozenset((voter, other))}
+    cluster.broken_links = {
+        frozenset((old, voter)),
+        frozenset((old, other)),
+        frozenset((voter, other)),
+    }
     cluster.run(500)
     monitor = cluster.cores[voter].monitor
-    assert monitor.down(cluster.now_ns)
-    monitor.vote(cluster.now_ns, other, 2, serves=False)
-    cluster.cut = {frozenset((old, other)), frozenset((voter, other))}
+    assert monitor.is_primary_down(cluster.now_ns)
+    monitor.on_vote_request(cluster.now_ns, other, 2, is_primary=False)
+    cluster.broken_links = {frozenset((old, other)), frozenset((voter, other))}
     # As if the old primary had been asleep: its lease has run out meanwhile, its records come late.
     replica = cluster.cores[voter].replica
-    message = cluster.cores[old].replica.message()
+    message = cluster.cores[old].replica.new_message()
     message.replicate.prev_index = replica.log.last_index
     message.replicate.prev_epoch = replica.log.last_term
     message.replicate.records.append(b"")
@@ -320,7 +329,7 @@ def test_a_write_pending_during_a_failover_has_an_indefinite_result() -> None:
     cluster = Cluster()
     old = cluster.primary()
     cluster.isolate(old)
-    number = cluster.ask(old, put("k", b"v"), timeout_ns=10 * SECOND)
+    number = cluster.submit(old, put("k", b"v"), timeout_ns=10 * SECOND)
     cluster.run(400)
     assert cluster.results[number] == LeadershipLost(1)
 
@@ -341,7 +350,7 @@ def test_with_manual_failover_there_is_no_primary_until_the_old_one_returns() ->
     cluster.run(60_000)
     assert cluster.primaries() == []
     cluster.start(primary)
-    assert cluster.primary(patience_ms=300) == primary
+    assert cluster.primary(timeout_ms=300) == primary
     assert read(cluster, primary, "k") == b"v"
 
 
@@ -381,15 +390,15 @@ def test_a_primary_replaced_while_paused_does_not_claim_to_be_serving() -> None:
 @pytest.mark.parametrize("fencing", [True, False])
 def test_a_promoted_standby_serves_after_the_promotion_delay(fencing: bool) -> None:
     cluster = Cluster(promotion_delay_ns=20 * SECOND, fencing=fencing)
-    primary = cluster.primary(patience_ms=1_000)  # the first primary has no delay
+    primary = cluster.primary(timeout_ms=1_000)  # the first primary has no delay
     cluster.kill(primary)
     cluster.run(20_000)
     assert cluster.primaries() == []
-    assert cluster.successor(primary, patience_ms=1_000)
+    assert cluster.successor(primary, timeout_ms=1_000)
 
 
 def test_a_new_cluster_does_not_wait_as_long_as_one_that_lost_its_primary() -> None:
     cluster = Cluster(
         heartbeat_ns=10 * SECOND, lease_ns=100 * SECOND, detection_timeout_ns=200 * SECOND
     )
-    assert cluster.primary(patience_ms=1_000)
+    assert cluster.primary(timeout_ms=1_000)

@@ -4,7 +4,7 @@ from itertools import product
 
 import pytest
 
-from replication.fuzz.seeds import swarm
+from replication.fuzz.seeds import run_seeds
 from replication.protocol import Family
 
 
@@ -12,10 +12,15 @@ from replication.protocol import Family
     ("name", "check", "first_seed"),
     [
         ("leads_unelected", "An epoch has one primary", 1),
-        ("promotes_anybody", "No acknowledged write is lost", 5),
+        ("promotes_least_advanced", "No acknowledged write is lost", 5),
         ("never_resigns", "Reads of a primary see acknowledged writes", 75),
-        ("forgets_its_epoch", "CorruptStore: log has epoch 1, the node is at 0", 1),
-        ("alters_records", "Logs that agree somewhere agree before", 1),
+        (
+            "forgets_its_epoch",
+            "CorruptStore: the stored log has a record of epoch 1, "
+            "which is later than the node's stored epoch 0",
+            1,
+        ),
+        ("alters_records", "Log matching", 1),
     ],
 )
 def test_a_planted_bug_violates_its_invariant(name: str, check: str, first_seed: int) -> None:
@@ -37,7 +42,7 @@ def test_a_planted_bug_violates_its_invariant(name: str, check: str, first_seed:
         },
     }
     seeds = range(first_seed, first_seed + 100)
-    results = swarm(raw, name, product(seeds, [Family.LEADER]))
+    results = run_seeds(raw, name, product(seeds, [Family.LEADER]))
     failed = next(outcome for outcome in results if outcome.failure)
     assert failed.failure is not None
     assert failed.failure.in_flight

@@ -13,9 +13,9 @@ PUT = storage_pb2.PutResponse
 
 
 def truncations_after_healing(cluster: Cluster, old: str) -> list[event_pb2.LogTruncated]:
-    cluster.mend()
+    cluster.heal()
     cluster.run(300)
-    return [event.log_truncated for event in cluster.told("log_truncated", old)]
+    return [event.log_truncated for event in cluster.events_of("log_truncated", old)]
 
 
 @pytest.mark.parametrize("restart", [False, True])
@@ -47,7 +47,7 @@ def test_unacknowledged_records_are_dropped_without_reporting_a_loss() -> None:
     cluster = Cluster()
     old = cluster.primary()
     cluster.isolate(old)
-    cluster.ask(old, put("k", b"v"))
+    cluster.submit(old, put("k", b"v"))
     new = cluster.successor(old)
     cluster.result(new, put("k", b"w", "d"))
     (truncated,) = truncations_after_healing(cluster, old)
@@ -76,7 +76,7 @@ def test_a_standby_that_lags_beyond_the_log_gets_a_full_resync() -> None:
     assert list(cluster.cores[lagging].replica.database.items()) == list(
         cluster.cores[primary].replica.database.items()
     )
-    states = [event.replication_changed.state for event in cluster.told("replication_changed")]
+    states = [event.replication_changed.state for event in cluster.events_of("replication_changed")]
     assert event_pb2.REPLICATION_STATE_RESYNCING in states
     assert states[-1] == event_pb2.REPLICATION_STATE_STREAMING
 
@@ -103,7 +103,7 @@ class StalledResync(Cluster):
     def __init__(self) -> None:
         super().__init__(log_records_max=1, replicate_bytes_max=1)
         self.chunks: list[primary_backup_pb2.PrimaryBackupMessage] = []
-        self.loses = self.drop_later_chunks
+        self.should_drop = self.drop_later_chunks
         self.sender = self.primary()
         self.away = self.others(self.sender)[0]
         self.kill(self.away)
@@ -123,7 +123,7 @@ class StalledResync(Cluster):
 
     def completes(self) -> bool:
         """Stop dropping messages, and return whether the standby catches up."""
-        self.loses = lambda _: False
+        self.should_drop = lambda _: False
         primary = self.primary()
         self.run(400)
         states = [dict(self.cores[node].replica.database.items()) for node in (primary, self.away)]
@@ -140,7 +140,7 @@ def test_a_resync_restarts_when_the_standby_restarts() -> None:
 def test_a_delayed_chunk_of_an_older_resync_changes_nothing() -> None:
     cluster = StalledResync()
     late = cluster.chunks[0]
-    cluster.loses = lambda message: (
+    cluster.should_drop = lambda message: (
         message.resync_chunk.transfer > 1 and cluster.drop_later_chunks(message)
     )
     cluster.restart(cluster.away)
@@ -211,8 +211,8 @@ def test_a_resync_continues_although_the_standby_has_the_oldest_record_of_the_lo
             transfers.append(message.resync_chunk.transfer)
         return message.HasField("resync_chunk") and len(transfers) % 2 == 1
 
-    cluster.loses = drop_every_second_chunk
-    cluster.mend()
+    cluster.should_drop = drop_every_second_chunk
+    cluster.heal()
     cluster.run(5000)
     assert set(transfers) == {1}, "one resync is enough"
     assert dict(cluster.cores[old].replica.database.items()) == dict(
@@ -250,7 +250,9 @@ def test_replication_lag_appears_in_the_status_and_is_reported_once() -> None:
     (status,) = [peer for peer in cluster.cores[primary].status().peers if peer.node == lagging]
     assert status.lag_entries == 9
     assert status.lag_ns >= 600 * MS
-    events = [event.replication_changed for event in cluster.told("replication_changed", primary)]
+    events = [
+        event.replication_changed for event in cluster.events_of("replication_changed", primary)
+    ]
     assert [(event.standby, event.state) for event in events] == [
         (lagging, event_pb2.REPLICATION_STATE_LAGGING)
     ]

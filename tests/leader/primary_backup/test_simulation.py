@@ -11,7 +11,7 @@ from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.metrics.leadership import role_periods
 from replication.analysis.view import View
 from replication.api import load_scenario
-from replication.fuzz.seeds import judge, run_seed, simulate_seed
+from replication.fuzz.seeds import find_failure, run_seed, simulate_seed
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
@@ -79,7 +79,7 @@ def test_operators_promote_standbys_while_everything_fails() -> None:
         "fault_length": ["400ms", "2500ms"],
     }
     result = simulate_seed(raw, "backups", 6, Family.LEADER)
-    assert judge(result) is None
+    assert find_failure(result) is None
     evidence = [text for fault in result.history.faults for text in fault.evidence]
     assert sum("is requesting votes" in text for text in evidence) == 3
 
@@ -184,7 +184,7 @@ def test_the_preferred_node_is_the_first_primary_however_far_away(preferred: str
         plan = replace(intercontinental_plan(preferred), seed=seed)
         history = simulate(plan, Family.LEADER, load_only=True).history
         leaders = {
-            period.node for period in View(history).once(role_periods) if period.role == "leader"
+            period.node for period in View(history).cached(role_periods) if period.role == "leader"
         }
         assert leaders == {preferred}, f"seed {seed}"
 

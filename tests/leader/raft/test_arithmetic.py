@@ -7,9 +7,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from leader.raft.deadlines import GRAIN_NS, Deadlines
+from leader.raft.deadlines import GRANULARITY_NS, Deadlines
 from leader.raft.log import Log, log_key
-from leader.raft.membership import Tally, majority, reached_by_majority, tally
+from leader.raft.membership import Tally, highest_value_reached_by_majority, majority, tally
 from leader.raft.progress import Progress, State
 from leader.v1 import raft_pb2
 from replication.errors import CorruptStore
@@ -39,12 +39,12 @@ def test_reached_by_majority_is_the_highest_level_that_some_majority_has(levels:
         min(by_voter[voter] for voter in group)
         for group in combinations(voters, majority(len(voters)))
     )
-    assert reached_by_majority(by_voter, voters) == brute
+    assert highest_value_reached_by_majority(by_voter, voters) == brute
 
 
 def test_a_silent_voter_counts_as_zero_and_a_non_voter_is_ignored() -> None:
-    assert reached_by_majority({"n0": 7, "stranger": 9}, ["n0", "n1", "n2"]) == 0
-    assert reached_by_majority({"n0": 7, "n1": 5}, ["n0", "n1", "n2"]) == 5
+    assert highest_value_reached_by_majority({"n0": 7, "stranger": 9}, ["n0", "n1", "n2"]) == 0
+    assert highest_value_reached_by_majority({"n0": 7, "n1": 5}, ["n0", "n1", "n2"]) == 5
 
 
 @relaxed
@@ -81,7 +81,7 @@ def test_last_not_above_is_what_a_walk_back_finds(terms: list[int], index: int, 
     walk = min(index, log.last_index)
     while walk and log.term_at(walk) > term:
         walk -= 1
-    assert log.last_not_above(index, term) == walk
+    assert log.last_index_with_term_at_most(index, term) == walk
 
 
 @relaxed
@@ -98,8 +98,8 @@ def test_backtracking_finds_the_last_match_in_at_most_one_round_trip_per_term(
     trips = 0
     while not follower.matches(prev_index, leader.term_at(prev_index)):
         trips += 1
-        hint = follower.last_not_above(prev_index, leader.term_at(prev_index))
-        next_prev = leader.last_not_above(hint, follower.term_at(hint))
+        hint = follower.last_index_with_term_at_most(prev_index, leader.term_at(prev_index))
+        next_prev = leader.last_index_with_term_at_most(hint, follower.term_at(hint))
         assert next_prev < prev_index
         prev_index = next_prev
     assert prev_index >= diverged_at
@@ -139,7 +139,7 @@ def test_a_batch_keeps_both_limits_and_always_advances(
     for length in lengths:
         log.append(1, b"x" * length)
     for start in range(1, log.last_index + 1):
-        batch = log.batch(start, entries_max, bytes_max)
+        batch = log.entries_batch(start, entries_max, bytes_max)
         assert 1 <= len(batch) <= entries_max
         assert len(batch) == 1 or sum(map(len, batch)) <= bytes_max
         following = start + len(batch)
@@ -170,31 +170,33 @@ def test_progress_never_forgets_a_match_and_never_exceeds_its_window(
     best = 0
     for move, number in moves:
         if move == "send" and follower.may_send():
-            follower.sent(follower.next_index + number, 1)
+            follower.record_sent(follower.next_index + number, 1)
         elif move == "accept":
             # A follower can only have stored what was sent, or what it had from before.
             match_index = min(number, follower.next_index - 1)
-            follower.accepted(match_index)
+            follower.on_append_accepted(match_index)
             best = max(best, match_index)
         elif move == "refuse":
-            follower.refused(number, number // 2 + 1)
+            follower.on_append_rejected(number, number // 2 + 1)
         assert follower.match_index == best < follower.next_index
         assert len(follower._inflight) <= 3
 
 
 def test_a_lost_append_leads_back_to_the_match_and_a_stale_refusal_does_not() -> None:
     follower = Progress("n2", 6, inflight_max=4, inflight_bytes_max=100, now_ns=0)
-    assert follower.accepted(5)
-    follower.sent(7, 1)
-    follower.sent(9, 1)
+    assert follower.on_append_accepted(5)
+    follower.record_sent(7, 1)
+    follower.record_sent(9, 1)
     assert (follower.state, follower.next_index) == (State.REPLICATE, 10)
-    assert not follower.refused(prev_index=5, next_index=1), "it has matched there since"
-    assert follower.refused(prev_index=7, next_index=6)
+    assert not follower.on_append_rejected(prev_index=5, next_index=1), "it has matched there since"
+    assert follower.on_append_rejected(prev_index=7, next_index=6)
     assert (follower.state, follower.next_index) == (State.PROBE, 6)
     assert follower.may_send()
-    follower.sent(7, 1)
+    follower.record_sent(7, 1)
     assert not follower.may_send(), "one probe at a time"
-    assert not follower.refused(prev_index=7, next_index=3), "an answer to an older message"
+    assert not follower.on_append_rejected(prev_index=7, next_index=3), (
+        "an answer to an older message"
+    )
 
 
 @relaxed
@@ -206,19 +208,19 @@ def test_a_request_expires_at_its_deadline_or_at_most_one_granule_later(
     deadlines: Deadlines[int] = Deadlines(waiting)
     by_key = {}
     for key, (deadline, answered) in enumerate(requests):
-        deadline_ns = deadline * GRAIN_NS // 3
+        deadline_ns = deadline * GRANULARITY_NS // 3
         waiting.add(key)
         deadlines.add(deadline_ns, key)
         if answered:
             waiting.discard(key)
         else:
             by_key[key] = deadline_ns
-    now_ns = grains * GRAIN_NS // 3
+    now_ns = grains * GRANULARITY_NS // 3
     next_ns = deadlines.next_ns()
     assert (next_ns is None) == (not by_key)
     if next_ns is not None:
-        assert 0 <= next_ns - min(by_key.values()) < GRAIN_NS
-    due = deadlines.due(now_ns)
+        assert 0 <= next_ns - min(by_key.values()) < GRANULARITY_NS
+    due = deadlines.take_expired(now_ns)
     assert len(due) == len(set(due))
     assert all(by_key[key] <= now_ns for key in due)
-    assert set(due) >= {key for key, at_ns in by_key.items() if at_ns <= now_ns - GRAIN_NS}
+    assert set(due) >= {key for key, at_ns in by_key.items() if at_ns <= now_ns - GRANULARITY_NS}

@@ -6,7 +6,15 @@ from leader.raft import RaftSettings
 from leader.v1 import raft_pb2
 from replication.errors import NotLeader
 from replication.v1 import event_pb2, storage_pb2
-from tests.support.harness.raft_cluster import MS, SECOND, Cluster, between, get, put, to
+from tests.support.harness.raft_cluster import (
+    MS,
+    SECOND,
+    Cluster,
+    addressed_to,
+    get,
+    outside_partition,
+    put,
+)
 
 SETTINGS = RaftSettings()
 FOLLOWER, LEADER = event_pb2.ROLE_FOLLOWER, event_pb2.ROLE_LEADER
@@ -30,7 +38,7 @@ def test_an_isolated_node_does_not_disrupt_a_stable_leader() -> None:
     cluster = Cluster(5)
     cluster.elect("n1")
     for _ in range(40):
-        cluster.heartbeat("n1", drop=to("n5"))
+        cluster.heartbeat("n1", drop=addressed_to("n5"))
         cluster.wake("n5")
         cluster.settle(drop=lambda envelope: "n5" in (envelope.sender, envelope.to))
     assert cluster.role("n5") == event_pb2.ROLE_PRE_CANDIDATE
@@ -92,7 +100,7 @@ def test_a_leader_without_a_majority_steps_down_after_one_election_timeout() -> 
     cluster = Cluster(5)
     cluster.elect("n1")
     elected_ns = cluster.now_ns
-    alone = between("n1", "n2")
+    alone = outside_partition("n1", "n2")
     while cluster.role("n1") == LEADER:
         wake_ns = cluster.cores["n1"].wake_at()
         assert wake_ns is not None
@@ -109,7 +117,7 @@ def test_a_leader_with_a_bare_majority_stays() -> None:
     cluster = Cluster(5)
     cluster.elect("n1")
     for _ in range(40):
-        cluster.heartbeat("n1", drop=between("n1", "n2", "n3"))
+        cluster.heartbeat("n1", drop=outside_partition("n1", "n2", "n3"))
     assert cluster.role("n1") == LEADER
 
 
@@ -118,10 +126,10 @@ def test_a_leader_that_can_send_but_not_hear_steps_down() -> None:
     cluster = Cluster(3)
     cluster.elect("n1")
     for _ in range(10):
-        cluster.heartbeat("n1", drop=to("n1"))
+        cluster.heartbeat("n1", drop=addressed_to("n1"))
     assert cluster.role("n1") != LEADER
-    cluster.elect("n2", drop=to("n1"))
-    reply = cluster.answer("n2", put("k", b"v"), drop=to("n1"))
+    cluster.elect("n2", drop=addressed_to("n1"))
+    reply = cluster.answer("n2", put("k", b"v"), drop=addressed_to("n1"))
     assert isinstance(reply, storage_pb2.PutResponse)
 
 
@@ -129,7 +137,7 @@ def test_without_check_quorum_such_a_leader_stays() -> None:
     cluster = Cluster(3, RaftSettings(check_quorum=False))
     cluster.elect("n1")
     for _ in range(10):
-        cluster.heartbeat("n1", drop=to("n1"))
+        cluster.heartbeat("n1", drop=addressed_to("n1"))
     assert cluster.role("n1") == LEADER
 
 
@@ -149,7 +157,7 @@ def test_a_follower_at_a_higher_term_deposes_a_leader_that_cannot_lead_it() -> N
     cluster = Cluster(3)
     cluster.elect("n1")
     cluster.pass_time(SETTINGS.election_timeout_min_ns - 2 * SETTINGS.heartbeat_ns)
-    cluster.heartbeat("n1", drop=to("n3"))
+    cluster.heartbeat("n1", drop=addressed_to("n3"))
     cluster.pass_time(SETTINGS.heartbeat_ns)
     cluster.receive("n3", "n2", vote_request(5))
     cluster.in_flight.clear()
@@ -176,7 +184,7 @@ def test_lost_vote_requests_are_repeated_within_the_election() -> None:
 def test_only_voters_that_have_not_answered_are_asked_again() -> None:
     cluster = Cluster(5, RaftSettings(pre_vote=False))
     cluster.campaign("n1")
-    cluster.settle(drop=between("n1", "n2"))
+    cluster.settle(drop=outside_partition("n1", "n2"))
     cluster.pass_time(SETTINGS.heartbeat_ns)
     cluster.wake("n1")
     assert [envelope.to for envelope in cluster.in_flight] == ["n3", "n4", "n5"]
@@ -186,7 +194,7 @@ def test_a_pre_candidate_that_would_lose_waits_as_a_follower() -> None:
     cluster = Cluster(3)
     cluster.elect("n1")
     cluster.now_ns += 200 * MS
-    cluster.heartbeat("n1", drop=to("n3"))
+    cluster.heartbeat("n1", drop=addressed_to("n3"))
     cluster.pass_time(SETTINGS.election_timeout_min_ns - 1)
     core = cluster.cores["n3"]
     core._election_due_ns = cluster.now_ns  # its timer, drawn short, fires now

@@ -3,10 +3,17 @@
 import pytest
 
 from leader.raft import RaftSettings
-from leader.raft.membership import CATCH_UP_ROUNDS_MAX, Change, Configuration, Tally
+from leader.raft.membership import CATCH_UP_ROUNDS_MAX, Configuration, MembershipChange, Tally
 from replication.errors import Indefinite, InvalidRequest, LeadershipLost, Overloaded
 from replication.v1 import control_pb2, event_pb2, storage_pb2
-from tests.support.harness.raft_cluster import MS, Cluster, between, get, put, to
+from tests.support.harness.raft_cluster import (
+    MS,
+    Cluster,
+    addressed_to,
+    get,
+    outside_partition,
+    put,
+)
 
 SETTINGS = RaftSettings()
 
@@ -51,8 +58,8 @@ def configuration(cluster: Cluster, node: str) -> Configuration:
 def test_a_quorum_of_a_joint_configuration_is_a_majority_of_both() -> None:
     """Dissertation §4.3."""
     joint = Configuration(("a", "b", "c"), ("c", "d", "e"))
-    assert joint.reached({"a": 5, "b": 5, "c": 5}) == 0
-    assert joint.reached({"a": 5, "b": 5, "d": 3, "e": 3}) == 3
+    assert joint.highest_value_reached_by_quorum({"a": 5, "b": 5, "c": 5}) == 0
+    assert joint.highest_value_reached_by_quorum({"a": 5, "b": 5, "d": 3, "e": 3}) == 3
     assert joint.tally({"a": True, "b": True}) is Tally.PENDING
     assert joint.tally({"a": True, "b": True, "d": True, "e": True}) is Tally.WON
     assert joint.tally({"a": True, "b": True, "d": False, "e": False}) is Tally.LOST
@@ -70,9 +77,9 @@ def test_a_joiner_waits_until_it_is_added_and_then_votes() -> None:
     assert run_command(cluster, add("n4")) == "n4 is a voter"
     assert configuration(cluster, "n1") == Configuration(("n1", "n2", "n3", "n4"))
     cluster.heartbeat("n1")
-    assert cluster.get_all("n4") == cluster.get_all("n1")
+    assert cluster.applied_state("n4") == cluster.applied_state("n1")
     assert cluster.role("n4") == event_pb2.ROLE_FOLLOWER
-    cluster.elect("n4", drop=to("n1"))
+    cluster.elect("n4", drop=addressed_to("n1"))
 
 
 def test_a_node_is_a_learner_before_it_joins_by_joint_consensus() -> None:
@@ -100,7 +107,7 @@ def test_a_learner_is_a_replica_without_a_vote() -> None:
     assert isinstance(read, storage_pb2.GetResponse)
     assert read.versions[0].value == b"v"
     number = cluster.submit("n1", put("k", b"w", sequence=2))
-    cluster.settle(drop=to("n2", "n3"))
+    cluster.settle(drop=addressed_to("n2", "n3"))
     assert number not in cluster.replies, "n1 and a learner are no majority"
     owners = [item.owners for item in cluster.cores["n4"].contents()]
     assert [list(nodes) for nodes in owners] == [["n1", "n2", "n3", "n4"]]
@@ -110,7 +117,7 @@ def test_a_learner_does_not_become_a_voter_before_it_has_caught_up() -> None:
     cluster = cluster_with_leader()
     number = cluster.submit("n1", add("n4"))
     for _ in range(5):
-        cluster.heartbeat("n1", drop=to("n4"))
+        cluster.heartbeat("n1", drop=addressed_to("n4"))
     assert configuration(cluster, "n1") == Configuration(("n1", "n2", "n3"), (), ("n4",))
     assert number not in cluster.replies
     for _ in range(4):
@@ -120,23 +127,23 @@ def test_a_learner_does_not_become_a_voter_before_it_has_caught_up() -> None:
 
 def test_catching_up_goes_in_rounds_and_ends_when_one_is_short_enough() -> None:
     """§4.2.1: a node that is always a long round behind is not let in."""
-    change = Change(1, 0, "", Configuration(("a",)), "b")
+    change = MembershipChange(1, 0, "", Configuration(("a",)), "b")
     enough_ns = 100 * MS
     assert not change.caught_up(0, 50, 0, enough_ns)
     assert not change.caught_up(49, 60, 10, enough_ns)
     assert not change.caught_up(50, 60, 150 * MS, enough_ns), "that round took too long"
     assert change.caught_up(60, 70, 240 * MS, enough_ns)
-    slow = Change(1, 0, "", Configuration(("a",)), "b")
+    slow = MembershipChange(1, 0, "", Configuration(("a",)), "b")
     for number in range(CATCH_UP_ROUNDS_MAX + 1):
         assert not slow.caught_up(number * 10, number * 10 + 10, number * enough_ns, enough_ns)
-    assert slow.hopeless
+    assert slow.has_exceeded_rounds
 
 
 def test_a_configuration_is_in_force_once_it_is_in_the_log() -> None:
     """§4.1: also on a follower, and gone again when the entry is overwritten."""
     cluster = cluster_with_leader(5)
     cluster.submit("n1", remove("n5"))
-    cluster.settle(drop=between("n1", "n2"))
+    cluster.settle(drop=outside_partition("n1", "n2"))
     assert configuration(cluster, "n2").is_joint
     assert not configuration(cluster, "n3").is_joint
     cluster.elect(
@@ -157,13 +164,13 @@ def test_a_joint_configuration_needs_both_majorities_to_elect_and_to_commit() ->
     number = cluster.submit("n1", replace("n3", "n4"))
     for _ in range(2):
         cluster.heartbeat(
-            "n1", drop=lambda envelope: bool(cluster.joint("n1")) and envelope.to != "n4"
+            "n1", drop=lambda envelope: bool(cluster.is_joint("n1")) and envelope.to != "n4"
         )
     assert configuration(cluster, "n1").is_joint
-    cluster.heartbeat("n1", drop=to("n2", "n3"))
+    cluster.heartbeat("n1", drop=addressed_to("n2", "n3"))
     assert number not in cluster.replies, "n1 and n4 are no majority of n1, n2, n3"
     for _ in range(3):
-        cluster.heartbeat("n1", drop=to("n3"))
+        cluster.heartbeat("n1", drop=addressed_to("n3"))
     assert isinstance(cluster.replies[number], control_pb2.CommandResponse)
     assert configuration(cluster, "n4") == Configuration(("n1", "n2", "n4"))
 
@@ -208,7 +215,7 @@ def test_a_removed_node_that_does_not_know_it_cannot_disturb() -> None:
     cluster = cluster_with_leader(4, settings=RaftSettings(pre_vote=False))
     number = cluster.submit("n1", remove("n4"))
     for _ in range(3):
-        cluster.heartbeat("n1", drop=to("n4"))
+        cluster.heartbeat("n1", drop=addressed_to("n4"))
     assert isinstance(cluster.replies[number], control_pb2.CommandResponse)
     for _ in range(5):
         for _ in range(12):
@@ -262,7 +269,7 @@ def test_a_change_that_times_out_is_indefinite_and_can_be_retried() -> None:
     cluster = cluster_with_leader()
     number = cluster.submit("n1", add("n4"), timeout_ns=200 * MS)
     for _ in range(6):
-        cluster.heartbeat("n1", drop=to("n4"))
+        cluster.heartbeat("n1", drop=addressed_to("n4"))
     assert isinstance(cluster.replies[number], Indefinite)
     assert run_command(cluster, add("n4")) == "n4 is a voter"
 
@@ -311,7 +318,7 @@ def follower_reads(size: int = 3) -> Cluster:
 
 def test_a_follower_asks_for_an_index_and_answers_when_it_has_applied_it() -> None:
     cluster = follower_reads()
-    cluster.answer("n1", put("k", b"v"), drop=to("n3"))
+    cluster.answer("n1", put("k", b"v"), drop=addressed_to("n3"))
     number = cluster.submit("n3", get("k"))
     kinds = [envelope.kind for envelope in cluster.in_flight]
     assert kinds == ["read_index"]
@@ -328,7 +335,7 @@ def test_a_follower_asks_for_an_index_and_answers_when_it_has_applied_it() -> No
 def test_an_isolated_leader_gives_a_follower_no_read_index() -> None:
     cluster = follower_reads(5)
     number = cluster.submit("n2", get("k"))
-    cluster.settle(drop=between("n1", "n2"))
+    cluster.settle(drop=outside_partition("n1", "n2"))
     assert number not in cluster.replies
 
 

@@ -11,12 +11,12 @@ from replication.v1 import event_pb2, storage_pb2
 from tests.support.harness.raft_cluster import (
     Cluster,
     Envelope,
+    addressed_to,
     append_entries,
-    between,
     entry,
     get,
+    outside_partition,
     put,
-    to,
 )
 
 # Without pre-vote and stickiness a node behaves as in figure 2.
@@ -47,7 +47,7 @@ def test_a_write_is_acknowledged_once_a_majority_stores_it() -> None:
     cluster = Cluster(5, PLAIN)
     cluster.elect("n1")
     number = cluster.submit("n1", put("k", b"v"))
-    cluster.deliver(which=to("n2", "n3", "n4", "n5"))
+    cluster.deliver(which=addressed_to("n2", "n3", "n4", "n5"))
     first, second, *_ = cluster.in_flight
     cluster.receive("n1", first.sender, first.message)
     assert number not in cluster.replies, "two of five"
@@ -59,7 +59,7 @@ def test_slow_followers_do_not_delay_a_write() -> None:
     """Raft §5.3: a command completes as soon as a majority has answered."""
     cluster = Cluster(5, PLAIN)
     cluster.elect("n1")
-    reply = cluster.answer("n1", put("k", b"v"), drop=between("n1", "n2", "n3"))
+    reply = cluster.answer("n1", put("k", b"v"), drop=outside_partition("n1", "n2", "n3"))
     assert isinstance(reply, storage_pb2.PutResponse)
 
 
@@ -165,7 +165,7 @@ def test_an_older_entry_is_not_committed_by_counting_copies() -> None:
     copies = [node for node in cluster.members if cluster.log_terms(node)[:2] == [1, 2]]
     assert copies == ["n1", "n2", "n3"], "entry 2 of term 2 is on a majority"
     assert cluster.cores["n1"].status().commit_index < 2, "and not committed by that"
-    gone = between("n2", "n3", "n4", "n5")
+    gone = outside_partition("n2", "n3", "n4", "n5")
     cluster.campaign("n5")  # for term 4, in which the others have voted for n1
     cluster.settle(gone)
     cluster.elect("n5", gone)
@@ -187,12 +187,12 @@ def test_a_candidate_without_a_committed_entry_cannot_win() -> None:
     """Leader Completeness (Raft §5.4.3)."""
     cluster = Cluster(3, PLAIN)
     cluster.elect("n1")
-    cluster.answer("n1", put("k", b"v"), drop=between("n1", "n2"))
+    cluster.answer("n1", put("k", b"v"), drop=outside_partition("n1", "n2"))
     cluster.campaign("n3")
-    cluster.settle(drop=between("n2", "n3"))
+    cluster.settle(drop=outside_partition("n2", "n3"))
     assert cluster.role("n3") == event_pb2.ROLE_CANDIDATE
-    cluster.elect("n2", drop=between("n2", "n3"))
-    reply = cluster.answer("n2", get("k"), drop=between("n2", "n3"))
+    cluster.elect("n2", drop=outside_partition("n2", "n3"))
+    reply = cluster.answer("n2", get("k"), drop=outside_partition("n2", "n3"))
     assert isinstance(reply, storage_pb2.GetResponse)
     assert reply.versions[0].value == b"v"
 
@@ -215,10 +215,12 @@ def test_minority_leader_never_acknowledges() -> None:
     cluster = Cluster(5)
     cluster.elect("n1")
     number = cluster.submit("n1", put("k", b"lost"))
-    cluster.settle(drop=between("n1", "n2"))
+    cluster.settle(drop=outside_partition("n1", "n2"))
     assert number not in cluster.replies
-    cluster.elect("n3", drop=between("n3", "n4", "n5"))
-    kept = cluster.answer("n3", put("k", b"kept", sequence=2), drop=between("n3", "n4", "n5"))
+    cluster.elect("n3", drop=outside_partition("n3", "n4", "n5"))
+    kept = cluster.answer(
+        "n3", put("k", b"kept", sequence=2), drop=outside_partition("n3", "n4", "n5")
+    )
     assert isinstance(kept, storage_pb2.PutResponse)
     for _ in range(3):
         cluster.heartbeat("n3")

@@ -7,7 +7,15 @@ from leader.v1 import raft_pb2
 from replication.errors import CorruptStore, Overloaded
 from replication.protocol import Effect, Persist, Put, Send
 from replication.v1 import storage_pb2
-from tests.support.harness.raft_cluster import Cluster, Envelope, between, entry, get, put, to
+from tests.support.harness.raft_cluster import (
+    Cluster,
+    Envelope,
+    addressed_to,
+    entry,
+    get,
+    outside_partition,
+    put,
+)
 
 
 def appends(effects: list[Effect]) -> list[Send]:
@@ -77,7 +85,7 @@ def test_an_entry_larger_than_the_limit_goes_alone() -> None:
 def test_the_last_append_of_a_burst_may_be_lost_and_the_next_heartbeat_finds_out() -> None:
     cluster = Cluster(3)
     cluster.elect("n1")
-    cluster.answer("n1", put("k", b"v"), drop=to("n3"))
+    cluster.answer("n1", put("k", b"v"), drop=addressed_to("n3"))
     assert cluster.log_terms("n3") == [1]
     cluster.heartbeat("n1")
     assert cluster.log("n3") == cluster.log("n1")
@@ -106,7 +114,9 @@ def test_a_far_follower_catches_up_when_it_returns() -> None:
     cluster = Cluster(3, settings)
     cluster.elect("n1")
     for number in range(200):
-        cluster.answer("n1", put("k", b"v", sequence=number + 1), drop=between("n1", "n2"))
+        cluster.answer(
+            "n1", put("k", b"v", sequence=number + 1), drop=outside_partition("n1", "n2")
+        )
     assert len(cluster.log("n3")) == 1
     cluster.delivered.clear()
     cluster.heartbeat("n1")

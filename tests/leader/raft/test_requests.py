@@ -18,12 +18,12 @@ from tests.support.harness.raft_cluster import (
     MS,
     SECOND,
     Cluster,
-    between,
+    addressed_to,
     compare_and_set,
     delete,
     get,
+    outside_partition,
     put,
-    to,
 )
 
 
@@ -105,7 +105,7 @@ def test_a_linearizable_read_waits_for_a_majority_to_confirm_the_leader() -> Non
     """Dissertation §6.4: a round of heartbeats after the read came in."""
     cluster = cluster_with_leader(5)
     number = cluster.submit("n1", get("k"))
-    cluster.deliver(which=to("n2", "n3", "n4", "n5"))
+    cluster.deliver(which=addressed_to("n2", "n3", "n4", "n5"))
     first, second, *_ = cluster.in_flight
     cluster.receive("n1", first.sender, first.message)
     assert number not in cluster.replies
@@ -117,9 +117,9 @@ def test_answers_to_an_older_round_do_not_confirm_a_read() -> None:
     """A response to a heartbeat that was sent before the read must not count."""
     cluster = cluster_with_leader(3)
     first = cluster.submit("n1", get("k"))
-    cluster.deliver(which=to("n2"))  # n2 says "you lead" to round 1, on its way
+    cluster.deliver(which=addressed_to("n2"))  # n2 says "you lead" to round 1, on its way
     later = cluster.submit("n1", get("k"))
-    cluster.deliver(which=to("n1"))
+    cluster.deliver(which=addressed_to("n1"))
     assert first in cluster.replies
     assert later not in cluster.replies
     cluster.settle()
@@ -129,10 +129,10 @@ def test_answers_to_an_older_round_do_not_confirm_a_read() -> None:
 def test_a_superseded_leader_answers_no_linearizable_read() -> None:
     cluster = cluster_with_leader(5, RaftSettings(check_quorum=False))
     cluster.answer("n1", put("k", b"old"))
-    cluster.elect("n3", drop=between("n3", "n4", "n5"))
-    cluster.answer("n3", put("k", b"new", sequence=2), drop=between("n3", "n4", "n5"))
+    cluster.elect("n3", drop=outside_partition("n3", "n4", "n5"))
+    cluster.answer("n3", put("k", b"new", sequence=2), drop=outside_partition("n3", "n4", "n5"))
     number = cluster.submit("n1", get("k"))
-    cluster.settle(drop=between("n1", "n2"))
+    cluster.settle(drop=outside_partition("n1", "n2"))
     assert number not in cluster.replies
     stale = cluster.answer("n1", get("k", local=True))
     assert value_of(stale) == b"old", "LOCAL may be stale, and says so by its name"
@@ -220,7 +220,7 @@ def test_the_default_read_is_what_the_setting_says() -> None:
 def test_an_uncommitted_write_is_indefinite_at_its_deadline() -> None:
     cluster = cluster_with_leader(3, RaftSettings(check_quorum=False))
     number = cluster.submit("n1", put("k", b"v"), timeout_ns=100 * MS)
-    cluster.settle(drop=between("n1"))
+    cluster.settle(drop=outside_partition("n1"))
     cluster.pass_time(100 * MS - 1)
     cluster.wake("n1")
     assert number not in cluster.replies
@@ -244,11 +244,11 @@ def test_a_read_is_answered_at_its_deadline() -> None:
     numbers = [
         cluster.submit("n1", get("k"), timeout_ns=timeout_ms * MS) for timeout_ms in (100, 50, 200)
     ]
-    cluster.settle(drop=between("n1"))
+    cluster.settle(drop=outside_partition("n1"))
     for elapsed, answered in ((49, 0), (50, 1), (150, 2), (250, 3)):
         cluster.now_ns = started_ns + elapsed * MS
         cluster.wake("n1")
-        cluster.settle(drop=between("n1"))
+        cluster.settle(drop=outside_partition("n1"))
         assert sum(request_id in cluster.replies for request_id in numbers) == answered
     assert all(cluster.replies[request_id] == QuorumTimeout(1, 2) for request_id in numbers)
 
@@ -281,7 +281,7 @@ def test_an_answer_names_the_new_leader_when_it_is_known() -> None:
     cluster = cluster_with_leader(3)
     read = cluster.submit("n1", get("k"))
     cluster.in_flight.clear()
-    cluster.elect("n2", drop=between("n2", "n3"))
+    cluster.elect("n2", drop=outside_partition("n2", "n3"))
     cluster.heartbeat("n2")
     assert cluster.replies[read] == NotLeader("n2", 2)
 
@@ -314,10 +314,10 @@ def test_a_write_retried_at_the_next_leader_gets_the_original_place_in_the_log()
     cluster = cluster_with_leader(3)
     body = compare_and_set("k", None, b"1")
     number = cluster.submit("n1", body)
-    cluster.settle(drop=to("n1"))
+    cluster.settle(drop=addressed_to("n1"))
     assert number not in cluster.replies
-    cluster.elect("n2", drop=between("n2", "n3"))
-    retried = cluster.answer("n2", body, drop=between("n2", "n3"))
+    cluster.elect("n2", drop=outside_partition("n2", "n3"))
+    retried = cluster.answer("n2", body, drop=outside_partition("n2", "n3"))
     assert isinstance(retried, storage_pb2.CompareAndSetResponse)
     assert retried.served == storage_pb2.Served(node="n2", term=1, log_index=2)
 

@@ -37,8 +37,8 @@ def test_a_snapshot_carries_the_age_of_sessions() -> None:
     machine = machine_after(settings, (0, "a", 1), (50, "b", 1))
     copy = StateMachine(settings)
     for data in machine.chunks(10):
-        copy.restore(data)
-    copy.restored(raft_pb2.Snapshot(index=2, cluster_time_ms=50))
+        copy.restore_chunk(data)
+    copy.finish_restore(raft_pb2.Snapshot(index=2, cluster_time_ms=50))
     for index, time_ms in enumerate((99, 100, 149, 150), 3):
         for replica in (machine, copy):
             replica.apply(index, raft_pb2.Entry(term=1, cluster_time_ms=time_ms))
@@ -70,7 +70,7 @@ def test_without_sessions_a_write_that_is_sent_again_takes_effect_again() -> Non
         cluster.answer("n1", put("k", b"1", "a"))
         cluster.answer("n1", put("k", b"2", "b"))
         assert isinstance(cluster.answer("n1", put("k", b"1", "a")), storage_pb2.PutResponse)
-        assert cluster.get_all("n1")["k"].value == value
+        assert cluster.applied_state("n1")["k"].value == value
 
 
 def test_a_write_that_was_overtaken_by_its_own_client_stays_dropped() -> None:
@@ -79,4 +79,4 @@ def test_a_write_that_was_overtaken_by_its_own_client_stays_dropped() -> None:
     cluster.answer("n1", put("k", b"2", "a", 2))
     late = cluster.answer("n1", put("k", b"1", "a", 1))
     assert isinstance(late, Indefinite)
-    assert cluster.get_all("n1")["k"].value == b"2"
+    assert cluster.applied_state("n1")["k"].value == b"2"

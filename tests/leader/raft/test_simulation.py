@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from replication.backends.registry import load_backend
-from replication.fuzz.seeds import swarm
+from replication.fuzz.seeds import run_seeds
 from replication.protocol import Family
 
 # CI tries other seeds every day, and more of them.
@@ -80,7 +80,7 @@ FEW: dict[str, Any] = {
 
 @pytest.mark.parametrize("worlds", [WORLDS, FEW], ids=["many nodes", "few nodes"])
 def test_raft_is_safe_and_makes_progress_after_healing(worlds: dict[str, Any]) -> None:
-    results = list(swarm(worlds, "raft", product(SEEDS, [Family.LEADER])))
+    results = list(run_seeds(worlds, "raft", product(SEEDS, [Family.LEADER])))
     assert not any(result.failure for result in results)
     acknowledged = sum(result.acknowledged for result in results)
     assert acknowledged > 100 * len(SEEDS), "too few operations for a meaningful check"

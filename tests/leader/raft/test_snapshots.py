@@ -12,7 +12,7 @@ from leader.raft.snapshots import CHUNK_GAP_NS, chunk_key
 from replication.errors import CorruptStore
 from replication.protocol import Erase
 from replication.v1 import storage_pb2
-from tests.support.harness.raft_cluster import Cluster, Envelope, Rule, get, put, to
+from tests.support.harness.raft_cluster import Cluster, Envelope, Rule, addressed_to, get, put
 
 SETTINGS = RaftSettings(
     snapshot_entries=10,
@@ -27,7 +27,7 @@ def write(cluster: Cluster, count: int, leader: str = "n1", drop: str = "") -> N
     first = cluster.cores[leader].replica.log.last_index
     for number in range(first, first + count):
         body = put(f"k{number}", b"v" * 40, sequence=number)
-        answer = cluster.answer(leader, body, to(drop))
+        answer = cluster.answer(leader, body, addressed_to(drop))
         assert isinstance(answer, storage_pb2.PutResponse)
 
 
@@ -38,7 +38,7 @@ def finish_compaction(cluster: Cluster, *nodes: str, drop: str = "") -> None:
         cluster.effects.clear()
         for node in nodes:
             cluster.wake(node)
-        cluster.settle(to(drop))
+        cluster.settle(addressed_to(drop))
         if all(cluster.cores[node]._compaction.due_ns is None for node in nodes):
             return
     raise AssertionError("compaction does not end")
@@ -59,7 +59,7 @@ def isolate_for_timeout(cluster: Cluster, node: str, leader: str = "n1") -> None
     """Let an election timeout pass in which the leader hears from all nodes except ``node``."""
     beats = cluster.settings.election_timeout_max_ns // cluster.settings.heartbeat_ns
     for _ in range(beats + 1):
-        cluster.heartbeat(leader, drop=to(node))
+        cluster.heartbeat(leader, drop=addressed_to(node))
 
 
 def with_entries(node: str) -> Rule:
@@ -114,14 +114,14 @@ def test_a_snapshot_replaces_the_log_and_a_restart_restores_the_same_state() -> 
     write(cluster, 15)
     finish_compaction(cluster, "n1")
     write(cluster, 3)
-    before = cluster.get_all("n1")
+    before = cluster.applied_state("n1")
     taken = [event.snapshot_taken for event in cluster.events_of("snapshot_taken")]
     assert [snapshot.index for snapshot in taken] == [10]
     assert taken[0].bytes == sum(len(data) for _, data in cluster.disks["n1"].scan("snapshot"))
     assert next(key for key, _ in cluster.disks["n1"].scan("log")) == log_key(11)
     cluster.start("n1")
     cluster.elect("n1")
-    assert cluster.get_all("n1") == before
+    assert cluster.applied_state("n1") == before
 
 
 def test_a_restart_from_a_snapshot_remembers_what_clients_have_written() -> None:
@@ -170,13 +170,13 @@ def test_the_previous_snapshot_stays_valid_until_the_next_is_complete() -> None:
     assert core.replica.snapshots.due_ns is not None, "the next one is being taken"
     cluster.pass_time(CHUNK_GAP_NS)
     cluster.wake("n1")
-    keys = cluster.get_all("n1")
+    keys = cluster.applied_state("n1")
     assert {key[:8] for key, _ in cluster.disks["n1"].scan("snapshot")} > {chunk_key(first, 0)[:8]}
     cluster.start("n1")
     replica = cluster.cores["n1"].replica
     assert replica.snapshots.index == first
     cluster.elect("n1")
-    assert cluster.get_all("n1") == keys
+    assert cluster.applied_state("n1") == keys
     finish_compaction(cluster, "n1")
     left = {key[:8] for key, _ in cluster.disks["n1"].scan("snapshot")}
     assert left == {chunk_key(replica.snapshots.index, 0)[:8]}, "what was cut short is gone"
@@ -277,9 +277,9 @@ def test_a_new_leader_resumes_the_transfer_of_an_identical_snapshot() -> None:
     assert incoming is not None
     already = len(incoming.chunks)
     cluster.delivered.clear()
-    cluster.elect("n2", drop=to("n1"))
+    cluster.elect("n2", drop=addressed_to("n1"))
     for _ in range(3):
-        cluster.heartbeat("n2", drop=to("n1"))
+        cluster.heartbeat("n2", drop=addressed_to("n1"))
     assert min(chunks(cluster.delivered)) == already
     assert cluster.events_of("snapshot_installed", "n3")[0].snapshot_installed.sender == "n2"
 
@@ -315,7 +315,7 @@ def test_a_dead_follower_is_asked_and_not_flooded() -> None:
         cluster.pass_time(SETTINGS.heartbeat_ns)
         cluster.wake("n1")
         sent += [envelope for envelope in cluster.in_flight if envelope.to == "n3"]
-        cluster.settle(to("n3"))
+        cluster.settle(addressed_to("n3"))
     assert {envelope.kind for envelope in sent} <= {"install_snapshot", "append_entries"}
     assert chunks(sent) == [], "chunks leave when it has answered"
 
@@ -402,7 +402,7 @@ def test_a_follower_that_has_the_entry_needs_no_snapshot_to_know_it_committed() 
     assert replica.snapshots.complete is not None
     leader = cluster.cores["n1"].leader
     assert leader is not None
-    leader.followers["n2"].begin_install(replica.snapshots.complete, cluster.now_ns)
+    leader.followers["n2"].begin_snapshot_transfer(replica.snapshots.complete, cluster.now_ns)
     cluster.heartbeat("n1")
     cluster.heartbeat("n1")
     assert not cluster.events_of("snapshot_installed", "n2")
@@ -413,7 +413,7 @@ def test_a_follower_that_has_the_entry_needs_no_snapshot_to_know_it_committed() 
 def test_entries_that_conflict_with_a_snapshot_are_dropped_and_reported() -> None:
     """A node may come back with a long log of an old term behind where the others were."""
     cluster = Cluster(3, SETTINGS, terms={"n3": [1] * 39}, current_term=1)
-    cluster.elect("n2", drop=to("n3"))
+    cluster.elect("n2", drop=addressed_to("n3"))
     isolate_for_timeout(cluster, "n3", leader="n2")
     write(cluster, 20, leader="n2", drop="n3")
     finish_compaction(cluster, "n2", drop="n3")
@@ -422,7 +422,7 @@ def test_entries_that_conflict_with_a_snapshot_are_dropped_and_reported() -> Non
     index = cluster.events_of("snapshot_installed", "n3")[0].snapshot_installed.index
     truncated = [event.log_truncated for event in cluster.events_of("log_truncated", "n3")]
     assert [(event.from_index, event.entries) for event in truncated] == [(index + 1, 39 - index)]
-    assert cluster.get_all("n3") == cluster.get_all("n2")
+    assert cluster.applied_state("n3") == cluster.applied_state("n2")
 
 
 @pytest.mark.parametrize("number", [0, 1])

@@ -8,8 +8,8 @@ import pytest
 from leader.raft import RaftSettings
 from leader.raft.snapshots import CHUNK_GAP_NS
 from replication.v1 import control_pb2, storage_pb2
-from tests.support.harness.raft_cluster import MS, put, to
-from tests.support.harness.raft_transcript import Transcript, compare
+from tests.support.harness.raft_cluster import MS, addressed_to, put
+from tests.support.harness.raft_transcript import Transcript, compare_with_recording
 
 PLAIN = RaftSettings(pre_vote=False, check_quorum=False)
 
@@ -38,27 +38,27 @@ def send_heartbeat(cluster: Transcript, leader: str, lost: set[str] | None = Non
 def test_election(rerecord: bool) -> None:
     """Raft §5.2 and dissertation §9.6."""
     cluster = Transcript(3)
-    cluster.say("n1 wins the pre-vote, then the election")
+    cluster.begin_section("n1 wins the pre-vote, then the election")
     cluster.campaign("n1")
     cluster.deliver_all()
-    cluster.say("n1 falls silent and n2 takes over")
+    cluster.begin_section("n1 falls silent and n2 takes over")
     cluster.campaign("n2")
     cluster.deliver_all({"n1"})
-    compare("election", cluster, rerecord)
+    compare_with_recording("election", cluster, rerecord)
 
 
 def test_split_vote(rerecord: bool) -> None:
     """Raft §5.2: no candidate wins a term, and random timeouts decide the next."""
     cluster = Transcript(4, PLAIN)
-    cluster.say("n1 and n2 campaign at once, and each gets one vote besides its own")
+    cluster.begin_section("n1 and n2 campaign at once, and each gets one vote besides its own")
     cluster.campaign("n1")
     cluster.wake("n2")
     cluster.deliver(lambda envelope: (envelope.sender, envelope.to) in (("n1", "n3"), ("n2", "n4")))
     cluster.deliver_all()
-    cluster.say("n2 times out first")
+    cluster.begin_section("n2 times out first")
     cluster.campaign("n2")
     cluster.deliver_all()
-    compare("split_vote", cluster, rerecord)
+    compare_with_recording("split_vote", cluster, rerecord)
 
 
 def test_log_repair(rerecord: bool) -> None:
@@ -75,13 +75,13 @@ def test_log_repair(rerecord: bool) -> None:
         "n7": [*leader, 7, 7],
     }
     cluster = Transcript(7, PLAIN, terms=terms, current_term=7)
-    cluster.say("n1 wins term 8")
+    cluster.begin_section("n1 wins term 8")
     cluster.campaign("n1")
     cluster.deliver_all()
-    cluster.say("a heartbeat finds what is left to repair")
+    cluster.begin_section("a heartbeat finds what is left to repair")
     send_heartbeat(cluster, "n1")
     assert all(cluster.log(node) == cluster.log("n1") for node in cluster.members)
-    compare("log_repair", cluster, rerecord)
+    compare_with_recording("log_repair", cluster, rerecord)
 
 
 def test_figure_8(rerecord: bool) -> None:
@@ -89,15 +89,15 @@ def test_figure_8(rerecord: bool) -> None:
     terms = {"n1": [1, 2], "n2": [1, 2], "n3": [1], "n4": [1], "n5": [1, 3]}
     settings = RaftSettings(pre_vote=False, check_quorum=False, append_entries_max=1)
     cluster = Transcript(5, settings, terms=terms, current_term=3)
-    cluster.say("n1 leads term 4 and brings its entry of term 2 to n3: a majority has it")
+    cluster.begin_section("n1 leads term 4 and brings its entry of term 2 to n3: a majority has it")
     cluster.campaign("n1")
     cluster.deliver_all({"n4", "n5"})
-    cluster.say("with an entry of term 4 on the same majority both are committed")
+    cluster.begin_section("with an entry of term 4 on the same majority both are committed")
     send_heartbeat(cluster, "n1", {"n4", "n5"})
-    cluster.say("n5 cannot win any more")
+    cluster.begin_section("n5 cannot win any more")
     cluster.campaign("n5")
     cluster.deliver_all({"n1"})
-    compare("figure_8", cluster, rerecord)
+    compare_with_recording("figure_8", cluster, rerecord)
 
 
 def test_snapshot_install(rerecord: bool) -> None:
@@ -106,18 +106,18 @@ def test_snapshot_install(rerecord: bool) -> None:
         snapshot_entries=6, snapshot_chunk_bytes=100, snapshot_trailing_entries=0
     )
     cluster = cluster_with_leader(settings)
-    cluster.say("n3 is away while n1 and n2 take a snapshot")
+    cluster.begin_section("n3 is away while n1 and n2 take a snapshot")
     for _ in range(1 + settings.election_timeout_max_ns // settings.heartbeat_ns):
         send_heartbeat(cluster, "n1", {"n3"})
     for number in range(1, 9):
         cluster.submit("n1", put(f"k{number}", b"v" * 30, sequence=number))
-        cluster.settle(to("n3"))
+        cluster.settle(addressed_to("n3"))
     for _ in range(8):
         cluster.pass_time(CHUNK_GAP_NS)
         cluster.wake("n1")
-        cluster.settle(to("n3"))
+        cluster.settle(addressed_to("n3"))
     cluster.lines.clear()
-    cluster.say("n3 is back: it is asked how much it has, and gets two chunks")
+    cluster.begin_section("n3 is back: it is asked how much it has, and gets two chunks")
     cluster.pass_time(settings.heartbeat_ns)
     cluster.wake("n1")
     for _ in range(6):
@@ -128,33 +128,33 @@ def test_snapshot_install(rerecord: bool) -> None:
             )
         )
     cluster.in_flight.clear()
-    cluster.say("n3 restarts, and resumes the transfer")
+    cluster.begin_section("n3 restarts, and resumes the transfer")
     cluster.start("n3")
     for _ in range(3):
         send_heartbeat(cluster, "n1", {"n2"})
-    assert cluster.get_all("n3") == cluster.get_all("n1")
-    compare("snapshot_install", cluster, rerecord)
+    assert cluster.applied_state("n3") == cluster.applied_state("n1")
+    compare_with_recording("snapshot_install", cluster, rerecord)
 
 
 def test_leadership_transfer(rerecord: bool) -> None:
     """Dissertation §3.10."""
     cluster = cluster_with_leader()
-    cluster.say("n3 lacks an entry")
+    cluster.begin_section("n3 lacks an entry")
     cluster.submit("n1", put("k", b"v"))
     cluster.deliver_all({"n3"})
-    cluster.say("n1 transfers leadership to n3, which gets the entry first")
+    cluster.begin_section("n1 transfers leadership to n3, which gets the entry first")
     to_n3 = control_pb2.TransferLeadership(to="n3")
     cluster.submit("n1", control_pb2.CommandRequest(transfer_leadership=to_n3))
     cluster.submit("n1", put("k", b"w", sequence=2))
     cluster.deliver_all()
     send_heartbeat(cluster, "n1")
-    compare("leadership_transfer", cluster, rerecord)
+    compare_with_recording("leadership_transfer", cluster, rerecord)
 
 
 def test_membership_change(rerecord: bool) -> None:
     """Dissertation §4: n4 takes the place of n1, which leads."""
     cluster = cluster_with_leader(spares=1)
-    cluster.say("n4 replaces n1")
+    cluster.begin_section("n4 replaces n1")
     replace = control_pb2.ReplaceMember(node="n1", by="n4")
     cluster.submit("n1", control_pb2.CommandRequest(replace_member=replace))
     cluster.deliver_all()
@@ -164,20 +164,20 @@ def test_membership_change(rerecord: bool) -> None:
         send_heartbeat(cluster, "n1")
     cluster.deliver_all()
     assert isinstance(cluster.replies[1], control_pb2.CommandResponse)
-    compare("membership_change", cluster, rerecord)
+    compare_with_recording("membership_change", cluster, rerecord)
 
 
 def test_lease_read(rerecord: bool) -> None:
     """Dissertation §6.4.1: by the clock, then confirmed by a majority, then refused."""
     cluster = cluster_with_leader()
     body = storage_pb2.GetRequest(key="k", consistency=storage_pb2.CONSISTENCY_LEASE)
-    cluster.say("within the lease: no message")
+    cluster.begin_section("within the lease: no message")
     cluster.submit("n1", body)
-    cluster.say("n1 was paused; the lease has ended: a round confirms the read")
+    cluster.begin_section("n1 was paused; the lease has ended: a round confirms the read")
     cluster.pass_time(280 * MS)
     cluster.submit("n1", body)
     cluster.deliver_all()
-    cluster.say("isolated for longer than an election timeout: n1 steps down")
+    cluster.begin_section("isolated for longer than an election timeout: n1 steps down")
     cluster.pass_time(400 * MS)
     cluster.submit("n1", body)
-    compare("lease_read", cluster, rerecord)
+    compare_with_recording("lease_read", cluster, rerecord)

@@ -7,7 +7,7 @@ from leader.v1 import raft_pb2
 from replication.errors import Indefinite, InvalidRequest, NotLeader, Overloaded
 from replication.protocol import Instant, Request
 from replication.v1 import control_pb2, event_pb2, storage_pb2
-from tests.support.harness.raft_cluster import MS, Cluster, Envelope, put, to
+from tests.support.harness.raft_cluster import MS, Cluster, Envelope, addressed_to, put
 
 SETTINGS = RaftSettings()
 LEASE_NS = int(SETTINGS.election_timeout_min_ns / (1 + SETTINGS.clock_drift_max))
@@ -37,7 +37,9 @@ def is_read_served_by_lease(cluster: Cluster, node: str = "n1") -> bool:
 
 
 def leases(cluster: Cluster) -> list[tuple[str, bool, int, str]]:
-    changes = [(node, event.lease_changed) for node, event in cluster.events_told("lease_changed")]
+    changes = [
+        (node, event.lease_changed) for node, event in cluster.events_with_nodes("lease_changed")
+    ]
     return [(node, change.held, change.term, change.reason) for node, change in changes]
 
 
@@ -60,23 +62,23 @@ def test_a_leader_hands_over_within_one_exchange_and_without_a_timeout() -> None
 
 def test_the_successor_catches_up_before_timeout_now_and_writes_are_rejected_meanwhile() -> None:
     cluster = cluster_with_leader()
-    cluster.answer("n1", put("k", b"v"), drop=to("n3"))
+    cluster.answer("n1", put("k", b"v"), drop=addressed_to("n3"))
     number = cluster.submit("n1", transfer("n3"))
     assert not [envelope for envelope in cluster.in_flight if envelope.kind == "timeout_now"]
-    refused = cluster.answer("n1", put("k", b"w", sequence=2), drop=to("n3"))
+    refused = cluster.answer("n1", put("k", b"w", sequence=2), drop=addressed_to("n3"))
     assert isinstance(refused, Overloaded)
     for _ in range(3):
         cluster.heartbeat("n1")
     assert isinstance(cluster.replies[number], control_pb2.CommandResponse)
     assert cluster.role("n3") == event_pb2.ROLE_LEADER
-    assert cluster.get_all("n3")["k"].value == b"v"
+    assert cluster.applied_state("n3")["k"].value == b"v"
 
 
 def test_a_transfer_is_given_up_after_an_election_timeout_and_writes_are_taken_again() -> None:
     cluster = cluster_with_leader()
     number = cluster.submit("n1", transfer("n3"))
     for _ in range(SETTINGS.election_timeout_max_ns // SETTINGS.heartbeat_ns + 1):
-        cluster.heartbeat("n1", drop=to("n3"))
+        cluster.heartbeat("n1", drop=addressed_to("n3"))
     assert isinstance(cluster.replies[number], Indefinite)
     changes = [
         event.leadership_transfer.given_up for event in cluster.events_of("leadership_transfer")
@@ -87,7 +89,7 @@ def test_a_transfer_is_given_up_after_an_election_timeout_and_writes_are_taken_a
 
 def test_without_a_target_the_follower_with_the_longest_log_takes_over() -> None:
     cluster = cluster_with_leader()
-    cluster.answer("n1", put("k", b"v"), drop=to("n2"))
+    cluster.answer("n1", put("k", b"v"), drop=addressed_to("n2"))
     cluster.answer("n1", transfer())
     assert cluster.role("n3") == event_pb2.ROLE_LEADER
 
@@ -194,7 +196,7 @@ def test_a_jump_of_the_clock_ends_what_was_confirmed_before_it() -> None:
         effect for effect in core.submit(jumped, 99, Request(lease_read(), cluster.now_ns + MS))
     ), "no answer at once"
     assert core.leader is not None
-    assert core.leader.lease.problem() == "the clock has jumped"
+    assert core.leader.lease.invalid_reason() == "the clock has jumped"
 
 
 def test_a_follower_whose_clock_runs_too_fast_confirms_no_lease() -> None:

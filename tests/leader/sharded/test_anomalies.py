@@ -10,9 +10,9 @@ from dataclasses import replace
 import pytest
 
 from leader.sharded import DefaultRead, ShardedCore, ShardedSettings
-from leader.sharded.peers import Peers
+from leader.sharded.peers import FailureDetector
 from leader.v1 import raft_pb2, sharded_pb2
-from replication.client.session import Attempt, Lead, Leads, Session, Wait
+from replication.client.session import Attempt, LeaderCache, RangeLeader, Session, Wait
 from replication.errors import CorruptStore, NotLeader
 from replication.history import OperationKind, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
@@ -20,19 +20,19 @@ from replication.protocol import Family
 from replication.v1 import storage_pb2
 from tests.support.faulty.planted_sharded import (
     AppliesSplitsLate,
-    BelievesTheClient,
     ChecksTooEarly,
     ForgetsVotes,
-    LeavesTheLease,
     OverwritesNewer,
+    PinsLeaseToOneNode,
+    ReadsFromOldRange,
     WritesHalfASplit,
 )
 from tests.support.harness.raft_cluster import MS, SECOND, get
-from tests.support.harness.sharded_cluster import STILL, ShardedCluster, told
+from tests.support.harness.sharded_cluster import NO_MAINTENANCE, ShardedCluster, read_result
 
 
 def cluster_with_leader(
-    core_type: type[ShardedCore], settings: ShardedSettings = STILL
+    core_type: type[ShardedCore], settings: ShardedSettings = NO_MAINTENANCE
 ) -> ShardedCluster:
     """Return three nodes of which n1 leads, with q=1."""
     cluster = ShardedCluster(settings, core_type=core_type)
@@ -44,12 +44,12 @@ def cluster_with_leader(
 
 def split_without_n3(cluster: ShardedCluster, kinds: Sequence[str]) -> None:
     """Split at m. n3 receives only messages of these kinds, and only for the new range."""
-    cluster.hears = lambda node, envelope: (
+    cluster.message_filter = lambda node, envelope: (
         node != "n3" or (envelope.group == "m" and envelope.message.WhichOneof("kind") in kinds)
     )
-    cluster.divide("n1", "m")
+    cluster.split_range("n1", "m")
     cluster.settle()
-    assert cluster.leads("m") == ["n1"]
+    assert cluster.leaders_of("m") == ["n1"]
 
 
 @pytest.mark.parametrize(("core_type", "twice"), [(ShardedCore, False), (ForgetsVotes, True)])
@@ -61,10 +61,10 @@ def test_m1_a_vote_in_a_new_group_outlives_a_late_split(
     split_without_n3(cluster, ["request_vote"])
     term = cluster.group("n3", "m").core.replica.term
     assert cluster.group("n3", "m").core.replica.vote == "n1"
-    cluster.hears = lambda node, envelope: envelope.group == ""
+    cluster.message_filter = lambda node, envelope: envelope.group == ""
     cluster.heartbeat("n1")
     assert cluster.group("n3", "m").keys is not None, "n3 has applied the split"
-    cluster.hears = lambda *_: True
+    cluster.message_filter = lambda *_: True
     cluster.pass_time(SECOND)  # n3 no longer withholds its vote
     request = raft_pb2.RequestVote(campaign_term=term, last_log_index=99, last_log_term=term)
     message = sharded_pb2.ShardedMessage(life=1)
@@ -83,7 +83,7 @@ def test_m2_a_late_split_does_not_overwrite_newer_snapshot_state(
     cluster.write("n1", "q", b"2", 2)
     cluster.heartbeat("n1")
     assert cluster.read("n3", "q", local=True) == [b"2"]
-    cluster.hears = lambda node, envelope: envelope.group == ""
+    cluster.message_filter = lambda node, envelope: envelope.group == ""
     cluster.heartbeat("n1")  # n3 applies the split
     assert cluster.read("n3", "q", local=True) == [value]
 
@@ -92,9 +92,9 @@ def test_m2_a_late_split_does_not_overwrite_newer_snapshot_state(
 def test_m3_a_split_is_persisted_atomically(core_type: type[ShardedCore], atomic: bool) -> None:
     """CockroachDB pull request 20939: a crash between the two writes leaves half of it."""
     cluster = cluster_with_leader(
-        core_type, replace(STILL, snapshot_entries=1, snapshot_trailing_entries=0)
+        core_type, replace(NO_MAINTENANCE, snapshot_entries=1, snapshot_trailing_entries=0)
     )
-    cluster.divide("n1", "m")
+    cluster.split_range("n1", "m")
     cluster.write("n1", "a", b"1", 2)
     cluster.run(SECOND)  # a snapshot of the smaller range takes the place of the log
     if atomic:
@@ -105,14 +105,14 @@ def test_m3_a_split_is_persisted_atomically(core_type: type[ShardedCore], atomic
             cluster.start("n1")
 
 
-@pytest.mark.parametrize(("core_type", "value"), [(ShardedCore, [b"2"]), (BelievesTheClient, [])])
+@pytest.mark.parametrize(("core_type", "value"), [(ShardedCore, [b"2"]), (ReadsFromOldRange, [])])
 def test_m4_the_old_range_does_not_serve_a_key_that_was_split_off(
     core_type: type[ShardedCore], value: list[bytes]
 ) -> None:
     """TiKV looks at the epoch of a request first: ``util.rs``, check_region_epoch."""
     cluster = cluster_with_leader(core_type)
     cluster.write("n1", "q", b"2", 2)
-    cluster.divide("n1", "m")
+    cluster.split_range("n1", "m")
     cluster.run(100 * MS)
     assert cluster.read("n1", "q") == value
 
@@ -131,12 +131,12 @@ def test_m5_a_write_logged_after_a_split_is_not_applied_to_the_old_range(
     assert cluster.read("n1", "q") == [b"1"]
 
 
-class LatestHintOnly(Leads):
+class LatestHintOnly(LeaderCache):
     """Applies the most recent leader hint to all keys."""
 
-    def beginning(self, first_key: str) -> Lead:
-        self._all = [Lead("")]
-        return self._all[0]
+    def range_starting_at(self, first_key: str) -> RangeLeader:
+        self._ranges = [RangeLeader("")]
+        return self._ranges[0]
 
 
 def contacted_nodes(session: Session, answers: Callable[[str], NotLeader]) -> list[str]:
@@ -151,31 +151,33 @@ def contacted_nodes(session: Session, answers: Callable[[str], NotLeader]) -> li
         assert isinstance(step, Attempt)
         nodes.append(step.node)
         now_ns += MS
-        step = session.answered(now_ns, answers(step.node))
+        step = session.on_result(now_ns, answers(step.node))
     return nodes
 
 
-def make_session(leads: Leads | None = None) -> Session:
+def make_session(leads: LeaderCache | None = None) -> Session:
     session = Session(
         PlannedClient("c1", "n1", Route.FOLLOW), Family.LEADER, ("n1", "n2", "n3"), SECOND
     )
-    session._leads = leads or session._leads
+    session._leader_cache = leads or session._leader_cache
     return session
 
 
-@pytest.mark.parametrize(("leads", "node"), [(Leads(), "n3"), (LatestHintOnly(), "n2")])
-def test_m6_a_client_does_not_replace_a_newer_range_by_an_older(leads: Leads, node: str) -> None:
+@pytest.mark.parametrize(("leads", "node"), [(LeaderCache(), "n3"), (LatestHintOnly(), "n2")])
+def test_m6_a_client_does_not_replace_a_newer_range_by_an_older(
+    leads: LeaderCache, node: str
+) -> None:
     """TiKV issue 3868 is of this kind."""
     session = make_session(leads)
-    session._leads.beginning("m").node = "n3"
-    session._leads.beginning("").node = "n2"  # a delayed hint from before the split
-    assert session._leads.of("q").node == node
+    session._leader_cache.range_starting_at("m").node = "n3"
+    session._leader_cache.range_starting_at("").node = "n2"  # a delayed hint from before the split
+    assert session._leader_cache.range_containing("q").node == node
 
 
 class NoBackoffSession(Session):
     """Follows every hint at once."""
 
-    def _hint_is_good(self, now_ns: int, node: str) -> bool:
+    def _is_hint_usable(self, now_ns: int, node: str) -> bool:
         return True
 
 
@@ -194,12 +196,14 @@ def test_m8_the_crashed_leader_of_a_sleeping_range_is_replaced_without_a_request
 ) -> None:
     """TiKV issue 14547; in CockroachDB the liveness of nodes wakes their ranges."""
     if not noticed:
-        monkeypatch.setattr(Peers, Peers.fallen_silent.__name__, lambda *_: [])
-    cluster = cluster_with_leader(ShardedCore, replace(STILL, sleep_after_ns=100 * MS))
+        monkeypatch.setattr(
+            FailureDetector, FailureDetector.detect_failures.__name__, lambda *_: []
+        )
+    cluster = cluster_with_leader(ShardedCore, replace(NO_MAINTENANCE, sleep_after_ns=100 * MS))
     cluster.run(SECOND)
-    assert all(cluster.group(node).asleep for node in cluster.names)
+    assert all(cluster.group(node).is_asleep for node in cluster.names)
     cluster.run(2 * SECOND, without=frozenset(("n1",)))
-    leaders = [member for member in cluster.leads() if member != "n1"]
+    leaders = [member for member in cluster.leaders_of() if member != "n1"]
     assert bool(leaders) is noticed
 
 
@@ -208,20 +212,22 @@ def test_m9_a_follower_that_misses_the_sleep_notice_does_not_depose_the_leader(
     pre_vote: bool,
 ) -> None:
     """CockroachDB issue 9372. With pre-votes the leader is woken, and the term does not change."""
-    settings = replace(STILL, sleep_after_ns=100 * MS, pre_vote=pre_vote, check_quorum=pre_vote)
+    settings = replace(
+        NO_MAINTENANCE, sleep_after_ns=100 * MS, pre_vote=pre_vote, check_quorum=pre_vote
+    )
     cluster = cluster_with_leader(ShardedCore, settings)
     term = cluster.term("n1")
     for _ in range(10):
         cluster.heartbeat(
             "n1", lambda envelope: envelope.to == "n3" and bool(envelope.message.sleeps)
         )
-    assert cluster.group("n1").asleep
-    assert not cluster.group("n3").asleep
+    assert cluster.group("n1").is_asleep
+    assert not cluster.group("n3").is_asleep
     cluster.run(2 * SECOND)
     assert (cluster.term("n1") == term) is pre_vote
 
 
-@pytest.mark.parametrize(("core_type", "stuck"), [(ShardedCore, False), (LeavesTheLease, True)])
+@pytest.mark.parametrize(("core_type", "stuck"), [(ShardedCore, False), (PinsLeaseToOneNode, True)])
 @pytest.mark.parametrize("partitioned", [False, True])
 def test_m10_the_leader_of_a_range_can_serve_it(
     core_type: type[ShardedCore], stuck: bool, partitioned: bool
@@ -230,10 +236,10 @@ def test_m10_the_leader_of_a_range_can_serve_it(
 
     n1 had the lease and led. Now another leads, and the link between the two is down.
     """
-    cluster = cluster_with_leader(core_type, replace(STILL, follower_reads=True))
+    cluster = cluster_with_leader(core_type, replace(NO_MAINTENANCE, follower_reads=True))
     cluster.run(2 * SECOND, without=frozenset(("n1",)))
     cluster.run(SECOND)
-    [leader] = cluster.leads()
+    [leader] = cluster.leaders_of()
     assert leader != "n1"
     numbers = [cluster.submit(node, get("q"), timeout_ns=SECOND) for node in cluster.names]
     cluster.settle(
@@ -252,15 +258,15 @@ def test_m11_the_lease_of_a_range_does_not_cover_keys_that_were_split_off(
     core_type: type[ShardedCore], stale: bool
 ) -> None:
     """TiKV: ``peer.rs``, should_renew_lease. Here a leader applies what it commits in one call."""
-    cluster = ShardedCluster(replace(STILL, default_read=DefaultRead.LEASE))
+    cluster = ShardedCluster(replace(NO_MAINTENANCE, default_read=DefaultRead.LEASE))
     cluster.core_type = core_type  # type: ignore[assignment]
     cluster.start("n1")
     cluster.elect("n1")
     cluster.write("n1", "q", b"1", 1)
-    cluster.hears = lambda node, envelope: node != "n1" or envelope.group == ""
-    cluster.divide("n1", "m")
+    cluster.message_filter = lambda node, envelope: node != "n1" or envelope.group == ""
+    cluster.split_range("n1", "m")
     cluster.run(SECOND)
-    [other] = cluster.leads("m")
+    [other] = cluster.leaders_of("m")
     cluster.write(other, "q", b"2", 2)
     read = cluster.answer("n1", storage_pb2.GetRequest(key="q"))
-    assert (told(read) == [b"1"]) is stale
+    assert (read_result(read) == [b"1"]) is stale

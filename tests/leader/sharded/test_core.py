@@ -9,14 +9,14 @@ from random import Random
 import pytest
 
 from leader.raft import RaftCore, RaftSettings
-from leader.raft.membership import Change, Configuration, plan
+from leader.raft.membership import Configuration, MembershipChange, plan_change
 from leader.sharded import ShardedSettings
-from leader.sharded.members import owners, step
-from leader.sharded.outbox import join
-from leader.sharded.store import Written, parts, shared
+from leader.sharded.members import next_membership_command, target_placement
+from leader.sharded.outbox import merge_effects
+from leader.sharded.store import InMemoryState, load_group_states, prefix_writes_with_group
 from leader.v1 import raft_pb2, sharded_pb2
 from replication.errors import Indefinite, NotLeader, Overloaded
-from replication.fuzz.seeds import run_seed, swarm
+from replication.fuzz.seeds import run_seed, run_seeds
 from replication.plan.load import load_scenario
 from replication.protocol import (
     Erase,
@@ -31,14 +31,14 @@ from replication.protocol import (
 from replication.v1 import control_pb2, storage_pb2
 from tests.support.harness import scenario_seeds
 from tests.support.harness.raft_cluster import MS, SECOND, get, put
-from tests.support.harness.sharded_cluster import STILL, ShardedCluster
+from tests.support.harness.sharded_cluster import NO_MAINTENANCE, ShardedCluster
 from tests.support.paths import ROOT, TESTS
 
 STORM = ROOT / "scenarios/storm.toml"
 FAST_STORM = TESTS / "support/fast_storm.toml"
 
 
-def cluster_with_leaders(settings: ShardedSettings = STILL) -> ShardedCluster:
+def cluster_with_leaders(settings: ShardedSettings = NO_MAINTENANCE) -> ShardedCluster:
     """Return a cluster in which every range has a leader."""
     cluster = ShardedCluster(settings)
     cluster.run(SECOND)
@@ -52,7 +52,7 @@ def test_sharded_raft_meets_its_guarantees_under_random_faults() -> None:
     """
     raw = tomllib.loads(STORM.read_text())
     raw["cluster"]["leader"] = "sharded"
-    for result in swarm(raw, "storm", product(range(1, 6), [Family.LEADER])):
+    for result in run_seeds(raw, "storm", product(range(1, 6), [Family.LEADER])):
         assert result.failure is None, result
 
 
@@ -89,28 +89,28 @@ def test_no_range_depends_forever_on_a_removed_node() -> None:
     ],
 )
 def test_the_sharding_scenarios_meet_their_expectations(name: str) -> None:
-    for result in scenario_seeds.leader(name, seed=1):
+    for result in scenario_seeds.leader_expectation_results(name, seed=1):
         assert result.verdict == "valid", f"{result.words}: {result.observed}"
 
 
 def test_real_runs_skip_expectations_about_simulated_speed() -> None:
     simulated = load_scenario("one-leader-is-full:3-nodes", []).plan
-    real = simulated.on_real_nodes()
+    real = simulated.for_real_processes()
     assert {expectation.check for expectation in real.expectations} == {"linearizability"}
     assert len(real.expectations) < len(simulated.expectations)
     assert "don't use these rates to compare designs" in real.remark
     other = load_scenario("steady", []).plan
-    assert other.on_real_nodes() is other
+    assert other.for_real_processes() is other
 
 
 def test_a_split_loses_no_data() -> None:
     cluster = cluster_with_leaders()
-    [leader] = cluster.leads()
+    [leader] = cluster.leaders_of()
     for number, key in enumerate(("a", "m", "z"), 1):
         cluster.write(leader, key, key.encode(), number)
-    cluster.divide(leader, "m")
+    cluster.split_range(leader, "m")
     cluster.run(100 * MS)
-    assert cluster.leads("m") == [leader]
+    assert cluster.leaders_of("m") == [leader]
     assert [cluster.read(leader, key) for key in "amz"] == [[b"a"], [b"m"], [b"z"]]
     for node in cluster.names:
         assert [item.key for item in cluster.cores[node].contents()] == ["a", "m", "z"]
@@ -129,9 +129,9 @@ def transfer(*keys: str, sequence: int = 10) -> storage_pb2.TransactRequest:
 def test_a_transaction_retried_after_a_split_gets_its_original_result() -> None:
     """It has taken effect, and does so once."""
     cluster = cluster_with_leaders()
-    [leader] = cluster.leads()
+    [leader] = cluster.leaders_of()
     first_result = cluster.answer(leader, transfer("b", "a"))
-    cluster.divide(leader, "b")
+    cluster.split_range(leader, "b")
     cluster.run(SECOND)
     number = cluster.submit(leader, transfer("b", "a"))
     cluster.run(SECOND)
@@ -145,32 +145,32 @@ def test_a_node_asked_for_a_vote_before_it_applied_the_split_can_vote_afterwards
     """It has had no contact with a leader of the new range, so it does not withhold its vote."""
     cluster = ShardedCluster(size=2)
     cluster.elect("n1")
-    cluster.hears = lambda node, envelope: (
+    cluster.message_filter = lambda node, envelope: (
         node == "n1"
         or bool(envelope.message.append_entries.entries)  # not yet that it is committed
         or envelope.message.request_vote.pre_vote
     )
-    cluster.divide("n1", "m")
+    cluster.split_range("n1", "m")
     cluster.run(10 * MS)
     assert cluster.group("n2", "m").keys is None
-    assert not cluster.leads("m")
-    cluster.hears = lambda node, envelope: node == "n1" or envelope.group == ""
+    assert not cluster.leaders_of("m")
+    cluster.message_filter = lambda node, envelope: node == "n1" or envelope.group == ""
     cluster.run(100 * MS)
     assert cluster.group("n2", "m").keys is not None
-    cluster.hears = lambda *_: True
+    cluster.message_filter = lambda *_: True
     cluster.run(100 * MS)
-    assert cluster.leads("m") == ["n1"]
+    assert cluster.leaders_of("m") == ["n1"]
 
 
 def test_a_late_split_during_a_snapshot_transfer_does_not_stall_the_new_range() -> None:
     """The partial snapshot is discarded, because the split provides the state."""
     settings = replace(
-        STILL, snapshot_entries=5, snapshot_trailing_entries=0, snapshot_chunk_bytes=1
+        NO_MAINTENANCE, snapshot_entries=5, snapshot_trailing_entries=0, snapshot_chunk_bytes=1
     )
     cluster = ShardedCluster(settings)
     cluster.elect("n1")
-    cluster.hears = lambda node, envelope: node != "n3"
-    cluster.divide("n1", "m")
+    cluster.message_filter = lambda node, envelope: node != "n3"
+    cluster.split_range("n1", "m")
     cluster.run(SECOND)
     for number in range(1, 21):
         cluster.write("n1", f"q{number}", b"%d" % number, number)
@@ -181,37 +181,37 @@ def test_a_late_split_during_a_snapshot_transfer_does_not_stall_the_new_range() 
             envelope.group == "m" and envelope.message.install_snapshot.position < 4
         )
 
-    cluster.hears = first_chunks_only
+    cluster.message_filter = first_chunks_only
     cluster.run(SECOND)
     incoming = cluster.group("n3", "m").core.replica.snapshots.incoming
     assert incoming is not None
     assert len(incoming.chunks) == 3
-    cluster.hears = lambda node, envelope: envelope.group == ""
+    cluster.message_filter = lambda node, envelope: envelope.group == ""
     cluster.run(100 * MS)
     assert cluster.group("n3", "m").core.replica.snapshots.incoming is None
-    cluster.hears = lambda *_: True
+    cluster.message_filter = lambda *_: True
     cluster.run(SECOND)
     assert cluster.read("n3", "q20", local=True) == [b"20"]
 
 
 def test_stored_ranges_take_precedence_over_split_at() -> None:
-    cluster = cluster_with_leaders(replace(STILL, split_at="m"))
-    cluster.write(cluster.leads()[0], "a", b"1", 1)
-    cluster.write(cluster.leads("m")[0], "q", b"1", 1)
-    cluster.settings = replace(STILL, split_at="c,t")
+    cluster = cluster_with_leaders(replace(NO_MAINTENANCE, split_at="m"))
+    cluster.write(cluster.leaders_of()[0], "a", b"1", 1)
+    cluster.write(cluster.leaders_of("m")[0], "q", b"1", 1)
+    cluster.settings = replace(NO_MAINTENANCE, split_at="c,t")
     for node in cluster.names:
         cluster.start(node)
     cluster.run(2 * SECOND)
     assert [group.name for group in cluster.cores["n1"].groups] == ["", "m"]
-    assert cluster.read(cluster.leads("m")[0], "q") == [b"1"]
+    assert cluster.read(cluster.leaders_of("m")[0], "q") == [b"1"]
 
 
 def test_a_write_retried_after_a_split_takes_effect_once() -> None:
     cluster = cluster_with_leaders()
-    [leader] = cluster.leads()
+    [leader] = cluster.leaders_of()
     cluster.write(leader, "q", b"1", 7)
     cluster.write(leader, "r", b"other", 8)
-    cluster.divide(leader, "m")
+    cluster.split_range(leader, "m")
     cluster.run(100 * MS)
     cluster.answer(leader, put("q", b"2", client="d"))
     cluster.write(leader, "q", b"1", 7)
@@ -221,7 +221,7 @@ def test_a_write_retried_after_a_split_takes_effect_once() -> None:
 def test_a_redirect_names_the_leader_and_the_first_key_of_the_range() -> None:
     cluster = cluster_with_leaders(ShardedSettings(split_at="g, t", split_rate=0, balance_ns=0))
     for key, first in (("a", ""), ("g", "g"), ("s", "g"), ("x", "t")):
-        [leader] = cluster.leads(first)
+        [leader] = cluster.leaders_of(first)
         other = next(node for node in cluster.names if node != leader)
         refusal = cluster.answer(other, get(key))
         assert isinstance(refusal, NotLeader)
@@ -231,7 +231,7 @@ def test_a_redirect_names_the_leader_and_the_first_key_of_the_range() -> None:
 def test_a_busy_range_is_split_at_the_median_of_its_load() -> None:
     cluster = cluster_with_leaders(ShardedSettings(split_rate=20, count_ns=200 * MS, balance_ns=0))
     for number in range(1, 40):
-        [leader] = cluster.leads()
+        [leader] = cluster.leaders_of()
         cluster.write(leader, f"k{number % 10}", b"v", number)
         cluster.run(20 * MS)
         if len(cluster.cores[leader].groups) > 1:
@@ -242,7 +242,7 @@ def test_a_busy_range_is_split_at_the_median_of_its_load() -> None:
 
 def test_a_range_with_one_hot_key_is_not_split() -> None:
     cluster = cluster_with_leaders(ShardedSettings(split_rate=20, count_ns=200 * MS, balance_ns=0))
-    [leader] = cluster.leads()
+    [leader] = cluster.leaders_of()
     for number in range(1, 80):
         cluster.write(leader, "hot", b"v", number)
         cluster.run(20 * MS)
@@ -253,7 +253,7 @@ def test_leaders_are_balanced_across_nodes() -> None:
     settings = ShardedSettings(split_at="b,c,d,e,f", split_rate=0, balance_ns=100 * MS)
     cluster = cluster_with_leaders(settings)
     cluster.run(SECOND)
-    leaders = [cluster.leads(name)[0] for name in settings.first_keys]
+    leaders = [cluster.leaders_of(name)[0] for name in settings.first_keys]
     assert sorted(map(leaders.count, cluster.names)) == [2, 2, 2]
 
 
@@ -261,12 +261,12 @@ def test_a_node_transfers_the_leadership_of_all_its_ranges() -> None:
     cluster = cluster_with_leaders(
         ShardedSettings(split_at="b,c,d,e,f", split_rate=0, balance_ns=0)
     )
-    [leader] = cluster.leads()
+    [leader] = cluster.leaders_of()
     command = control_pb2.CommandRequest(transfer_leadership=control_pb2.TransferLeadership())
     number = cluster.submit(leader, command)
     cluster.run(200 * MS)
     assert isinstance(cluster.replies[number], control_pb2.CommandResponse)
-    assert leader not in [cluster.leads(name)[0] for name in ("", "b", "c", "d", "e", "f")]
+    assert leader not in [cluster.leaders_of(name)[0] for name in ("", "b", "c", "d", "e", "f")]
 
 
 def test_a_partial_transfer_reports_how_many_ranges_moved() -> None:
@@ -278,7 +278,7 @@ def test_a_partial_transfer_reports_how_many_ranges_moved() -> None:
 
     def led_with(node: str, other: str) -> list[bool]:
         """Return for each range that ``node`` leads whether ``other`` holds it too."""
-        groups = cluster.cores[node].groups.led
+        groups = cluster.cores[node].groups.led_groups
         return [other in group.core.replica.configuration.voters for group in groups]
 
     source, target = next(
@@ -304,7 +304,7 @@ def voter_sets(cluster: ShardedCluster, node: str) -> set[frozenset[str]]:
 
 def run_command(cluster: ShardedCluster, command: control_pb2.CommandRequest) -> str:
     """Submit a command to the leader of the first range; return the response text."""
-    number = cluster.submit(cluster.leads()[0], command)
+    number = cluster.submit(cluster.leaders_of()[0], command)
     cluster.run(2 * SECOND)
     result = cluster.replies[number]
     assert isinstance(result, control_pb2.CommandResponse), result
@@ -312,12 +312,12 @@ def run_command(cluster: ShardedCluster, command: control_pb2.CommandRequest) ->
 
 
 def test_a_node_joins_every_range_and_another_one_leaves_them_all() -> None:
-    settings = replace(STILL, split_at="b,c", sleep_after_ns=200 * MS)
+    settings = replace(NO_MAINTENANCE, split_at="b,c", sleep_after_ns=200 * MS)
     cluster = ShardedCluster(settings, spares=1)
     cluster.run(SECOND)
-    [leader] = cluster.leads("c")
+    [leader] = cluster.leaders_of("c")
     cluster.write(leader, "q", b"1", 1)
-    cluster.divide(leader, "m", "c")
+    cluster.split_range(leader, "m", "c")
     cluster.run(SECOND)
 
     add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node="n4"))
@@ -325,41 +325,41 @@ def test_a_node_joins_every_range_and_another_one_leaves_them_all() -> None:
     assert voter_sets(cluster, "n4") == {frozenset(("n1", "n2", "n3", "n4"))}
     assert cluster.read("n4", "q", local=True) == [b"1"]
 
-    leader = cluster.leads("m")[0]
+    leader = cluster.leaders_of("m")[0]
     remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=leader))
     assert "no longer a member" in run_command(cluster, remove)
     others = [node for node in cluster.names if node != leader]
     assert all(voter_sets(cluster, node) == {frozenset(others)} for node in others)
-    assert leader not in [*cluster.leads(), *cluster.leads("m")]
+    assert leader not in [*cluster.leaders_of(), *cluster.leaders_of("m")]
 
 
 def test_a_node_is_not_removed_while_an_under_replicated_range_needs_it() -> None:
     """With two of its three copies left, the range would wait for the dead one for ever."""
-    cluster = ShardedCluster(replace(STILL, split_at="m"), spares=1)
+    cluster = ShardedCluster(replace(NO_MAINTENANCE, split_at="m"), spares=1)
     cluster.run(SECOND)
-    leader = cluster.leads()[0]
+    leader = cluster.leaders_of()[0]
     removed, stays = (node for node in cluster.names[:3] if node != leader)
     remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=removed))
     run_command(cluster, remove)
-    cluster.hears = lambda node, envelope: node != "n4" or envelope.group != "m"
+    cluster.message_filter = lambda node, envelope: node != "n4" or envelope.group != "m"
     add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node="n4"))
     number = cluster.submit(leader, add, timeout_ns=SECOND)
     cluster.run(2 * SECOND)
     assert isinstance(cluster.replies[number], Indefinite), "not all ranges have followed"
     remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=stays))
     assert isinstance(cluster.answer(leader, remove), Overloaded)
-    cluster.hears = lambda *_: True
+    cluster.message_filter = lambda *_: True
     cluster.run(SECOND)
     assert "no longer a member" in run_command(cluster, remove)
 
 
 def test_a_node_that_restarts_during_a_change_does_not_assume_an_empty_cluster() -> None:
     """Its membership is unknown at that point, which must not trigger the removal of a voter."""
-    cluster = ShardedCluster(replace(STILL, split_at="m"))
+    cluster = ShardedCluster(replace(NO_MAINTENANCE, split_at="m"))
     cluster.run(SECOND)
-    [leader] = cluster.leads()
+    [leader] = cluster.leaders_of()
     others = [node for node in cluster.names if node != leader]
-    cluster.hears = lambda node, envelope: node != leader or envelope.group != ""
+    cluster.message_filter = lambda node, envelope: node != leader or envelope.group != ""
     remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=others[0]))
     cluster.submit(leader, remove)
     cluster.run(100 * MS)
@@ -367,41 +367,43 @@ def test_a_node_that_restarts_during_a_change_does_not_assume_an_empty_cluster()
     for node in others:
         cluster.start(node)
     cluster.run(2 * SECOND, without=frozenset((leader,)))
-    [leads] = [node for node in cluster.leads("m") if node != leader]
+    [leads] = [node for node in cluster.leaders_of("m") if node != leader]
     assert cluster.group(leads, "m").core.replica.configuration == Configuration(cluster.names)
 
 
 def test_a_node_removed_while_down_does_not_disrupt_the_cluster() -> None:
     """Raft alone cannot prevent it without check-quorum: the node asks for votes for ever."""
-    settings = replace(STILL, split_at="b,c", pre_vote=False, check_quorum=False)
+    settings = replace(NO_MAINTENANCE, split_at="b,c", pre_vote=False, check_quorum=False)
     cluster = ShardedCluster(settings, size=5)
     cluster.run(SECOND)
-    removed = next(node for node in cluster.names if node not in cluster.leads())
+    removed = next(node for node in cluster.names if node not in cluster.leaders_of())
     remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=removed))
-    cluster.submit(cluster.leads()[0], remove)
+    cluster.submit(cluster.leaders_of()[0], remove)
     cluster.run(2 * SECOND, without=frozenset((removed,)))
     cluster.start(removed)
     cluster.run(SECOND)
     terms = [cluster.term(node) for node in cluster.names]
     cluster.run(2 * SECOND)
     assert [cluster.term(node) for node in cluster.names] == terms
-    assert not cluster.cores[removed].groups.awake
+    assert not cluster.cores[removed].groups.awake_groups
 
 
 def test_a_removed_node_is_no_longer_monitored() -> None:
-    cluster = ShardedCluster(replace(STILL, split_at="b,c,d,e,f,g", replicas=3), size=5)
+    cluster = ShardedCluster(replace(NO_MAINTENANCE, split_at="b,c,d,e,f,g", replicas=3), size=5)
     cluster.run(3 * SECOND)
     former_leaders = {
         (node, group.core.known_leader)
         for node in cluster.names
         for group in cluster.cores[node].groups
-        if not group.holds
+        if not group.is_member
     }
     removed = next(
-        leader for node, leader in sorted(former_leaders) if leader not in ("", *cluster.leads())
+        leader
+        for node, leader in sorted(former_leaders)
+        if leader not in ("", *cluster.leaders_of())
     )
     remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=removed))
-    cluster.submit(cluster.leads()[0], remove)
+    cluster.submit(cluster.leaders_of()[0], remove)
     cluster.run(3 * SECOND)
     cluster.run(3 * SECOND, without=frozenset((removed,)))
     remaining = [node for node in cluster.names if node != removed]
@@ -411,9 +413,9 @@ def test_a_removed_node_is_no_longer_monitored() -> None:
 
 
 def test_a_learner_that_missed_its_removal_detects_it_by_timeout() -> None:
-    cluster = ShardedCluster(replace(STILL, split_at="m", replicas=3), size=4)
+    cluster = ShardedCluster(replace(NO_MAINTENANCE, split_at="m", replicas=3), size=4)
     cluster.run(3 * SECOND)
-    [leader] = cluster.leads("m")
+    [leader] = cluster.leaders_of("m")
     voters = cluster.group(leader, "m").core.replica.configuration.voters
     learner = next(node for node in cluster.names if node not in voters)
 
@@ -421,22 +423,22 @@ def test_a_learner_that_missed_its_removal_detects_it_by_timeout() -> None:
         learners = cluster.group(learner, "m").core.replica.configuration.learners
         return node != learner or envelope.group != "m" or learner not in learners
 
-    cluster.hears = until_it_learns
+    cluster.message_filter = until_it_learns
     add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node=learner))
-    cluster.cores[leader]._command_group(cluster.group(leader, "m"), add)
+    cluster.cores[leader]._submit_internal_command(cluster.group(leader, "m"), add)
     cluster.run(3 * SECOND)
     assert cluster.group(leader, "m").core.replica.configuration.voters == voters, "it has gone"
-    cluster.hears = lambda *_: True
+    cluster.message_filter = lambda *_: True
     cluster.run(3 * SECOND)
-    assert not cluster.group(learner, "m").holds
+    assert not cluster.group(learner, "m").is_member
 
 
 def test_placement_changes_one_step_at_a_time() -> None:
     target = Configuration(("n1", "n3", "n4"), learners=("n5",))
     now, kinds = Configuration(("n1", "n2", "n3")), []
-    while (command := step(now, target)) is not None:
-        planned = plan(1, 0, getattr(command, command.WhichOneof("command")), now)
-        assert isinstance(planned, Change), planned
+    while (command := next_membership_command(now, target)) is not None:
+        planned = plan_change(1, 0, getattr(command, command.WhichOneof("command")), now)
+        assert isinstance(planned, MembershipChange), planned
         kinds.append(command.WhichOneof("command"))
         now = planned.target
     assert kinds == ["replace_member", "add_member"]
@@ -446,7 +448,7 @@ def test_placement_changes_one_step_at_a_time() -> None:
 def test_idle_ranges_sleep_and_only_node_heartbeats_are_sent() -> None:
     cluster = cluster_with_leaders(ShardedSettings(split_at="b,c,d", split_rate=0, balance_ns=0))
     cluster.run(SECOND)
-    assert all(group.asleep for core in cluster.cores.values() for group in core.groups)
+    assert all(group.is_asleep for core in cluster.cores.values() for group in core.groups)
     cluster.delivered.clear()
     cluster.run(SECOND)
     assert not any(envelope.message.groups for envelope in cluster.delivered)
@@ -457,13 +459,13 @@ def test_a_sleeping_range_serves_a_request_immediately() -> None:
     cluster = cluster_with_leaders()
     cluster = cluster_with_leaders(ShardedSettings(split_rate=0, balance_ns=0))
     cluster.run(SECOND)
-    [leader] = cluster.leads()
+    [leader] = cluster.leaders_of()
     term = cluster.term(leader)
-    assert cluster.group(leader).asleep
+    assert cluster.group(leader).is_asleep
     cluster.write(leader, "k", b"v", 1)
     assert cluster.read(leader, "k") == [b"v"]
     cluster.run(2 * SECOND)
-    assert cluster.group(leader).asleep
+    assert cluster.group(leader).is_asleep
     assert cluster.term(leader) == term
 
 
@@ -475,7 +477,7 @@ def test_a_turn_is_batched_into_one_write_and_one_message_per_node() -> None:
         ("b", [Persist([Put("log", b"2", b"")]), Reply(1, NotLeader("", 1))]),
         ("c", [Send("n2", message), Send("n3", message)]),
     ]
-    effects = join(turns, 7, {})
+    effects = merge_effects(turns, 7, {})
     kinds = [type(effect).__name__ for effect in effects]
     assert kinds == ["Send", "Send", "Persist", "Reply", "Send"]
     assert [envelope.group for envelope in effects[0].message.groups] == ["a", "c"]
@@ -484,15 +486,15 @@ def test_a_turn_is_batched_into_one_write_and_one_message_per_node() -> None:
 
 @pytest.mark.parametrize("names", [("", "a", "ab", "b"), ("é", "\x00", "z" * 300)])
 def test_groups_share_a_store_without_overlapping_keys(names: tuple[str, ...]) -> None:
-    disk = Written()
+    disk = InMemoryState()
     for name in names:
-        for write in shared(name, [Put("log", b"%d" % len(name), name.encode())]):
+        for write in prefix_writes_with_group(name, [Put("log", b"%d" % len(name), name.encode())]):
             disk.put(write)
-    states = parts(disk)
+    states = load_group_states(disk)
     assert set(states) == set(names)
     for name in names:
         assert [*states[name].scan("log")] == [(b"%d" % len(name), name.encode())]
-        [everything] = shared(name, [Erase("log", b"", None)])
+        [everything] = prefix_writes_with_group(name, [Erase("log", b"", None)])
         within = [
             key for key, _ in disk.scan("groups-log") if everything.start <= key < everything.end
         ]
@@ -509,10 +511,10 @@ def test_all_invalid_settings_are_reported_together() -> None:
 
 def test_a_sleep_notice_applies_only_to_the_state_it_names() -> None:
     cluster = cluster_with_leaders()
-    [leader] = cluster.leads()
+    [leader] = cluster.leaders_of()
     follower = next(node for node in cluster.names if node != leader)
     group = cluster.group(follower)
-    notice = cluster.group(leader).sleep_word()
+    notice = cluster.group(leader).sleep_notice()
     assert group.may_sleep(leader, notice)
     late = sharded_pb2.Sleep(group="", term=notice.term, commit_index=notice.commit_index + 1)
     assert not group.may_sleep(leader, late)
@@ -523,8 +525,8 @@ def test_a_non_member_does_not_start_an_election_in_a_new_range() -> None:
     """A leader that leaves may split its range before it steps down (dissertation §4.2.2)."""
     core = RaftCore(Membership("n1", ("n2", "n3")), RaftSettings(), Random(1))
     now = Instant(0, 0)
-    core.start(now, Written())
-    core.stand(now)
+    core.start(now, InMemoryState())
+    core.start_election(now)
     assert core.candidacy is None
     assert core.wake_at() is None
 
@@ -533,20 +535,27 @@ def test_placement_is_balanced_and_stable_when_a_node_leaves() -> None:
     nodes = Configuration(tuple(f"n{number}" for number in range(1, 8)))
     fewer = Configuration(nodes.voters[:-1])
     names = [f"k{number:04d}" for number in range(200)]
-    replica_counts = Counter(node for name in names for node in owners(name, nodes, 3).voters)
+    replica_counts = Counter(
+        node for name in names for node in target_placement(name, nodes, 3).voters
+    )
     assert sum(replica_counts.values()) == 600
     assert min(replica_counts.values()) > 60
     for name in names:
-        before, after = owners(name, nodes, 3).voters, owners(name, fewer, 3).voters
+        before, after = (
+            target_placement(name, nodes, 3).voters,
+            target_placement(name, fewer, 3).voters,
+        )
         assert before == after or "n7" in before, "only the ranges of the node that left move"
-    assert owners("", nodes, 3) == nodes, "each node has the first range: it lists the members"
+    assert target_placement("", nodes, 3) == nodes, (
+        "each node has the first range: it lists the members"
+    )
 
 
 def test_ranges_have_the_configured_number_of_replicas() -> None:
-    cluster = ShardedCluster(replace(STILL, replicas=3, split_at="d,m"), size=5)
+    cluster = ShardedCluster(replace(NO_MAINTENANCE, replicas=3, split_at="d,m"), size=5)
     cluster.run(3 * SECOND)
     for name in ("d", "m"):
-        [leader] = cluster.leads(name)
+        [leader] = cluster.leaders_of(name)
         voters = cluster.group(leader, name).core.replica.configuration.voters
         assert len(voters) == 3
         cluster.write(leader, name, b"1", 1)

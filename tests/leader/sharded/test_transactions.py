@@ -11,22 +11,22 @@ from replication.errors import Conflict, LeadershipLost, OperationError
 from replication.protocol import NodeId, Response
 from replication.v1 import control_pb2, storage_pb2
 from tests.support.harness.raft_cluster import MS, SECOND, get, put
-from tests.support.harness.sharded_cluster import STILL, ShardedCluster, told
+from tests.support.harness.sharded_cluster import NO_MAINTENANCE, ShardedCluster, read_result
 
 
 class Accounts(ShardedCluster):
     """Three ranges, from "", "m" and "t" on: n1 leads the first one, n2 the others."""
 
-    def __init__(self, settings: ShardedSettings = STILL) -> None:
+    def __init__(self, settings: ShardedSettings = NO_MAINTENANCE) -> None:
         super().__init__(settings)
         self.elect("n1")
-        self.divide("n1", "t")
-        self.divide("n1", "m")
+        self.split_range("n1", "t")
+        self.split_range("n1", "m")
         self.run(SECOND)
         for name in "mt":
-            self.move(name, "n2")
+            self.transfer_leadership(name, "n2")
         for number, key in enumerate(("a", "n", "u"), 1):
-            self.write(self.leads(key_range(key))[0], key, b"1", number)
+            self.write(self.leaders_of(key_range(key))[0], key, b"1", number)
 
     def transact(
         self, node: NodeId, body: storage_pb2.TransactRequest, for_ns: int = 500 * MS
@@ -76,53 +76,53 @@ def test_all_ranges_change_or_none() -> None:
 
 def test_a_request_that_hits_a_lock_waits_for_the_decision() -> None:
     cluster = Accounts()
-    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
+    cluster.step_filter = lambda _, step: step.step != Transaction.STEP_PREPARED
     request_id = cluster.submit("n1", update_all(b"2"))
     cluster.run(20 * MS)
     read, write = cluster.submit("n2", get("u")), cluster.submit("n2", put("u", b"3", "d"))
     cluster.run(100 * MS)
     assert not {request_id, read, write} & cluster.replies.keys()
     assert cluster.read("n2", "u", local=True) == [b"1"]
-    cluster.hears_step = lambda *_: True
+    cluster.step_filter = lambda *_: True
     cluster.run(500 * MS)
     assert isinstance(cluster.replies[request_id], storage_pb2.TransactResponse)
-    assert told(cluster.replies[read]) in ([b"2"], [b"3"])
+    assert read_result(cluster.replies[read]) in ([b"2"], [b"3"])
     assert cluster.values() == [b"3", b"2", b"2"]
 
 
 def test_a_coordinator_that_crashes_before_deciding_leaves_no_locks() -> None:
     cluster = Accounts()
-    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
+    cluster.step_filter = lambda _, step: step.step != Transaction.STEP_PREPARED
     assert cluster.transact("n1", update_all(b"2")) is None
     assert not cluster.is_idle()
-    cluster.hears_step = lambda *_: True
+    cluster.step_filter = lambda *_: True
     cluster.run(3 * SECOND, without=frozenset(["n1"]))
-    assert cluster.values(cluster.leads("")[-1]) == [b"1"] * 3
+    assert cluster.values(cluster.leaders_of("")[-1]) == [b"1"] * 3
 
 
 def test_a_decision_survives_the_crash_of_its_coordinator() -> None:
     """No participant has received the decision at the crash, but it is in the log."""
     cluster = Accounts()
-    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_COMMIT
+    cluster.step_filter = lambda _, step: step.step != Transaction.STEP_COMMIT
     assert isinstance(cluster.transact("n1", update_all(b"2")), storage_pb2.TransactResponse)
-    cluster.hears_step = lambda *_: True
+    cluster.step_filter = lambda *_: True
     cluster.run(3 * SECOND, without=frozenset(["n1"]))
-    assert cluster.values(cluster.leads("")[-1]) == [b"2"] * 3
+    assert cluster.values(cluster.leaders_of("")[-1]) == [b"2"] * 3
 
 
 def test_a_deposed_coordinator_does_not_announce_an_outcome() -> None:
     """The next leader commits what was in the log. Simulated seed 223 lost half of a transfer."""
     cluster = Accounts()
-    cluster.hears = lambda node, envelope: (
+    cluster.message_filter = lambda node, envelope: (
         node != "n1"
         or envelope.group != ""
         or not envelope.message.HasField("append_entries_result")
     )
     request_id = cluster.submit("n1", update_all(b"2"), timeout_ns=5 * SECOND)
     cluster.run(100 * MS)
-    cluster.move("", "n3")
+    cluster.transfer_leadership("", "n3")
     assert isinstance(cluster.replies[request_id], LeadershipLost)
-    cluster.hears = lambda *_: True
+    cluster.message_filter = lambda *_: True
     cluster.run(SECOND)
     assert cluster.values("n3") == [b"2"] * 3
 
@@ -137,9 +137,9 @@ def test_a_delayed_prepare_locks_keys_only_briefly() -> None:
             late.append(step)
         return True
 
-    cluster.hears_step = copy
+    cluster.step_filter = copy
     cluster.transact("n1", update_all(b"2"))
-    cluster.hears_step = lambda *_: True
+    cluster.step_filter = lambda *_: True
     cluster.transact("n1", update_all(b"3", sequence=20, expected=b"2"))
     for step in sorted(late, key=lambda envelope: envelope.step):
         message = sharded_pb2.ShardedMessage(life=1, transactions=[step])
@@ -152,14 +152,14 @@ def test_a_delayed_prepare_locks_keys_only_briefly() -> None:
 
 def test_a_lock_moves_with_its_key_in_a_split() -> None:
     cluster = Accounts()
-    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
+    cluster.step_filter = lambda _, step: step.step != Transaction.STEP_PREPARED
     request_id = cluster.submit("n1", update_all(b"2"), timeout_ns=5 * SECOND)
     cluster.run(20 * MS)
-    cluster.divide("n2", "u", name="t")
+    cluster.split_range("n2", "u", name="t")
     cluster.run(SECOND)
     assert cluster.group("n3", "u").machine.transactions
     assert not cluster.group("n3", "t").machine.transactions
-    cluster.hears_step = lambda *_: True
+    cluster.step_filter = lambda *_: True
     cluster.run(SECOND)
     assert isinstance(cluster.replies[request_id], storage_pb2.TransactResponse)
     assert cluster.values() == [b"2"] * 3
@@ -168,12 +168,12 @@ def test_a_lock_moves_with_its_key_in_a_split() -> None:
 def test_the_first_key_may_move_to_another_range_during_a_transaction() -> None:
     """The key's new range decides and deduplicates. Simulated seed 224 used the old range."""
     cluster = Accounts()
-    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
+    cluster.step_filter = lambda _, step: step.step != Transaction.STEP_PREPARED
     request_id = cluster.submit("n1", update_all(b"2"), timeout_ns=5 * SECOND)
     cluster.run(20 * MS)
-    cluster.divide("n1", "a")
+    cluster.split_range("n1", "a")
     cluster.run(20 * MS)
-    cluster.hears_step = lambda *_: True
+    cluster.step_filter = lambda *_: True
     cluster.run(SECOND)
     answer = cluster.replies[request_id]
     assert isinstance(answer, storage_pb2.TransactResponse)
@@ -185,18 +185,18 @@ def test_the_first_key_may_move_to_another_range_during_a_transaction() -> None:
 def test_locks_and_decisions_survive_snapshots_and_restarts(decided: bool) -> None:
     """Either the prepare responses or the commit messages are lost."""
     lost = Transaction.STEP_COMMIT if decided else Transaction.STEP_PREPARED
-    settings = replace(STILL, snapshot_entries=1, snapshot_trailing_entries=0)
+    settings = replace(NO_MAINTENANCE, snapshot_entries=1, snapshot_trailing_entries=0)
     cluster = Accounts(settings)
-    cluster.hears_step = lambda _, step: step.step != lost
+    cluster.step_filter = lambda _, step: step.step != lost
     assert (cluster.transact("n1", update_all(b"2")) is not None) is decided
     for name, key in (("n1", "b"), ("n2", "o"), ("n2", "v")):
         cluster.write(name, key, b"1", 30)
     cluster.run(SECOND)
     for node in cluster.names:
         cluster.start(node)
-    cluster.hears_step = lambda *_: True
+    cluster.step_filter = lambda *_: True
     cluster.run(3 * SECOND)
-    assert cluster.values(cluster.leads("")[0]) == [b"2" if decided else b"1"] * 3
+    assert cluster.values(cluster.leaders_of("")[0]) == [b"2" if decided else b"1"] * 3
 
 
 def test_a_retried_transaction_takes_effect_once() -> None:
@@ -209,10 +209,10 @@ def test_a_retried_transaction_takes_effect_once() -> None:
 
 def test_a_leader_that_does_not_know_the_next_range_broadcasts() -> None:
     """It joined after the split and is no replica of that range, so the key is not its own."""
-    settings = replace(STILL, replicas=3, snapshot_entries=5, snapshot_trailing_entries=0)
+    settings = replace(NO_MAINTENANCE, replicas=3, snapshot_entries=5, snapshot_trailing_entries=0)
     cluster = ShardedCluster(settings, spares=1)
     cluster.elect("n1")
-    cluster.divide("n1", "m")
+    cluster.split_range("n1", "m")
     cluster.run(SECOND)
     for number in range(1, 11):
         cluster.write("n1", "a", b"1", number)
@@ -220,7 +220,7 @@ def test_a_leader_that_does_not_know_the_next_range_broadcasts() -> None:
     add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node="n4"))
     cluster.submit("n1", add, timeout_ns=5 * SECOND)
     cluster.run(2 * SECOND)
-    cluster.move("", "n4")
+    cluster.transfer_leadership("", "n4")
     assert [group.name for group in cluster.cores["n4"].groups] == [""]
     request = storage_pb2.TransactRequest()
     request.write_id.client_id, request.write_id.sequence = "d", 1

@@ -6,17 +6,17 @@ from random import Random
 import pytest
 
 from leaderless.dynamo import DynamoSettings
-from leaderless.dynamo.merkle import FIRST_LEAF, NODES, MerkleForest, MerkleTree
+from leaderless.dynamo.merkle import FIRST_LEAF, NODE_COUNT, MerkleForest, MerkleTree
 from leaderless.dynamo.settings import ReadRepair
 from replication.protocol import Send
 from replication.v1 import storage_pb2
 from replication.values.versions import (
-    NOTHING,
+    EMPTY_VECTOR,
     Version,
     Versions,
     VersionVector,
     encode,
-    single_write,
+    siblings_from_single_write,
 )
 from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, delete, put
 
@@ -42,9 +42,9 @@ def test_incrementally_updated_tree_equals_a_rebuilt_tree() -> None:
         one, two = incremental.tree(partition), built.tree(partition)
         assert one.root == two.root != 0
         for node in range(FIRST_LEAF):
-            assert one.digests_below(node) == two.digests_below(node)
-        assert [one.keys_of(leaf) for leaf in range(FIRST_LEAF, NODES)] == [
-            two.keys_of(leaf) for leaf in range(FIRST_LEAF, NODES)
+            assert one.child_digests(node) == two.child_digests(node)
+        assert [one.leaf_keys(leaf) for leaf in range(FIRST_LEAF, NODE_COUNT)] == [
+            two.leaf_keys(leaf) for leaf in range(FIRST_LEAF, NODE_COUNT)
         ]
     assert sum(len(incremental.tree(partition)) for partition in range(4)) == sum(
         map(bool, stored.values())
@@ -56,14 +56,18 @@ def test_descent_ends_at_exactly_the_leaves_that_differ() -> None:
     one, two = MerkleTree(), MerkleTree()
     changed = set()
     for number in range(2000):
-        leaf, digest = rng.randrange(FIRST_LEAF, NODES), rng.getrandbits(64)
+        leaf, digest = rng.randrange(FIRST_LEAF, NODE_COUNT), rng.getrandbits(64)
         one.update(leaf, f"k{number}", digest)
         differs = rng.random() < 0.01
         two.update(leaf, f"k{number}", rng.getrandbits(64) if differs else digest)
         changed |= {leaf} if differs else set()
     found, level = set(), [0]
     while level:
-        below = [child for node in level for child in one.differing(node, two.digests_below(node))]
+        below = [
+            child
+            for node in level
+            for child in one.differing_children(node, two.child_digests(node))
+        ]
         found |= {node for node in below if node >= FIRST_LEAF}
         level = [node for node in below if node < FIRST_LEAF]
     assert found == changed
@@ -82,8 +86,8 @@ def preloaded_cluster(keys: int, stale: int) -> Cluster:
     new = Version(value=b"y" * 100, dot=storage_pb2.Dot(actor="n1#1", counter=2))
     for version in (old, new):
         version.write_id.client_id, version.write_id.sequence = "a", version.dot.counter
-    before = encode(single_write(old, NOTHING))
-    after = encode(single_write(new, VersionVector({"n1#1": 1})))
+    before = encode(siblings_from_single_write(old, EMPTY_VECTOR))
+    after = encode(siblings_from_single_write(new, VersionVector({"n1#1": 1})))
     for node in ("n1", "n2"):
         cluster.stop(node)
         stored = cluster.disks[node].spaces.setdefault("kv", {})
@@ -142,12 +146,12 @@ def write_while_n3_is_isolated(cluster: Cluster, writes: int = 20) -> None:
 def test_replica_that_missed_writes_gets_them() -> None:
     cluster = Cluster(SETTINGS)
     write_while_n3_is_isolated(cluster, 3)
-    assert cluster.held("n3", KEY) == []
+    assert cluster.stored_writes("n3", KEY) == []
     cluster.run(2 * SECOND)
-    assert cluster.held("n3", KEY) == ["a1", "a2", "a3"]
-    (synced,) = cluster.told("replica_synced", "n3")
+    assert cluster.stored_writes("n3", KEY) == ["a1", "a2", "a3"]
+    (synced,) = cluster.events_of_kind("replica_synced", "n3")
     assert [write_id.sequence for write_id in synced.replica_synced.write_ids] == [1, 2, 3]
-    assert cluster.told("ranges_compared")
+    assert cluster.events_of_kind("ranges_compared")
 
 
 def test_siblings_of_both_sides_survive() -> None:
@@ -158,7 +162,7 @@ def test_siblings_of_both_sides_survive() -> None:
     cluster.heal()
     cluster.run(2 * SECOND)
     for node in ("n1", "n2", "n3"):
-        assert cluster.held(node, KEY) == ["a1", "b1"]
+        assert cluster.stored_writes(node, KEY) == ["a1", "b1"]
 
 
 def test_wiped_node_recovers_all_its_keys() -> None:
@@ -177,11 +181,11 @@ def test_wiped_node_recovers_all_its_keys() -> None:
 def test_write_in_flight_is_rechecked_and_not_transferred() -> None:
     """A difference counts only if it still exists at the second comparison."""
     cluster = Cluster(SETTINGS)
-    cluster.cut = {("n1", "n2"), ("n1", "n3"), ("n1", "n4"), ("n1", "n5")}
+    cluster.blocked_links = {("n1", "n2"), ("n1", "n3"), ("n1", "n4"), ("n1", "n5")}
     cluster.send("n1", put(KEY, "a1", w=1))
     late = [envelope for envelope in cluster.queue if envelope[0] == "n1"]
     cluster.queue.clear()
-    cluster.cut.clear()
+    cluster.blocked_links.clear()
     while not counter_total(cluster, "merkle_keys_doubted"):
         cluster.run(10 * MS)
     cluster.queue += late
@@ -203,4 +207,4 @@ def test_last_write_wins_converges_regardless_of_vectors() -> None:
     cluster.heal()
     cluster.run(2 * SECOND)
     for node in ("n1", "n2", "n3"):
-        assert cluster.held(node, KEY) == ["a1"]
+        assert cluster.stored_writes(node, KEY) == ["a1"]

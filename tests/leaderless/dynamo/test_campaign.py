@@ -3,13 +3,13 @@
 import pytest
 
 from tests.support.harness.dynamo_campaign import (
-    FIRST_KINDS,
+    ALL_KINDS_FIRST_SEED,
+    BASE_KIND_COUNT,
     KINDS,
-    LATER,
-    drawn,
-    failure,
-    kind_of,
-    run,
+    find_campaign_failure,
+    kind_for_seed,
+    run_seed,
+    scenario_for_seed,
 )
 
 pytestmark = pytest.mark.long  # it simulates many clusters
@@ -43,25 +43,28 @@ FAILED = (
 
 @pytest.mark.parametrize("seed", FAILED)
 def test_regression_seed_passes(seed: int) -> None:
-    simulated = run(seed)
+    simulated = run_seed(seed)
     assert simulated.history.operations
-    assert failure(seed, simulated) is None
+    assert find_campaign_failure(seed, simulated) is None
 
 
 @pytest.mark.parametrize("name", KINDS)
 def test_guarantees_hold_in_every_kind_of_campaign(name: str) -> None:
-    seeds = (*range(1, FIRST_KINDS + 1), *range(LATER, LATER + len(KINDS)))
-    seed = next(seed for seed in seeds if kind_of(seed) == name)
-    simulated = run(seed)
-    assert failure(seed, simulated) is None
+    seeds = (
+        *range(1, BASE_KIND_COUNT + 1),
+        *range(ALL_KINDS_FIRST_SEED, ALL_KINDS_FIRST_SEED + len(KINDS)),
+    )
+    seed = next(seed for seed in seeds if kind_for_seed(seed) == name)
+    simulated = run_seed(seed)
+    assert find_campaign_failure(seed, simulated) is None
     assert any(fault.effective for fault in simulated.history.faults)
 
 
 def test_campaign_wipes_fewer_than_w_disks() -> None:
     wipes = []
-    for seed in range(FIRST_KINDS * 30):
-        if kind_of(seed) == "wipes":
-            tables = drawn(seed)
+    for seed in range(BASE_KIND_COUNT * 30):
+        if kind_for_seed(seed) == "wipes":
+            tables = scenario_for_seed(seed)
             wiped = [fault for fault in tables["fault"] if fault["kind"] == "wipe"]
             assert len(wiped) < tables["leaderless"]["dynamo"]["w"]
             wipes += wiped

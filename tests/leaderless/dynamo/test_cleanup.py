@@ -8,11 +8,11 @@ from dataclasses import replace
 import pytest
 
 from leaderless.dynamo import DynamoSettings
-from leaderless.dynamo.settings import Detection, Hints, Purge, ReadRepair
-from replication.client.command import add, remove
-from replication.client.command import replace as replace_member
+from leaderless.dynamo.settings import DetectorKind, Hints, Purge, ReadRepair
+from replication.client.command import add_member_request, remove_member_request
+from replication.client.command import replace_member_request as replace_member
 from replication.v1 import control_pb2, storage_pb2
-from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, name_of, put
+from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, put, write_name
 
 KEY = "acorn"
 SETTINGS = DynamoSettings(anti_entropy_ns=0, read_repair=ReadRepair.OFF)
@@ -25,7 +25,9 @@ def cluster_with_only_copy_on_n1(settings: DynamoSettings = SETTINGS) -> Cluster
     number = cluster.send("n1", put(KEY, "a1", level=storage_pb2.CONSISTENCY_ONE))
     assert isinstance(cluster.replies[number], storage_pb2.PutResponse)
     cluster.queue.clear()
-    cluster.cut = {pair for peer in ("n4", "n5", *SPARES) for pair in ((peer, "n1"), ("n1", peer))}
+    cluster.blocked_links = {
+        pair for peer in ("n4", "n5", *SPARES) for pair in ((peer, "n1"), ("n1", peer))
+    }
     return cluster
 
 
@@ -39,8 +41,11 @@ def change_membership(cluster: Cluster, body: control_pb2.CommandRequest) -> Non
 def writes_on_owners_after_heal(cluster: Cluster) -> list[list[str]]:
     cluster.heal()
     cluster.run(3 * SECOND)
-    assert [name_of(version) for version in cluster.read("n5", KEY).versions] == ["a1"]
-    return [cluster.held(owner, KEY) for owner in cluster.cores["n2"]._node.ring.preference(KEY)]
+    assert [write_name(version) for version in cluster.read("n5", KEY).versions] == ["a1"]
+    return [
+        cluster.stored_writes(owner, KEY)
+        for owner in cluster.cores["n2"]._node.ring.preference_list(KEY)
+    ]
 
 
 @pytest.mark.parametrize(
@@ -53,7 +58,7 @@ def writes_on_owners_after_heal(cluster: Cluster) -> list[list[str]]:
     ids=["default", "without hints", "deletes are purged"],
 )
 @pytest.mark.parametrize(
-    "body", [remove("n1"), replace_member("n1", "n6")], ids=["left", "replaced"]
+    "body", [remove_member_request("n1"), replace_member("n1", "n6")], ids=["left", "replaced"]
 )
 def test_only_copy_survives_the_removal_of_its_owner(
     settings: DynamoSettings, body: control_pb2.CommandRequest
@@ -61,14 +66,14 @@ def test_only_copy_survives_the_removal_of_its_owner(
     cluster = cluster_with_only_copy_on_n1(settings)
     change_membership(cluster, body)
     assert writes_on_owners_after_heal(cluster) == [["a1"]] * 3
-    assert cluster.held("n1", KEY) == []
+    assert cluster.stored_writes("n1", KEY) == []
 
 
 def test_only_copy_survives_a_restart_that_loses_the_pending_write() -> None:
     cluster = cluster_with_only_copy_on_n1()
     cluster.stop("n1")
     cluster.start("n1")
-    change_membership(cluster, remove("n1"))
+    change_membership(cluster, remove_member_request("n1"))
     cluster.stop("n1")
     cluster.start("n1")
     assert writes_on_owners_after_heal(cluster) == [["a1"]] * 3
@@ -77,20 +82,24 @@ def test_only_copy_survives_a_restart_that_loses_the_pending_write() -> None:
 def test_only_copy_is_handed_off_once_to_owners_with_other_siblings() -> None:
     cluster = cluster_with_only_copy_on_n1()
     cluster.isolate("n1")
-    change_membership(cluster, remove("n1"))
+    change_membership(cluster, remove_member_request("n1"))
     cluster.write("n2", put(KEY, "b1", w=3))
     cluster.heal()
     cluster.run(3 * SECOND)
-    owners = cluster.cores["n2"]._node.ring.preference(KEY)
-    assert [cluster.held(owner, KEY) for owner in owners] == [["a1", "b1"]] * 3
-    assert cluster.held("n1", KEY) == []
+    owners = cluster.cores["n2"]._node.ring.preference_list(KEY)
+    assert [cluster.stored_writes(owner, KEY) for owner in owners] == [["a1", "b1"]] * 3
+    assert cluster.stored_writes("n1", KEY) == []
     assert cluster.counters("n1")["hints_delivered"] <= 3
 
 
 def test_only_copy_survives_consecutive_ring_changes() -> None:
     cluster = cluster_with_only_copy_on_n1()
     cluster.isolate("n1")
-    for body in (remove("n1"), replace_member("n2", "n6"), replace_member("n3", "n7")):
+    for body in (
+        remove_member_request("n1"),
+        replace_member("n2", "n6"),
+        replace_member("n3", "n7"),
+    ):
         change_membership(cluster, body)
     assert writes_on_owners_after_heal(cluster) == [["a1"]] * 3
 
@@ -98,15 +107,15 @@ def test_only_copy_survives_consecutive_ring_changes() -> None:
 def test_only_copy_survives_when_its_holder_rejoins() -> None:
     cluster = cluster_with_only_copy_on_n1()
     cluster.isolate("n1")
-    change_membership(cluster, remove("n1"))
+    change_membership(cluster, remove_member_request("n1"))
     cluster.heal()
-    change_membership(cluster, add("n1"))
+    change_membership(cluster, add_member_request("n1"))
     assert ["a1"] in writes_on_owners_after_heal(cluster)
 
 
-@pytest.mark.parametrize("detector", Detection)
-def test_removed_node_hands_off_its_copy_after_a_long_partition(detector: Detection) -> None:
+@pytest.mark.parametrize("detector", DetectorKind)
+def test_removed_node_hands_off_its_copy_after_a_long_partition(detector: DetectorKind) -> None:
     cluster = cluster_with_only_copy_on_n1(replace(SETTINGS, detector=detector))
-    change_membership(cluster, remove("n1"))
+    change_membership(cluster, remove_member_request("n1"))
     cluster.run(5 * SECOND)
     assert writes_on_owners_after_heal(cluster) == [["a1"]] * 3

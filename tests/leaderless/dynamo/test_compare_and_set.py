@@ -14,9 +14,9 @@ from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.paxos import Acceptors
 from leaderless.v1 import dynamo_pb2
 from replication.analysis.findings import Verdict
-from replication.analysis.linearizability.models import Register, refused
+from replication.analysis.linearizability.models import Register, is_refused_cas
 from replication.analysis.linearizability.search import Action, Budget, Step, search
-from replication.client.command import replace as replace_member
+from replication.client.command import replace_member_request as replace_member
 from replication.errors import (
     Conflict,
     InvalidRequest,
@@ -25,7 +25,7 @@ from replication.errors import (
     QuorumTimeout,
     QuorumUnreachable,
 )
-from replication.fuzz.seeds import simulate_seed, swarm
+from replication.fuzz.seeds import run_seeds, simulate_seed
 from replication.history import History, OperationKind, Outcome
 from replication.protocol import Effect, Family, NodeId, Send
 from replication.v1 import control_pb2, storage_pb2
@@ -35,9 +35,9 @@ from tests.support.harness.dynamo_cluster import (
     SECOND,
     Cluster,
     compare_and_set,
-    get_serial,
-    name_of,
+    linearizable_get,
     put,
+    write_name,
 )
 
 KEY = "acorn"
@@ -53,7 +53,7 @@ def run_cas(
 
 
 def read_linearizable(cluster: Cluster, node: str = "n5") -> list[str]:
-    response = cluster.result(node, get_serial())
+    response = cluster.result(node, linearizable_get())
     assert isinstance(response, storage_pb2.GetResponse), response
     return [version.value.decode() for version in response.versions]
 
@@ -61,7 +61,7 @@ def read_linearizable(cluster: Cluster, node: str = "n5") -> list[str]:
 @contextmanager
 def only_paxos_steps(cluster: Cluster, *steps: str) -> Iterator[None]:
     """Drop all Paxos messages except those of ``steps``; "store" replicates a chosen value."""
-    perform = cluster.perform
+    perform = cluster.apply_effects
 
     def perform_some(node: NodeId, effects: list[Effect]) -> None:
         perform(
@@ -75,9 +75,9 @@ def only_paxos_steps(cluster: Cluster, *steps: str) -> Iterator[None]:
             step = "store"
         return step is None or step in steps
 
-    cluster.perform = perform_some  # type: ignore[method-assign]
+    cluster.apply_effects = perform_some  # type: ignore[method-assign]
     yield
-    cluster.perform = perform  # type: ignore[method-assign]
+    cluster.apply_effects = perform  # type: ignore[method-assign]
 
 
 # Basic behaviour.
@@ -161,7 +161,7 @@ def test_outcome_is_unknown_when_accept_replies_are_lost() -> None:
         lost = run_cas(cluster, "n1", "a", 1, None, "one")
     assert isinstance(lost, QuorumTimeout)
     assert read_linearizable(cluster, "n2") == ["one"]
-    assert len(cluster.told("proposal_recovered")) == 1
+    assert len(cluster.events_of_kind("proposal_recovered")) == 1
     # The client's retry learns that the write took effect.
     assert isinstance(
         run_cas(cluster, "n3", "a", 1, None, "one"), storage_pb2.CompareAndSetResponse
@@ -182,7 +182,7 @@ def test_chosen_write_stored_on_one_replica_is_not_acknowledged() -> None:
     with only_paxos_steps(cluster, *UNTIL_CHOSEN):
         assert run_cas(cluster, "n1", "a", 1, None, "one") == QuorumTimeout(1, 2)
     cluster.run(SECOND)
-    assert cluster.held("n2", KEY) == cluster.held("n3", KEY) == ["a1"]
+    assert cluster.stored_writes("n2", KEY) == cluster.stored_writes("n3", KEY) == ["a1"]
 
 
 @pytest.mark.parametrize("w", [1, 2, 3])
@@ -200,7 +200,11 @@ def test_compare_and_set_waits_for_as_many_replicas_as_a_put(w: int) -> None:
 
 @pytest.mark.parametrize(
     "question",
-    [compare_and_set("b", 1, None, "two"), get_serial(), compare_and_set("a", 1, None, "one")],
+    [
+        compare_and_set("b", 1, None, "two"),
+        linearizable_get(),
+        compare_and_set("a", 1, None, "one"),
+    ],
     ids=["refusal", "read", "retry"],
 )
 def test_reply_waits_until_a_majority_has_stored_the_value_it_depends_on(
@@ -211,7 +215,7 @@ def test_reply_waits_until_a_majority_has_stored_the_value_it_depends_on(
     with only_paxos_steps(cluster, *UNTIL_CHOSEN):
         cluster.send("n1", compare_and_set("a", 1, None, "one"))
         cluster.deliver()
-    cluster.cut = {("n1", "n2"), ("n2", "n1")}
+    cluster.blocked_links = {("n1", "n2"), ("n2", "n1")}
     number = cluster.send("n1", question)
     cluster.deliver()
     assert number in cluster.replies
@@ -243,7 +247,7 @@ def test_acceptor_rejects_ballots_below_its_promise() -> None:
     assert acceptors.propose(KEY, dynamo_pb2.Proposal(ballot=high, siblings=b"y")).granted
     acceptors.learn(KEY, dynamo_pb2.Proposal(ballot=high))
     acceptors.learn(KEY, dynamo_pb2.Proposal(ballot=low))
-    record = acceptors.record(KEY)
+    record = acceptors.get_record(KEY)
     assert record is not None
     assert record.committed.ballot == high
     assert not record.HasField("accepted")
@@ -257,7 +261,7 @@ def test_value_chosen_before_a_ring_change_reaches_the_new_owner() -> None:
     with only_paxos_steps(cluster, *UNTIL_CHOSEN):
         number = cluster.send("n1", compare_and_set("a", 1, None, "one"))
         cluster.deliver()
-    cluster.cut = {("n1", "n2"), ("n2", "n1")}
+    cluster.blocked_links = {("n1", "n2"), ("n2", "n1")}
     changed = cluster.send("n4", replace_member("n3", "n6"), timeout_ns=10 * SECOND)
     cluster.run(2 * SECOND)
     assert isinstance(cluster.replies[changed], control_pb2.CommandResponse)
@@ -307,15 +311,15 @@ def test_exactly_one_of_many_concurrent_proposers_wins() -> None:
 def test_mixing_plain_and_conditional_writes_is_reported_once() -> None:
     cluster = Cluster(SETTINGS)
     run_cas(cluster, "n1", "a", 1, None, "one")
-    assert not cluster.told("writes_mixed")
+    assert not cluster.events_of_kind("writes_mixed")
     for number in (1, 2):
         cluster.write("n1", put(KEY, f"b{number}"))
-    (mixed,) = cluster.told("writes_mixed")
+    (mixed,) = cluster.events_of_kind("writes_mixed")
     assert mixed.writes_mixed.key == KEY
     other = Cluster(SETTINGS)
     other.write("n1", put(KEY, "b1"))
     run_cas(other, "n2", "a", 1, "b1", "one")
-    assert len(other.told("writes_mixed")) == 1
+    assert len(other.events_of_kind("writes_mixed")) == 1
 
 
 def test_compare_and_set_discarded_by_last_write_wins_is_reported() -> None:
@@ -326,9 +330,9 @@ def test_compare_and_set_discarded_by_last_write_wins_is_reported() -> None:
     cluster.deliver(only=lambda one, other: one == "n1")  # n2 and n3 have promised
     cluster.write("n2", put(KEY, "b1"))
     assert isinstance(cluster.replies[number], storage_pb2.CompareAndSetResponse)
-    (dropped,) = cluster.told("version_dropped")
-    assert name_of(dropped.version_dropped.dropped) == "a1"
-    assert name_of(dropped.version_dropped.winner) == "b1"
+    (dropped,) = cluster.events_of_kind("version_dropped")
+    assert write_name(dropped.version_dropped.dropped) == "a1"
+    assert write_name(dropped.version_dropped.winner) == "b1"
 
 
 def test_compare_and_set_fails_on_a_key_with_siblings() -> None:
@@ -393,7 +397,7 @@ def is_linearizable(history: History) -> bool:
                 return False
             read_value = operation.seen[0].value if operation.seen else None
             steps.append(Step(operation.invoke_ns, end_ns, Action("read", None, read_value)))
-        elif refused(operation):
+        elif is_refused_cas(operation):
             steps.append(Step(operation.invoke_ns, end_ns, Action("refused", swap)))
         elif operation.kind is not OperationKind.GET and operation.outcome is not Outcome.FAIL:
             steps.append(Step(operation.invoke_ns, end_ns, Action("cas", swap)))
@@ -428,7 +432,7 @@ def test_fuzzer_finds_acknowledgement_before_plain_reads_see_the_write() -> None
     }
     early = "tests.support.faulty.planted_dynamo:answers_once_it_is_chosen"
     found = [
-        next(iter(swarm({**raw, "cluster": {"leaderless": core}}, "early", [(39, LEADERLESS)])))
+        next(iter(run_seeds({**raw, "cluster": {"leaderless": core}}, "early", [(39, LEADERLESS)])))
         for core in (early, "dynamo")
     ]
     assert [trial.failure and trial.failure.check for trial in found] == ["freshness", None]

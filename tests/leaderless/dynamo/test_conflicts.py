@@ -17,9 +17,9 @@ from tests.support.harness.dynamo_cluster import (
     Cluster,
     delete,
     get,
-    name_of,
     put,
     write_id,
+    write_name,
 )
 
 KEY = "acorn"
@@ -28,7 +28,7 @@ NON_REPLICA, OTHER_NON_REPLICA = "n4", "n5"
 
 
 def write_names(response: storage_pb2.GetResponse) -> list[str]:
-    return sorted(name_of(version) for version in response.versions)
+    return sorted(write_name(version) for version in response.versions)
 
 
 # Contexts.
@@ -69,7 +69,7 @@ def test_delete_is_a_version_like_any_other() -> None:
     assert isinstance(deleted, storage_pb2.DeleteResponse)
     (tombstone,) = cluster.read(THIRD_REPLICA, KEY).versions
     assert tombstone.tombstone
-    assert name_of(tombstone) == "a2"
+    assert write_name(tombstone) == "a2"
     assert tombstone.value == b""
     cluster.write(FIRST_REPLICA, put(KEY, "b1"))
     assert write_names(cluster.read(THIRD_REPLICA, KEY)) == ["a2", "b1"]
@@ -111,7 +111,8 @@ def test_retry_replicates_a_write_that_a_partition_blocked() -> None:
     cluster.run(300 * MS)
     cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     assert all(
-        cluster.held(node, KEY) == ["a1"] for node in (FIRST_REPLICA, SECOND_REPLICA, THIRD_REPLICA)
+        cluster.stored_writes(node, KEY) == ["a1"]
+        for node in (FIRST_REPLICA, SECOND_REPLICA, THIRD_REPLICA)
     )
 
 
@@ -126,7 +127,7 @@ def test_retry_elsewhere_before_the_first_attempt_arrives_is_shown_once() -> Non
     cluster.run(300 * MS)
     read = cluster.read(SECOND_REPLICA, KEY, r=3)
     assert write_names(read) == ["a1"]
-    assert cluster.told("siblings_created") == []
+    assert cluster.events_of_kind("siblings_created") == []
     cluster.write(THIRD_REPLICA, put(KEY, "b1", read.context))
     assert write_names(cluster.read(SECOND_REPLICA, KEY, r=3)) == ["b1"]
 
@@ -139,14 +140,14 @@ def test_stale_replica_is_repaired_after_the_reply() -> None:
     cluster.isolate(THIRD_REPLICA)
     cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.heal()
-    assert cluster.held(THIRD_REPLICA, KEY) == []
+    assert cluster.stored_writes(THIRD_REPLICA, KEY) == []
     number = cluster.send(FIRST_REPLICA, get(KEY))
     cluster.deliver(only=lambda sender, to: THIRD_REPLICA not in (sender, to))
     assert number in cluster.replies
-    assert cluster.held(THIRD_REPLICA, KEY) == []
+    assert cluster.stored_writes(THIRD_REPLICA, KEY) == []
     cluster.deliver()
-    assert cluster.held(THIRD_REPLICA, KEY) == ["a1"]
-    (event,) = cluster.told("read_repaired")
+    assert cluster.stored_writes(THIRD_REPLICA, KEY) == ["a1"]
+    (event,) = cluster.events_of_kind("read_repaired")
     assert event.read_repaired.replica == THIRD_REPLICA
     assert [id.client_id for id in event.read_repaired.write_ids] == ["a"]
     assert cluster.counters(FIRST_REPLICA)["read_repairs"] == 1
@@ -158,8 +159,8 @@ def test_stale_coordinator_repairs_itself() -> None:
     cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.heal()
     assert write_names(cluster.read(THIRD_REPLICA, KEY)) == ["a1"]
-    assert cluster.held(THIRD_REPLICA, KEY) == ["a1"]
-    assert [event.read_repaired.replica for event in cluster.told("read_repaired")] == [
+    assert cluster.stored_writes(THIRD_REPLICA, KEY) == ["a1"]
+    assert [event.read_repaired.replica for event in cluster.events_of_kind("read_repaired")] == [
         THIRD_REPLICA
     ]
 
@@ -170,7 +171,7 @@ def test_mismatches_are_counted_with_read_repair_off() -> None:
     cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.heal()
     cluster.read(FIRST_REPLICA, KEY, r=3)
-    assert cluster.held(THIRD_REPLICA, KEY) == []
+    assert cluster.stored_writes(THIRD_REPLICA, KEY) == []
     assert cluster.counters(FIRST_REPLICA)["read_mismatches"] == 1
     assert cluster.counters(FIRST_REPLICA)["read_repairs_sent"] == 0
 
@@ -191,8 +192,8 @@ def test_late_repair_does_not_undo_a_newer_write() -> None:
     cluster.write(THIRD_REPLICA, put(KEY, "c1"))
     cluster.queue += repair
     cluster.deliver()
-    assert cluster.held(THIRD_REPLICA, KEY) == ["b1", "c1"]
-    assert cluster.told("read_repaired") == []
+    assert cluster.stored_writes(THIRD_REPLICA, KEY) == ["b1", "c1"]
+    assert cluster.events_of_kind("read_repaired") == []
 
 
 def _is_load(cluster: Cluster, sender: str, to: str) -> bool:
@@ -212,7 +213,7 @@ def test_suspected_replica_does_not_delay_the_repair_of_others() -> None:
     cluster.run(700 * MS)
     cluster.send(FIRST_REPLICA, get(KEY))
     cluster.deliver()
-    assert cluster.held(THIRD_REPLICA, KEY) == ["a1"]
+    assert cluster.stored_writes(THIRD_REPLICA, KEY) == ["a1"]
 
 
 def test_equal_answers_cause_no_repair() -> None:
@@ -231,9 +232,9 @@ def test_each_replica_reports_new_siblings_once() -> None:
     cluster.write(THIRD_REPLICA, put(KEY, "b1"))
     cluster.read(FIRST_REPLICA, KEY, r=3)
     for node in (FIRST_REPLICA, SECOND_REPLICA, THIRD_REPLICA):
-        (event,) = cluster.told("siblings_created", node)
+        (event,) = cluster.events_of_kind("siblings_created", node)
         reported = event.siblings_created.versions
-        assert sorted(map(name_of, reported)) == ["a1", "b1"]
+        assert sorted(map(write_name, reported)) == ["a1", "b1"]
         assert all(version.value == b"" for version in reported)
         assert cluster.counters(node)["siblings_created"] == 1
 
@@ -244,10 +245,10 @@ def test_resolution_event_lists_the_dropped_siblings() -> None:
     cluster.write(THIRD_REPLICA, put(KEY, "b1"))
     context = cluster.read(FIRST_REPLICA, KEY).context
     cluster.write(FIRST_REPLICA, put(KEY, "c1", context))
-    event = cluster.told("siblings_resolved", FIRST_REPLICA)[0].siblings_resolved
+    event = cluster.events_of_kind("siblings_resolved", FIRST_REPLICA)[0].siblings_resolved
     assert event.resolved_by == write_id("c1")
-    assert sorted(map(name_of, event.dropped)) == ["a1", "b1"]
-    assert len(cluster.told("siblings_resolved")) == 3
+    assert sorted(map(write_name, event.dropped)) == ["a1", "b1"]
+    assert len(cluster.events_of_kind("siblings_resolved")) == 3
 
 
 def test_overwriting_a_read_version_emits_no_event() -> None:
@@ -262,8 +263,10 @@ def test_suspicion_and_recovery_are_each_reported_once() -> None:
     cluster = Cluster()
     cluster.isolate("n5")
     cluster.run(2 * SECOND)
-    assert [event.peer_suspected.peer for event in cluster.told("peer_suspected", "n1")] == ["n5"]
-    assert len(cluster.told("peer_suspected", "n5")) == 4
+    assert [
+        event.peer_suspected.peer for event in cluster.events_of_kind("peer_suspected", "n1")
+    ] == ["n5"]
+    assert len(cluster.events_of_kind("peer_suspected", "n5")) == 4
     status = cluster.cores["n1"].status()
     assert {peer.node: peer.alive for peer in status.peers} == {
         "n2": True,
@@ -273,7 +276,9 @@ def test_suspicion_and_recovery_are_each_reported_once() -> None:
     }
     cluster.heal()
     cluster.run(200 * MS)
-    assert [event.peer_trusted.peer for event in cluster.told("peer_trusted", "n1")] == ["n5"]
+    assert [event.peer_trusted.peer for event in cluster.events_of_kind("peer_trusted", "n1")] == [
+        "n5"
+    ]
 
 
 # Last write wins.
@@ -289,9 +294,9 @@ def test_write_with_a_slow_clock_is_acknowledged_and_lost() -> None:
     acknowledged = cluster.write(THIRD_REPLICA, put(KEY, "b1", context, w=3))
     assert len(acknowledged.served.replicas) == 3
     assert write_names(cluster.read(NON_REPLICA, KEY, r=3)) == ["a1"]
-    (event,) = cluster.told("version_dropped")
-    assert name_of(event.version_dropped.dropped) == "b1"
-    assert name_of(event.version_dropped.winner) == "a1"
+    (event,) = cluster.events_of_kind("version_dropped")
+    assert write_name(event.version_dropped.dropped) == "b1"
+    assert write_name(event.version_dropped.winner) == "a1"
     assert event.version_dropped.dropped.timestamp_ns < event.version_dropped.winner.timestamp_ns
 
 
@@ -301,6 +306,6 @@ def test_last_write_wins_returns_one_version() -> None:
     cluster.run(10 * MS)
     cluster.write(THIRD_REPLICA, put(KEY, "b1"))
     assert write_names(cluster.read(NON_REPLICA, KEY, r=3)) == ["b1"]
-    dropped = cluster.told("version_dropped")
-    assert {name_of(event.version_dropped.dropped) for event in dropped} == {"a1"}
+    dropped = cluster.events_of_kind("version_dropped")
+    assert {write_name(event.version_dropped.dropped) for event in dropped} == {"a1"}
     assert len(dropped) == 3

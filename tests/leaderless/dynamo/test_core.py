@@ -17,15 +17,15 @@ from replication.errors import (
 from replication.protocol import Persist, Send
 from replication.v1 import storage_pb2
 from tests.support.harness.dynamo_cluster import (
-    FIVE,
+    FIVE_NODES,
     MS,
     SECOND,
     Cluster,
     delete,
     get,
-    name_of,
     put,
     write_id,
+    write_name,
 )
 
 KEY = "acorn"
@@ -34,7 +34,7 @@ NON_REPLICA, OTHER_NON_REPLICA = "n4", "n5"
 
 
 def write_names(response: storage_pb2.GetResponse) -> list[str]:
-    return sorted(name_of(version) for version in response.versions)
+    return sorted(write_name(version) for version in response.versions)
 
 
 # Coordinator choice.
@@ -42,7 +42,7 @@ def write_names(response: storage_pb2.GetResponse) -> list[str]:
 
 def test_any_node_serves_any_key() -> None:
     cluster = Cluster()
-    for number, node in enumerate(FIVE, 1):
+    for number, node in enumerate(FIVE_NODES, 1):
         context = cluster.read(node, KEY).context
         response = cluster.write(node, put(KEY, f"a{number}", context))
         assert response.served.node in (FIRST_REPLICA, SECOND_REPLICA, THIRD_REPLICA)
@@ -222,7 +222,7 @@ def test_each_key_is_writable_on_the_side_that_has_w_of_its_replicas() -> None:
     cluster.run(700 * MS)
     for number in range(1, 30):
         key = f"key-{number}"
-        owners = set(make_ring(FIVE, 64, 3).preference(key))
+        owners = set(make_ring(FIVE_NODES, 64, 3).preference_list(key))
         left = cluster.result("n2", put(key, f"a{number}"))
         right = cluster.result("n5", put(key, f"b{number}"))
         left_has_two = len(owners & {"n1", "n2"}) >= 2
@@ -239,7 +239,7 @@ def test_unreachable_replicas_cause_a_timeout_until_they_are_suspected() -> None
     assert number not in cluster.replies
     cluster.run(20 * MS)
     assert cluster.replies[number] == QuorumTimeout(1, 2)
-    assert cluster.held(FIRST_REPLICA, KEY) == ["a1"]
+    assert cluster.stored_writes(FIRST_REPLICA, KEY) == ["a1"]
     assert cluster.counters(FIRST_REPLICA)["quorum_timeouts"] == 1
     assert cluster.counters(FIRST_REPLICA)["writes_incomplete"] == 1
 
@@ -257,7 +257,7 @@ def test_request_with_an_expired_deadline_is_refused() -> None:
     cluster.run(SECOND)
     number = cluster.send(FIRST_REPLICA, put(KEY, "a1"), timeout_ns=0)
     assert isinstance(cluster.replies[number], Overloaded)
-    assert cluster.held(FIRST_REPLICA, KEY) == []
+    assert cluster.stored_writes(FIRST_REPLICA, KEY) == []
 
 
 def test_coordinator_error_arrives_before_the_forwarder_times_out() -> None:

@@ -8,11 +8,11 @@ from dataclasses import replace
 import pytest
 
 from leaderless.dynamo import DynamoSettings
-from leaderless.dynamo.ring import NOBODY, choose_targets
+from leaderless.dynamo.ring import NO_FALLBACKS, choose_targets
 from leaderless.dynamo.settings import Hints, Quorum, ReadRepair
 from replication.errors import InvalidRequest, Overloaded, QuorumUnreachable
 from replication.v1 import storage_pb2
-from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, delete, get, name_of, put
+from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, delete, get, put, write_name
 
 KEY = "acorn"
 PRIMARIES = ("n1", "n2", "n3")
@@ -36,38 +36,41 @@ def fallback_by_replica(
 
 
 def write_names(response: storage_pb2.GetResponse) -> list[str]:
-    return sorted(name_of(version) for version in response.versions)
+    return sorted(write_name(version) for version in response.versions)
 
 
 def test_no_fallback_is_used_while_all_primaries_are_alive() -> None:
     targets = choose_targets(PRIMARIES, ("n4",), lambda node: True, "n1")
-    assert targets.asked == PRIMARIES
-    assert targets.stand_ins == NOBODY
+    assert targets.recipients == PRIMARIES
+    assert targets.primary_by_fallback == NO_FALLBACKS
 
 
 def test_live_fallbacks_replace_dead_primaries_in_ring_order() -> None:
     targets = choose_targets(PRIMARIES, ("n4", "n5"), lambda node: node not in ("n1", "n4"), "n2")
-    assert targets.asked == ("n2", "n3", "n5")
-    assert targets.stand_ins == {"n5": "n1"}
+    assert targets.recipients == ("n2", "n3", "n5")
+    assert targets.primary_by_fallback == {"n5": "n1"}
 
 
 def test_dead_primary_without_a_fallback_is_asked_anyway() -> None:
     targets = choose_targets(PRIMARIES, (), lambda node: node != "n3", "n1")
-    assert targets.asked == PRIMARIES
-    assert targets.stand_ins == NOBODY
+    assert targets.recipients == PRIMARIES
+    assert targets.primary_by_fallback == NO_FALLBACKS
 
 
 def test_coordinator_that_is_not_a_primary_acts_as_a_fallback() -> None:
     targets = choose_targets(PRIMARIES, ("n4", "n5"), lambda node: True, "n5")
-    assert targets.asked == ("n1", "n2", "n5")
-    assert targets.stand_ins == {"n5": "n3"}
+    assert targets.recipients == ("n1", "n2", "n5")
+    assert targets.primary_by_fallback == {"n5": "n3"}
 
 
 def test_sloppy_quorum_counts_fallbacks_and_marks_them() -> None:
     cluster = cluster_with_dead(SLOPPY, "n1", "n2")
     written = cluster.write("n3", put(KEY, "a1", w=3))
     assert fallback_by_replica(written) == {"n3": False, "n4": True, "n5": True}
-    assert {event.hint_stored.target for event in cluster.told("hint_stored")} == {"n1", "n2"}
+    assert {event.hint_stored.target for event in cluster.events_of_kind("hint_stored")} == {
+        "n1",
+        "n2",
+    }
     assert write_names(cluster.read("n3", KEY, r=3)) == ["a1"]
 
 
@@ -83,7 +86,9 @@ def test_fallbacks_accept_a_write_when_all_primaries_are_dead() -> None:
     for node in PRIMARIES:
         cluster.start(node)
     cluster.run(SECOND)
-    assert [cluster.held(node, KEY) for node in ("n1", "n2", "n3", "n4")] == [["a1"]] * 3 + [[]]
+    assert [cluster.stored_writes(node, KEY) for node in ("n1", "n2", "n3", "n4")] == [
+        ["a1"]
+    ] * 3 + [[]]
     assert write_names(cluster.read("n1", KEY, r=2)) == ["a1"]
 
 
@@ -106,14 +111,14 @@ def test_pr_and_pw_can_be_set_for_the_cluster() -> None:
 def test_hints_are_delivered_when_the_target_returns() -> None:
     cluster = cluster_with_dead(SLOPPY, "n1")
     cluster.write("n2", put(KEY, "a1"))
-    (stored,) = cluster.told("hint_stored")
+    (stored,) = cluster.events_of_kind("hint_stored")
     assert stored.hint_stored.stand_in
-    assert cluster.told("hints_delivered") == []
+    assert cluster.events_of_kind("hints_delivered") == []
     cluster.start("n1")
     cluster.run(300 * MS)
-    (delivered,) = cluster.told("hints_delivered")
+    (delivered,) = cluster.events_of_kind("hints_delivered")
     assert (delivered.hints_delivered.target, delivered.hints_delivered.hints) == ("n1", 1)
-    assert cluster.held("n1", KEY) == ["a1"]
+    assert cluster.stored_writes("n1", KEY) == ["a1"]
     assert cluster.disks["n4"].spaces["hints"] == {}
     assert cluster.disks["n4"].spaces["stand-in"] == {}
 
@@ -122,7 +127,7 @@ def test_fallback_that_became_a_primary_still_hands_off_its_hints() -> None:
     cluster = Cluster(SLOPPY)
     cluster.write("n1", put(KEY, "t1"))
     node = cluster.cores["n1"]._node
-    theirs, encoded = node.replica.siblings(KEY), node.replica.encoded(KEY)
+    theirs, encoded = node.replica.siblings(KEY), node.replica.encoded_versions(KEY)
     others = ("n1", "n2", "n3", "n5")
     for name in others:
         cluster.stop(name)
@@ -133,9 +138,9 @@ def test_fallback_that_became_a_primary_still_hands_off_its_hints() -> None:
     for name in others:
         cluster.start(name)
     cluster.run(SECOND)
-    handed = {event.hint_stored.target for event in cluster.told("hint_stored")}
+    handed = {event.hint_stored.target for event in cluster.events_of_kind("hint_stored")}
     assert handed
-    assert all(cluster.held(name, KEY) == ["m1", "t1"] for name in handed)
+    assert all(cluster.stored_writes(name, KEY) == ["m1", "t1"] for name in handed)
 
 
 def test_contents_mark_fallback_copies() -> None:
@@ -152,7 +157,7 @@ def test_strict_coordinator_keeps_the_hint() -> None:
     cluster.run(100 * MS)
     cluster.start("n3")
     cluster.run(300 * MS)
-    assert cluster.held("n3", KEY) == ["a1"]
+    assert cluster.stored_writes("n3", KEY) == ["a1"]
 
 
 def test_replica_that_times_out_gets_a_hint() -> None:
@@ -160,9 +165,9 @@ def test_replica_that_times_out_gets_a_hint() -> None:
     cluster = Cluster(STRICT)
     cluster.isolate("n3")
     cluster.write("n1", put(KEY, "a1"))
-    assert cluster.told("hint_stored") == []
+    assert cluster.events_of_kind("hint_stored") == []
     cluster.run(500 * MS)
-    assert [event.hint_stored.target for event in cluster.told("hint_stored")] == ["n3"]
+    assert [event.hint_stored.target for event in cluster.events_of_kind("hint_stored")] == ["n3"]
 
 
 def test_level_any_counts_a_hint_as_a_write() -> None:
@@ -171,11 +176,11 @@ def test_level_any_counts_a_hint_as_a_write() -> None:
     assert fallback_by_replica(written) == {"n4": True}
     cluster.start("n2")
     cluster.run(SECOND)
-    assert cluster.held("n2", KEY) == ["a1"]
+    assert cluster.stored_writes("n2", KEY) == ["a1"]
     cluster.start("n1")
     cluster.start("n3")
     cluster.run(SECOND)
-    assert cluster.held("n1", KEY) == cluster.held("n3", KEY) == ["a1"]
+    assert cluster.stored_writes("n1", KEY) == cluster.stored_writes("n3", KEY) == ["a1"]
     assert cluster.disks["n4"].spaces["stand-in"] == {}
 
 
@@ -218,7 +223,7 @@ def test_a_crash_loses_buffered_hints(hints: Hints, kept: int) -> None:
     cluster.start("n1")
     cluster.start("n3")
     cluster.run(SECOND)
-    assert len(cluster.held("n3", KEY)) == kept
+    assert len(cluster.stored_writes("n3", KEY)) == kept
 
 
 def test_buffered_hints_are_flushed_after_the_interval() -> None:
@@ -238,25 +243,27 @@ def test_hints_that_count_for_a_quorum_are_never_buffered() -> None:
 def test_no_hint_is_stored_after_the_hint_window() -> None:
     cluster = cluster_with_dead(replace(STRICT, hint_window_ns=2 * SECOND), "n3")
     keys = [f"k{number}" for number in range(300)]
-    mine = [key for key in keys if cluster.cores["n1"]._node.ring.preference(key) == PRIMARIES][:4]
+    mine = [
+        key for key in keys if cluster.cores["n1"]._node.ring.preference_list(key) == PRIMARIES
+    ][:4]
     for number, key in enumerate(mine, 1):
         cluster.write("n1", put(key, f"a{number}"))
         cluster.run(SECOND + 50 * MS)
-    refused = [event.hint_refused for event in cluster.told("hint_refused", "n1")]
+    refused = [event.hint_refused for event in cluster.events_of_kind("hint_refused", "n1")]
     assert {(refusal.key, refusal.reason) for refusal in refused} == {
         (mine[2], "window"),
         (mine[3], "window"),
     }
     cluster.start("n3")
     cluster.run(SECOND)
-    assert [len(cluster.held("n3", key)) for key in mine] == [1, 1, 0, 0]
+    assert [len(cluster.stored_writes("n3", key)) for key in mine] == [1, 1, 0, 0]
 
 
 def test_hints_expire_and_are_counted() -> None:
     cluster = cluster_with_dead(replace(STRICT, hint_expiry_ns=2 * SECOND), "n3")
     cluster.write("n1", put(KEY, "a1"))
     cluster.run(2_500 * MS)
-    (expired,) = cluster.told("hint_expired")
+    (expired,) = cluster.events_of_kind("hint_expired")
     assert expired.hint_expired.age_ns >= 2 * SECOND
     assert cluster.counters("n1")["hints_expired"] == 1
     assert cluster.disks["n1"].spaces["hints"] == {}
@@ -267,12 +274,12 @@ def test_fallback_at_its_hint_limit_does_not_acknowledge() -> None:
     other = next(
         key
         for key in (f"k{number}" for number in range(300))
-        if cluster.cores["n2"]._node.ring.preference(key) == PRIMARIES
-        and cluster.cores["n2"]._node.ring.beyond(key)[0] == "n4"
+        if cluster.cores["n2"]._node.ring.preference_list(key) == PRIMARIES
+        and cluster.cores["n2"]._node.ring.fallback_nodes(key)[0] == "n4"
     )
     cluster.write("n2", put(KEY, "a1"))
     assert not isinstance(cluster.result("n2", put(other, "b1")), storage_pb2.PutResponse)
-    (refused,) = cluster.told("hint_refused", "n4")
+    (refused,) = cluster.events_of_kind("hint_refused", "n4")
     assert refused.hint_refused.reason == "full"
 
 
@@ -285,13 +292,15 @@ def test_replay_respects_its_rate_limit() -> None:
     cluster = cluster_with_dead(settings, "n3")
     ring = cluster.cores["n1"]._node.ring
     keys = [
-        key for key in (f"k{number}" for number in range(2_000)) if "n3" in ring.preference(key)
+        key
+        for key in (f"k{number}" for number in range(2_000))
+        if "n3" in ring.preference_list(key)
     ]
     for number, key in enumerate(keys[:120], 1):
         body = put(key, f"a{number}")
         body.value = b"x" * 2_000
         cluster.write("n1", body)
-    waiting = len(cluster.told("hint_stored", "n1"))
+    waiting = len(cluster.events_of_kind("hint_stored", "n1"))
     assert waiting > 40
     cluster.start("n3")
     cluster.run(300 * MS)
@@ -308,17 +317,17 @@ def test_replay_waits_while_clients_keep_the_node_busy() -> None:
     cluster.write("n1", put(KEY, "a1"))
     cluster.run(600 * MS)
     cluster.start("n3")
-    cluster.cut |= {("n2", "n1"), ("n3", "n1")}
+    cluster.blocked_links |= {("n2", "n1"), ("n3", "n1")}
     cluster.deliver()
-    cluster.cut.clear()
+    cluster.blocked_links.clear()
     for _ in range(30):
         cluster.send("n1", get(KEY, r=2), timeout_ns=400 * MS)
     cluster.queue.clear()
     cluster.run(200 * MS)
     assert cluster.counters("n1")["hint_replays_deferred"] >= 1
-    assert cluster.told("hints_delivered") == []
+    assert cluster.events_of_kind("hints_delivered") == []
     cluster.run(SECOND)
-    assert len(cluster.told("hints_delivered")) == 1
+    assert len(cluster.events_of_kind("hints_delivered")) == 1
 
 
 def test_replay_waits_while_timers_fire_late() -> None:
@@ -329,9 +338,9 @@ def test_replay_waits_while_timers_fire_late() -> None:
     for _ in range(8):
         cluster.now_ns += 240 * MS
         cluster.run(10 * MS)
-    assert cluster.told("hints_delivered") == []
+    assert cluster.events_of_kind("hints_delivered") == []
     cluster.run(SECOND)
-    assert len(cluster.told("hints_delivered")) == 1
+    assert len(cluster.events_of_kind("hints_delivered")) == 1
 
 
 def test_overloaded_node_refuses_requests_without_side_effects() -> None:
@@ -351,4 +360,4 @@ def test_deleted_key_is_handed_off_as_a_tombstone() -> None:
     cluster.result("n2", delete(KEY, "b1", context))
     cluster.start("n1")
     cluster.run(SECOND)
-    assert cluster.held("n1", KEY) == ["b1"]
+    assert cluster.stored_writes("n1", KEY) == ["b1"]

@@ -17,13 +17,13 @@ from replication.protocol import Effect, Membership, Observe, Persist, Reply, Re
 from replication.v1 import event_pb2, storage_pb2
 from replication.values.versions import Versions
 from tests.support.harness.dynamo_cluster import (
-    FIVE,
+    FIVE_NODES,
     MS,
     SECOND,
     Cluster,
     Disk,
-    name_of,
     put,
+    write_name,
 )
 
 KEY = "acorn"
@@ -32,7 +32,7 @@ NON_REPLICA, OTHER_NON_REPLICA = "n4", "n5"
 
 
 def write_names(response: storage_pb2.GetResponse) -> list[str]:
-    return sorted(name_of(version) for version in response.versions)
+    return sorted(write_name(version) for version in response.versions)
 
 
 def request_of(body: storage_pb2.PutRequest) -> Request:
@@ -55,7 +55,7 @@ def test_no_reply_is_sent_before_its_data_is_durable() -> None:
     core = cluster.cores[FIRST_REPLICA]
     request = [put(KEY, "b1", w=1), put("lime", "b2", w=1)]
     for number, body in enumerate(request):
-        cluster.perform(
+        cluster.apply_effects(
             FIRST_REPLICA,
             core.submit(cluster.instant(FIRST_REPLICA), 900 + number, request_of(body)),
         )
@@ -71,7 +71,7 @@ def test_restarted_node_has_its_keys_and_is_a_new_actor() -> None:
     cluster.stop(FIRST_REPLICA)
     cluster.start(FIRST_REPLICA)
     cluster.deliver()
-    assert cluster.held(FIRST_REPLICA, KEY) == ["a1"]
+    assert cluster.stored_writes(FIRST_REPLICA, KEY) == ["a1"]
     after = cluster.write(FIRST_REPLICA, put(KEY, "a2", before.context))
     assert after.dot.actor != before.dot.actor
     assert write_names(cluster.read(THIRD_REPLICA, KEY, r=3)) == ["a2"]
@@ -81,7 +81,7 @@ def test_write_is_sent_before_the_local_sync_and_acknowledged_after_it() -> None
     """All replicas sync in parallel: syncing on the coordinator first would add latency."""
     cluster = Cluster()
     core = cluster.cores[FIRST_REPLICA]
-    cluster.perform(
+    cluster.apply_effects(
         FIRST_REPLICA, core.submit(cluster.instant(FIRST_REPLICA), 900, request_of(put(KEY, "a1")))
     )
     order = [type(effect) for effect in core.flush(cluster.instant(FIRST_REPLICA))]
@@ -92,16 +92,18 @@ def test_dot_lost_in_a_crash_is_not_reused() -> None:
     """The coordinator dies between sending a write and syncing it."""
     cluster = Cluster()
     core = cluster.cores[FIRST_REPLICA]
-    cluster.perform(
+    cluster.apply_effects(
         FIRST_REPLICA, core.submit(cluster.instant(FIRST_REPLICA), 900, request_of(put(KEY, "a1")))
     )
     effects = core.flush(cluster.instant(FIRST_REPLICA))
-    cluster.perform(FIRST_REPLICA, effects[: effects.index(next(filter(is_persist, effects)))])
+    cluster.apply_effects(
+        FIRST_REPLICA, effects[: effects.index(next(filter(is_persist, effects)))]
+    )
     cluster.stop(FIRST_REPLICA)
     cluster.deliver()
     cluster.start(FIRST_REPLICA)
     cluster.deliver()
-    assert cluster.held(FIRST_REPLICA, KEY) == []
+    assert cluster.stored_writes(FIRST_REPLICA, KEY) == []
     cluster.write(FIRST_REPLICA, put(KEY, "b1"))
     assert write_names(cluster.read(THIRD_REPLICA, KEY, r=3)) == ["a1", "b1"]
 
@@ -125,7 +127,7 @@ def wipe(cluster: Cluster, node: str) -> None:
     cluster.stop(node)
     cluster.disks[node] = Disk()
     cluster.run(MS)
-    cluster._starts = FIVE.index(node)
+    cluster._starts = FIVE_NODES.index(node)
     cluster.start(node)
     cluster.deliver()
 
@@ -177,10 +179,10 @@ def test_restart_increments_the_lifetime_number() -> None:
 def test_store_of_another_node_or_versioning_scheme_is_refused() -> None:
     cluster = Cluster()
     disk, now = cluster.disks["n1"], cluster.instant("n1")
-    stranger = DynamoCore(Membership("n2", FIVE), DynamoSettings(), Random(1))
+    stranger = DynamoCore(Membership("n2", FIVE_NODES), DynamoSettings(), Random(1))
     with pytest.raises(ConfigError, match="this node is n2"):
         stranger.start(now, disk)
-    lww = DynamoCore(Membership("n1", FIVE), DynamoSettings(versions=Versions.LWW), Random(1))
+    lww = DynamoCore(Membership("n1", FIVE_NODES), DynamoSettings(versions=Versions.LWW), Random(1))
     with pytest.raises(ConfigError, match="versions"):
         lww.start(now, disk)
 
@@ -192,7 +194,7 @@ def test_contents_are_in_order_with_owners_and_without_values() -> None:
     cluster = Cluster()
     for number, key in enumerate(("plum", "fig", KEY, "lime"), 1):
         cluster.write("n1", put(key, f"a{number}"))
-    for node in FIVE:
+    for node in FIVE_NODES:
         contents = list(cluster.cores[node].contents())
         assert [entry.key for entry in contents] == sorted(entry.key for entry in contents)
         for entry in contents:

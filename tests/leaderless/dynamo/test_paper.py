@@ -12,14 +12,14 @@ from leaderless.dynamo.settings import Hints
 from replication.errors import QuorumTimeout
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
-from tests.support.harness.dynamo_cluster import FIVE, MS, Cluster, get, name_of, put
+from tests.support.harness.dynamo_cluster import FIVE_NODES, MS, Cluster, get, put, write_name
 
 KEY = "acorn"
 REPLICAS = ("n1", "n2", "n3")
 
 
 def write_names(response: storage_pb2.GetResponse) -> list[str]:
-    return sorted(name_of(version) for version in response.versions)
+    return sorted(write_name(version) for version in response.versions)
 
 
 def deliver_among(cluster: Cluster, among: tuple[str, ...]) -> None:
@@ -54,7 +54,7 @@ def test_section_2_3_always_writeable_while_w_replicas_are_alive() -> None:
 def test_section_4_3_replicas_are_the_first_n_distinct_nodes() -> None:
     cluster = Cluster()
     cluster.write("n5", put(KEY, "a1", w=3))
-    holding = [node for node in FIVE if cluster.held(node, KEY)]
+    holding = [node for node in FIVE_NODES if cluster.stored_writes(node, KEY)]
     assert holding == list(REPLICAS)
 
 
@@ -126,11 +126,15 @@ def test_section_4_5_quorum_reads_are_not_linearizable() -> None:
 def test_section_4_8_3_failure_is_a_local_notion() -> None:
     """n1 and n2 suspect each other, while n3 trusts both. Suspicions do not spread."""
     cluster = Cluster()
-    cluster.cut |= {("n1", "n2"), ("n2", "n1")}
+    cluster.blocked_links |= {("n1", "n2"), ("n2", "n1")}
     cluster.run(700 * MS)
-    assert [event.peer_suspected.peer for event in cluster.told("peer_suspected", "n1")] == ["n2"]
-    assert [event.peer_suspected.peer for event in cluster.told("peer_suspected", "n2")] == ["n1"]
-    assert len(cluster.told("peer_suspected")) == 2
+    assert [
+        event.peer_suspected.peer for event in cluster.events_of_kind("peer_suspected", "n1")
+    ] == ["n2"]
+    assert [
+        event.peer_suspected.peer for event in cluster.events_of_kind("peer_suspected", "n2")
+    ] == ["n1"]
+    assert len(cluster.events_of_kind("peer_suspected")) == 2
 
 
 def test_section_5_read_repair_happens_after_the_reply() -> None:
@@ -142,7 +146,7 @@ def test_section_5_read_repair_happens_after_the_reply() -> None:
     cluster.deliver(only=lambda a, b: "n3" not in (a, b))
     assert number in cluster.replies
     cluster.deliver()
-    assert cluster.held("n3", KEY) == ["a1"]
+    assert cluster.stored_writes("n3", KEY) == ["a1"]
 
 
 def test_section_6_timestamp_based_reconciliation_keeps_one_version() -> None:

@@ -12,7 +12,7 @@ from google.protobuf.message import Message
 
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import Hints
-from replication.client.command import replace as replace_member
+from replication.client.command import replace_member_request as replace_member
 from replication.protocol import Effect, NodeId, Send
 from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, put
 
@@ -30,8 +30,8 @@ class ReorderingCluster(Cluster):
         self.rng, self.past = Random(7), list[tuple[NodeId, NodeId, Message]]()
         super().__init__(*args, **kwargs)  # type: ignore[arg-type]
 
-    def perform(self, node: NodeId, effects: list[Effect]) -> None:
-        super().perform(node, effects)
+    def apply_effects(self, node: NodeId, effects: list[Effect]) -> None:
+        super().apply_effects(node, effects)
         for effect in effects:
             if isinstance(effect, Send) and effect.to == "n4" and effect.message.ByteSize() > 99:
                 self.past.append((node, "n4", effect.message))
@@ -54,7 +54,7 @@ def via_partition_transfer(kind: type[Cluster]) -> Cluster:
         hints=Hints.OFF, anti_entropy_ns=0, partitions=4, transfer_bytes_per_s=RATE
     )
     cluster = kind(settings, ("n1", "n2", "n3"), spares=("n4",))
-    cluster.cut = {("n1", "n2"), ("n2", "n1")}
+    cluster.blocked_links = {("n1", "n2"), ("n2", "n1")}
     for number in range(len(KEYS)):
         write(cluster, ("n1", "n2")[number % 2], number)
     cluster.stop("n3")
@@ -86,7 +86,7 @@ def via_anti_entropy(kind: type[Cluster]) -> Cluster:
 
 
 def keys_on_n4(cluster: Cluster) -> int:
-    return sum(bool(cluster.held("n4", key)) for key in KEYS)
+    return sum(bool(cluster.stored_writes("n4", key)) for key in KEYS)
 
 
 def run_until_partly_transferred(cluster: Cluster) -> None:
@@ -149,7 +149,7 @@ def test_late_acknowledgement_does_not_clear_a_later_hint() -> None:
     cluster.run(SECOND)
     context = cluster.write("n1", put("k", "a1")).context
     cluster.run(1500 * MS)
-    cluster.cut = {("n1", "n4")}
+    cluster.blocked_links = {("n1", "n4")}
     cluster.effects["n1"].clear()
     cluster.run(400 * MS)
     [hint] = [
@@ -159,11 +159,11 @@ def test_late_acknowledgement_does_not_clear_a_later_hint() -> None:
     ]
     cluster.isolate("n4")
     cluster.run(SECOND)
-    assert cluster.told("hint_expired")
+    assert cluster.events_of_kind("hint_expired")
     cluster.write("n1", put("k", "a2", context))
     cluster.heal()
     cluster.queue = [("n1", "n4", hint)]
     cluster.deliver()
-    assert cluster.held("n4", "k") == ["a1"]
+    assert cluster.stored_writes("n4", "k") == ["a1"]
     cluster.run(SECOND)
-    assert cluster.held("n4", "k") == ["a2"]
+    assert cluster.stored_writes("n4", "k") == ["a2"]

@@ -12,7 +12,7 @@ from leaderless.dynamo.settings import Fanout, Hints, Quorum, ReadRepair
 from leaderless.v1 import dynamo_pb2
 from replication.errors import QuorumTimeout
 from replication.v1 import storage_pb2
-from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, get, name_of, put
+from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, get, put, write_name
 
 KEY = "acorn"
 READ_REPAIR_ONLY = DynamoSettings(hints=Hints.OFF, anti_entropy_ns=0, retransmit_ns=0)
@@ -21,7 +21,7 @@ DIGEST = replace(READ_REPAIR_ONLY, read_fanout=Fanout.DIGEST)
 
 
 def write_names(response: storage_pb2.GetResponse) -> list[str]:
-    return sorted(name_of(version) for version in response.versions)
+    return sorted(write_name(version) for version in response.versions)
 
 
 def write_only_to(cluster: Cluster, *nodes: str, name: str = "b1") -> None:
@@ -90,8 +90,8 @@ def test_a_digest_that_differs_costs_a_second_round_and_is_counted() -> None:
     assert write_names(cluster.read("n1", KEY, r=2)) == ["a1", "b1"]
     counters = cluster.counters("n1")
     assert (counters["digest_reads"], counters["digest_mismatches"]) == (1, 1)
-    assert cluster.held("n1", KEY) == ["a1", "b1"]
-    assert cluster.held("n3", KEY) == ["a1"]  # not asked, so not repaired
+    assert cluster.stored_writes("n1", KEY) == ["a1", "b1"]
+    assert cluster.stored_writes("n3", KEY) == ["a1"]  # not asked, so not repaired
 
 
 def test_digest_fanout_asks_live_replicas_first() -> None:
@@ -170,7 +170,7 @@ def test_blocking_repair_holds_the_reply_until_r_replicas_have_it() -> None:
         cluster.deliver(only=lambda sender, to: (sender, to) == ("n2", "n1"))
         assert (number in cluster.replies) == expected
     assert cluster.counters("n1")["blocking_repairs"] == 1
-    assert cluster.held("n2", KEY) == ["a1", "b1"]
+    assert cluster.stored_writes("n2", KEY) == ["a1", "b1"]
 
 
 def test_unacknowledged_blocking_repair_times_out_the_read() -> None:
@@ -211,14 +211,14 @@ def test_blocking_repair_reaches_fallback_nodes() -> None:
     cluster.write("n2", put(KEY, "a2", context))
     cluster.start("n1")
     cluster.run(SECOND)
-    assert cluster.held("n1", KEY) == ["a2"]
+    assert cluster.stored_writes("n1", KEY) == ["a2"]
 
 
 def test_repairs_are_shed_when_too_many_are_in_flight() -> None:
     cluster = Cluster(replace(READ_REPAIR_ONLY, repairs_max=1))
     ring = cluster.cores["n1"]._node.ring
     keys = [f"k{number}" for number in range(300)]
-    keys = [key for key in keys if ring.preference(key) == ("n1", "n2", "n3")][:3]
+    keys = [key for key in keys if ring.preference_list(key) == ("n1", "n2", "n3")][:3]
     cluster.isolate("n3")
     for number, key in enumerate(keys, 1):
         cluster.write("n1", put(key, f"a{number}"))
@@ -230,4 +230,4 @@ def test_repairs_are_shed_when_too_many_are_in_flight() -> None:
     counters = cluster.counters("n1")
     assert (counters["read_repairs_sent"], counters["read_repairs_shed"]) == (1, 2)
     assert counters["versions_healed"] == 1
-    assert sum(bool(cluster.held("n3", key)) for key in keys) == 1
+    assert sum(bool(cluster.stored_writes("n3", key)) for key in keys) == 1

@@ -10,7 +10,7 @@ from leaderless.dynamo.ring import make_ring
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import Verdict
 from replication.errors import ConfigError
-from replication.fuzz.seeds import plan_of
+from replication.fuzz.seeds import plan_for_seed
 from replication.history import History, Operation, OperationKind, Outcome, Phase
 from replication.plan.load import apply_overrides
 from replication.plan.plan import Plan
@@ -96,7 +96,7 @@ def test_both_regions_serve_at_local_latency_during_a_partition(system: str) -> 
     side = analyse(history)
     assert side.configuration.startswith("N=3/region R=2 W=2, LOCAL_QUORUM, strict")
     assert "may miss writes that were acknowledged in another region" in side.promise
-    assert (side.verdict, side.doubt) == (Verdict.VALID, None)
+    assert (side.verdict, side.inconclusive_reason) == (Verdict.VALID, None)
 
 
 def test_a_global_quorum_on_the_same_placement_crosses_regions() -> None:
@@ -144,7 +144,7 @@ def test_a_client_fails_over_within_its_region() -> None:
 
 def test_random_scenarios_keep_the_level_and_draw_no_membership_changes() -> None:
     tables = {**TABLES, "swarm": {"nodes": [6], "fault_kinds": ["join", "leave"]}}
-    drawn = plan_of(tables, "regions", 1)
+    drawn = plan_for_seed(tables, "regions", 1)
     assert drawn.consistency(Family.LEADERLESS, OperationKind.GET) == "local-quorum"
     assert drawn.faults == ()
 
@@ -157,7 +157,10 @@ def test_random_scenarios_keep_the_level_and_draw_no_membership_changes() -> Non
         ("cluster.leaderless=cassandra", '"local-quorum" is not a consistency level for a'),
         ("cluster.leaderless=like:riak", "quorum is sloppy, expected strict"),
         ("leaderless.dynamo.per_region=false", "needs replicas in each region"),
-        ("workload.consistency.leaderless.compare-and-set=LOCAL_QUORUM", "offers a compare-and"),
+        (
+            "workload.consistency.leaderless.compare-and-set=LOCAL_QUORUM",
+            "is not a consistency level for a compare-and",
+        ),
         ('fault=[{kind="leave", target="n1", at="1s"}]', "not supported with per-region placement"),
     ],
 )

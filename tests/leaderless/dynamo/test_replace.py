@@ -5,15 +5,23 @@ from dataclasses import replace
 import pytest
 
 from leaderless.dynamo import DynamoSettings
-from leaderless.dynamo.ring import reclaim
-from leaderless.dynamo.settings import Detection, Fanout, Hints, Quorum, ReadRepair
+from leaderless.dynamo.ring import reassign_partitions
+from leaderless.dynamo.settings import DetectorKind, Fanout, Hints, Quorum, ReadRepair
 from leaderless.v1 import dynamo_pb2
-from replication.client.command import add, remove
-from replication.client.command import replace as replace_member
+from replication.client.command import add_member_request, remove_member_request
+from replication.client.command import replace_member_request as replace_member
 from replication.errors import InvalidRequest, OperationError
 from replication.protocol import RequestBody
 from replication.v1 import storage_pb2
-from tests.support.harness.dynamo_cluster import FIVE, MS, SECOND, Cluster, get, name_of, put
+from tests.support.harness.dynamo_cluster import (
+    FIVE_NODES,
+    MS,
+    SECOND,
+    Cluster,
+    get,
+    put,
+    write_name,
+)
 
 KEYS = [f"k{number}" for number in range(1, 61)]
 # Only the transfer repairs replicas.
@@ -26,11 +34,11 @@ def preloaded_cluster(settings: DynamoSettings = SETTINGS, misses: str = "") -> 
 
     The spares, n6 and n7, are not running yet.
     """
-    cluster = Cluster(settings, members=FIVE, spares=("n6", "n7"))
+    cluster = Cluster(settings, members=FIVE_NODES, spares=("n6", "n7"))
     cluster.stop("n6")
     cluster.stop("n7")
     for number, key in enumerate(KEYS, 1):
-        owners = cluster.cores["n1"]._node.ring.preference(key)
+        owners = cluster.cores["n1"]._node.ring.preference_list(key)
         coordinator = next(owner for owner in owners if owner != misses)
         request = cluster.send(coordinator, put(key, f"a{number}"))
         if misses:
@@ -59,9 +67,9 @@ def missing_keys(cluster: Cluster, node: str) -> list[str]:
     return [key for key in KEYS if not cluster.read(node, key).versions]
 
 
-@pytest.mark.parametrize("detector", Detection)
+@pytest.mark.parametrize("detector", DetectorKind)
 @pytest.mark.parametrize(("r", "w"), QUORUMS)
-def test_dead_node_is_replaced_while_it_stays_dead(detector: Detection, r: int, w: int) -> None:
+def test_dead_node_is_replaced_while_it_stays_dead(detector: DetectorKind, r: int, w: int) -> None:
     """The spare has not seen it fail. With W = 3, the others have every acknowledged write."""
     cluster = preloaded_cluster(replace(SETTINGS, r=r, w=w, detector=detector))
     cluster.stop("n2")
@@ -72,7 +80,7 @@ def test_dead_node_is_replaced_while_it_stays_dead(detector: Detection, r: int, 
     assert missing_keys(cluster, "n6") == missing_keys(cluster, "n1") == []
     stored_keys = {entry.key for entry in cluster.cores["n6"].contents()}
     assert stored_keys == {
-        key for key in KEYS if "n6" in cluster.cores["n1"]._node.ring.preference(key)
+        key for key in KEYS if "n6" in cluster.cores["n1"]._node.ring.preference_list(key)
     }
 
 
@@ -82,11 +90,11 @@ def test_dead_owner_does_not_delay_transfers_from_live_ones() -> None:
     cluster.stop("n2")
     number = start_change(cluster, replace_member("n2", "n6"))
     cluster.run(400 * MS)
-    (moved,) = cluster.told("ring_changed", "n6")
+    (moved,) = cluster.events_of_kind("ring_changed", "n6")
     assert moved.ring_changed.next_members
     core = cluster.cores["n6"]
     stored_keys = {entry.key for entry in core.contents()}
-    assert stored_keys == {key for key in KEYS if "n6" in core._node.ring.moving(key)}
+    assert stored_keys == {key for key in KEYS if "n6" in core._node.ring.next_owners(key)}
     assert number not in cluster.replies, "n2 is not suspected yet"
     cluster.run(2 * SECOND)
     assert is_done(cluster, number)
@@ -98,7 +106,7 @@ def test_replacement_waits_for_a_second_owner_that_is_down() -> None:
     cluster.stop("n2")
     cluster.run(SECOND)
     number = start_change(cluster, replace_member("n2", "n6"))
-    cluster.cut = {("n3", "n6"), ("n6", "n3")}
+    cluster.blocked_links = {("n3", "n6"), ("n6", "n3")}
     cluster.run(100 * MS)
     cluster.stop("n3")
     cluster.run(10 * SECOND)
@@ -119,7 +127,7 @@ def test_replaced_node_that_returns_does_not_count_for_quorums() -> None:
     assert is_done(cluster, number)
     cluster.isolate("n2")
     cluster.start("n2")
-    key = next(key for key in KEYS if "n2" in cluster.cores["n2"]._node.ring.preference(key))
+    key = next(key for key in KEYS if "n2" in cluster.cores["n2"]._node.ring.preference_list(key))
     assert isinstance(cluster.result("n2", put(key, "b1")), OperationError)
     cluster.stop("n2")
     cluster.heal()
@@ -140,16 +148,18 @@ def test_read_in_flight_completes_after_its_coordinator_loses_the_key(fanout: Fa
     """Digests are compared with the coordinator's copy, even if that no longer counts."""
     cluster = preloaded_cluster(replace(SETTINGS, read_fanout=fanout))
     core = cluster.cores["n2"]
-    key = next(key for key in KEYS if core._node.ring.preference(key)[0] == "n2")
+    key = next(key for key in KEYS if core._node.ring.preference_list(key)[0] == "n2")
     request_id = cluster.send("n2", get(key))
     cluster.deliver(only=lambda one, other: one == "n2")
-    owners = reclaim(core._rings.state.owners, None, "n2")
-    core._rings.adopt(cluster.instant("n2"), dynamo_pb2.RingState(epoch=1, owners=owners))
-    cluster.perform("n2", core.flush(cluster.instant("n2")))
+    owners = reassign_partitions(core._ring_manager.state.owners, None, "n2")
+    core._ring_manager.adopt_ring(
+        cluster.instant("n2"), dynamo_pb2.RingState(epoch=1, owners=owners)
+    )
+    cluster.apply_effects("n2", core.flush(cluster.instant("n2")))
     cluster.run(SECOND)
     answer = cluster.replies[request_id]
     assert isinstance(answer, storage_pb2.GetResponse)
-    assert [name_of(version) for version in answer.versions] == [f"a{1 + KEYS.index(key)}"]
+    assert [write_name(version) for version in answer.versions] == [f"a{1 + KEYS.index(key)}"]
 
 
 def test_node_that_dies_during_a_join_is_replaced_and_both_changes_finish() -> None:
@@ -157,17 +167,17 @@ def test_node_that_dies_during_a_join_is_replaced_and_both_changes_finish() -> N
     cluster = preloaded_cluster(replace(SETTINGS, r=1, w=2))
     cluster.start("n6")
     cluster.stop("n2")
-    joined = cluster.send("n1", add("n6"), timeout_ns=60 * SECOND)
+    joined = cluster.send("n1", add_member_request("n6"), timeout_ns=60 * SECOND)
     cluster.run(5 * SECOND)
     assert joined not in cluster.replies
-    assert "in progress" in str(cluster.result("n3", add("n7")))
+    assert "in progress" in str(cluster.result("n3", add_member_request("n7")))
     number = start_change(cluster, replace_member("n2", "n7"), "n3", "n7")
     cluster.run(100 * MS)
     assert joined not in cluster.replies, "the epoch advanced, but data is still moving"
     cluster.run(5 * SECOND)
     assert is_done(cluster, number)
     assert is_done(cluster, joined)
-    (state,) = {core._rings.state.SerializeToString() for core in cluster.cores.values()}
+    (state,) = {core._ring_manager.state.SerializeToString() for core in cluster.cores.values()}
     members = {*dynamo_pb2.RingState.FromString(state).owners}
     assert members == {"n1", "n3", "n4", "n5", "n6", "n7"}
     assert missing_keys(cluster, "n6") == missing_keys(cluster, "n7") == []
@@ -176,7 +186,7 @@ def test_node_that_dies_during_a_join_is_replaced_and_both_changes_finish() -> N
 def test_node_that_dies_while_leaving_can_be_replaced() -> None:
     """With W = 1 it may have the only copy of a write, so the others wait until it is replaced."""
     cluster = preloaded_cluster(replace(SETTINGS, r=3, w=1))
-    left = cluster.send("n1", remove("n2"), timeout_ns=60 * SECOND)
+    left = cluster.send("n1", remove_member_request("n2"), timeout_ns=60 * SECOND)
     cluster.stop("n2")
     cluster.run(5 * SECOND)
     assert left not in cluster.replies
@@ -184,13 +194,13 @@ def test_node_that_dies_while_leaving_can_be_replaced() -> None:
     cluster.run(5 * SECOND)
     assert is_done(cluster, number)
     assert is_done(cluster, left)
-    assert set(cluster.cores["n3"]._rings.state.owners) == {"n1", "n3", "n4", "n5", "n7"}
+    assert set(cluster.cores["n3"]._ring_manager.state.owners) == {"n1", "n3", "n4", "n5", "n7"}
     assert missing_keys(cluster, "n7") == []
 
 
 def test_spare_that_dies_while_joining_can_be_replaced() -> None:
     cluster = preloaded_cluster(replace(SETTINGS, transfer_bytes_per_s=500))
-    joined = start_change(cluster, add("n6"))
+    joined = start_change(cluster, add_member_request("n6"))
     cluster.run(SECOND)
     cluster.stop("n6")
     number = start_change(cluster, replace_member("n6", "n7"), spare="n7")
@@ -199,17 +209,17 @@ def test_spare_that_dies_while_joining_can_be_replaced() -> None:
     refused = cluster.replies[joined]
     assert isinstance(refused, InvalidRequest)
     assert refused.message == "n6 was replaced before it had joined"
-    assert set(cluster.cores["n1"]._rings.state.owners) == {*FIVE, "n7"}
+    assert set(cluster.cores["n1"]._ring_manager.state.owners) == {*FIVE_NODES, "n7"}
     assert missing_keys(cluster, "n7") == []
 
 
-@pytest.mark.parametrize("detector", Detection)
-def test_live_node_hands_off_its_only_copies_before_it_is_replaced(detector: Detection) -> None:
+@pytest.mark.parametrize("detector", DetectorKind)
+def test_live_node_hands_off_its_only_copies_before_it_is_replaced(detector: DetectorKind) -> None:
     """With W = 1 there may be only one copy, and a new spare may wrongly suspect its owner."""
-    cluster = Cluster(replace(SETTINGS, r=3, w=1, detector=detector), FIVE, spares=("n6",))
+    cluster = Cluster(replace(SETTINGS, r=3, w=1, detector=detector), FIVE_NODES, spares=("n6",))
     cluster.stop("n6")
     ring = cluster.cores["n2"]._node.ring
-    mine = [key for key in KEYS if "n2" in ring.preference(key)]
+    mine = [key for key in KEYS if "n2" in ring.preference_list(key)]
     for number, key in enumerate(mine, 1):
         request = cluster.send("n2", put(key, f"a{number}"))
         cluster.queue.clear()
@@ -226,12 +236,12 @@ def test_live_node_hands_off_its_only_copies_before_it_is_replaced(detector: Det
 def test_hints_for_a_replaced_node_go_to_the_new_owners() -> None:
     """A fallback node has the only copy, and the target of its hint never returns."""
     settings = replace(SETTINGS, r=3, w=1, quorum=Quorum.SLOPPY, hints=Hints.DURABLE)
-    cluster = Cluster(settings, FIVE, spares=("n6",))
+    cluster = Cluster(settings, FIVE_NODES, spares=("n6",))
     cluster.stop("n6")
     ring = cluster.cores["n1"]._node.ring
-    key = next(key for key in KEYS if ring.preference(key)[0] == "n2")
-    primaries = ring.preference(key)
-    fallback = next(owner for owner in FIVE if owner not in primaries)
+    key = next(key for key in KEYS if ring.preference_list(key)[0] == "n2")
+    primaries = ring.preference_list(key)
+    fallback = next(owner for owner in FIVE_NODES if owner not in primaries)
     for node in primaries:
         cluster.stop(node)
     cluster.run(SECOND)
@@ -243,11 +253,11 @@ def test_hints_for_a_replaced_node_go_to_the_new_owners() -> None:
     number = start_change(cluster, replace_member("n2", "n6"), fallback)
     cluster.run(4 * SECOND)
     assert is_done(cluster, number)
-    owners = cluster.cores[fallback]._node.ring.preference(key)
+    owners = cluster.cores[fallback]._node.ring.preference_list(key)
     assert "n6" in owners
-    assert all(cluster.held(node, key) == ["a1"] for node in owners)
+    assert all(cluster.stored_writes(node, key) == ["a1"] for node in owners)
     assert not any(entry.stand_in for entry in cluster.cores[fallback].contents())
-    assert not cluster.cores[fallback]._handoff.keeps(key)
+    assert not cluster.cores[fallback]._handoff.has_hint(key)
 
 
 def test_all_old_owners_share_the_transfer_rate_limit() -> None:

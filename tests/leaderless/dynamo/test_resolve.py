@@ -8,17 +8,17 @@ from dataclasses import replace
 import pytest
 
 from leaderless.dynamo import DynamoSettings, backend
-from leaderless.dynamo.settings import Resolve, resolved_of
+from leaderless.dynamo.settings import Resolve, resolve_siblings
 from replication.errors import InvalidRequest
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
-from tests.support.harness.dynamo_cluster import SECOND, Cluster, delete, name_of, put
+from tests.support.harness.dynamo_cluster import SECOND, Cluster, delete, put, write_name
 
 KEY = "acorn"
 
 
 def write_names(response: storage_pb2.GetResponse) -> list[str]:
-    return sorted(name_of(version) for version in response.versions)
+    return sorted(write_name(version) for version in response.versions)
 
 
 def cluster_with_siblings(settings: DynamoSettings, *values: bytes) -> Cluster:
@@ -46,7 +46,7 @@ def test_fast_clock_beats_a_causally_later_write_only_with_wall_clocks(
     context = cluster.read("n1", KEY).context
     cluster.heal()
     cluster.run(SECOND)
-    cluster.cut |= {("n1", "n2"), ("n3", "n2")}
+    cluster.blocked_links |= {("n1", "n2"), ("n3", "n2")}
     number = cluster.send("n2", put(KEY, "b1", context, w=1))
     assert isinstance(cluster.replies[number], storage_pb2.PutResponse)
     cluster.deliver()
@@ -60,7 +60,7 @@ def test_concurrent_writes_are_lost_with_a_hybrid_clock_too() -> None:
     cluster.deliver()
     assert {one, other} <= set(cluster.replies)
     assert len(write_names(cluster.read("n3", KEY, r=3))) == 1
-    assert cluster.told("version_dropped")
+    assert cluster.events_of_kind("version_dropped")
 
 
 @pytest.mark.parametrize(("kind", "most"), [(Versions.VERSION_VECTOR, 40), (Versions.DVV, 2)])
@@ -80,10 +80,12 @@ def test_sibling_limits_trigger_a_warning_and_then_a_refusal() -> None:
     cluster = Cluster(settings)
     for number in range(1, 6):
         cluster.write("n1", put(KEY, f"a{number}"))
-    warned = [event.siblings_excessive for event in cluster.told("siblings_excessive", "n1")]
+    warned = [
+        event.siblings_excessive for event in cluster.events_of_kind("siblings_excessive", "n1")
+    ]
     assert [(warning.siblings, warning.refused) for warning in warned] == [(4, False)]
     assert isinstance(cluster.result("n1", put(KEY, "a6")), InvalidRequest)
-    refused = cluster.told("siblings_excessive", "n1")[-1].siblings_excessive
+    refused = cluster.events_of_kind("siblings_excessive", "n1")[-1].siblings_excessive
     assert (refused.siblings, refused.refused) == (5, True)
     context = cluster.read("n1", KEY, r=3).context
     cluster.write("n1", put(KEY, "a6", context))
@@ -121,7 +123,7 @@ def test_delete_can_win_by_timestamp_but_never_by_value() -> None:
 def test_key_with_only_tombstones_is_not_resolved() -> None:
     tombstone = storage_pb2.Version(tombstone=True)
     for resolve in Resolve:
-        assert resolved_of(resolve, [tombstone]) == ([tombstone], None)
+        assert resolve_siblings(resolve, [tombstone]) == ([tombstone], None)
 
 
 def test_resolve_is_refused_with_last_write_wins() -> None:

@@ -25,7 +25,7 @@ def drop_hop(cluster: Cluster, hop: int) -> None:
         in_flight, cluster.queue = cluster.queue, []
         for sender, receiver, message in in_flight:
             core, now = cluster.cores[receiver], cluster.instant(receiver)
-            cluster.perform(receiver, [*core.receive(now, sender, message), *core.flush(now)])
+            cluster.apply_effects(receiver, [*core.receive(now, sender, message), *core.flush(now)])
     assert cluster.queue
     cluster.queue.clear()
 
@@ -45,7 +45,7 @@ def test_operation_survives_the_loss_of_any_hop(kind: str, hop: int, fanout: Fan
     drop_hop(cluster, hop)
     cluster.run(100 * MS)
     assert not isinstance(cluster.replies[number], OperationError)
-    assert len(cluster.held("n1", KEY)) == (kind != "get")
+    assert len(cluster.stored_writes("n1", KEY)) == (kind != "get")
 
 
 @pytest.mark.parametrize("request_", [get(KEY), put(KEY, "a1")])
@@ -64,7 +64,7 @@ def test_retransmitted_forward_does_not_resurrect_an_overwritten_write() -> None
     cluster.write("n1", put(KEY, "b1", cluster.read("n1", KEY).context))
     cluster.run(60 * MS)
     assert isinstance(cluster.replies[number], storage_pb2.PutResponse)
-    assert cluster.held("n1", KEY) == ["b1"]
+    assert cluster.stored_writes("n1", KEY) == ["b1"]
 
 
 def test_retransmitted_store_is_still_a_hint_for_a_fallback_node() -> None:
@@ -75,7 +75,7 @@ def test_retransmitted_store_is_still_a_hint_for_a_fallback_node() -> None:
     drop_hop(cluster, 0)
     cluster.run(60 * MS)
     assert isinstance(cluster.replies[number], storage_pb2.PutResponse)
-    assert cluster.held("n4", KEY) == cluster.held("n5", KEY) == []
+    assert cluster.stored_writes("n4", KEY) == cluster.stored_writes("n5", KEY) == []
 
 
 def test_blocking_read_repair_is_retransmitted() -> None:
@@ -117,5 +117,5 @@ def test_forwarding_avoids_an_unresponsive_replica_before_it_is_suspected() -> N
     cluster.isolate("n1")
     cluster.send("n4", get(KEY))
     cluster.run(60 * MS)
-    assert not cluster.told("peer_suspected")
+    assert not cluster.events_of_kind("peer_suspected")
     assert cluster.read("n4", KEY).served.node == "n2"

@@ -7,7 +7,14 @@ from collections import Counter
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from leaderless.dynamo.ring import claim, make_ring, position, preference_list, reclaim, ring_of
+from leaderless.dynamo.ring import (
+    assign_partitions,
+    cached_position,
+    make_ring,
+    preference_list,
+    reassign_partitions,
+    ring_from_owners,
+)
 from tests.support.paths import ROOT
 
 FIVE = ("n1", "n2", "n3", "n4", "n5")
@@ -29,13 +36,13 @@ def test_preference_lists_have_n_distinct_nodes(
 @given(MEMBERS, st.integers(9, 80))
 @settings(max_examples=50)
 def test_every_node_owns_its_share_of_partitions(members: list[str], partitions: int) -> None:
-    counts = Counter(claim(members, partitions))
+    counts = Counter(assign_partitions(members, partitions))
     share = partitions // len(members)
     assert all(counts[member] in (share, share + 1) for member in members)
 
 
 def test_order_of_members_does_not_matter() -> None:
-    assert claim(FIVE, 64) == claim(reversed(FIVE), 64)
+    assert assign_partitions(FIVE, 64) == assign_partitions(reversed(FIVE), 64)
 
 
 def test_preference_list_goes_clockwise_and_skips_duplicates() -> None:
@@ -69,23 +76,25 @@ def test_keys_spread_over_partitions() -> None:
 
 def test_partitions_are_equal_ranges_in_ring_order() -> None:
     ring = make_ring(FIVE, 64, 3)
-    by_position = sorted((position(f"key-{n}"), ring.partition(f"key-{n}")) for n in range(2000))
+    by_position = sorted(
+        (cached_position(f"key-{n}"), ring.partition(f"key-{n}")) for n in range(2000)
+    )
     partitions = [partition for _, partition in by_position]
     assert partitions == sorted(partitions)
-    assert ring.preference("kiwi") == ring.preferences[ring.partition("kiwi")]
+    assert ring.preference_list("kiwi") == ring.preferences[ring.partition("kiwi")]
 
 
 def test_current_and_next_owners_are_not_fallbacks() -> None:
-    owners = claim(FIVE, 64)
-    ring = ring_of(owners, 3, reclaim(owners, None, "n1"))
+    owners = assign_partitions(FIVE, 64)
+    ring = ring_from_owners(owners, 3, reassign_partitions(owners, None, "n1"))
     for key in map(str, range(300)):
-        all_nodes = [*ring.owners(key), *ring.beyond(key)]
+        all_nodes = [*ring.owners(key), *ring.fallback_nodes(key)]
         assert sorted(all_nodes) == sorted(FIVE)
 
 
 def test_ring_is_the_same_in_every_process() -> None:
     """It is independent of PYTHONHASHSEED. Positions are pinned, or old stores would be misread."""
-    assert position("kiwi") == 3_267_921_644_270_338_051
+    assert cached_position("kiwi") == 3_267_921_644_270_338_051
     program = (
         "from leaderless.dynamo.ring import make_ring;"
         "print(make_ring(['n1','n2','n3','n4','n5'], 64, 3).preferences)"

@@ -17,7 +17,7 @@ from leaderless.dynamo.settings import (
 )
 from replication.plan.problems import Problems
 from replication.plan.settings import read_settings
-from replication.protocol import check
+from replication.protocol import validate_request
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
 from tests.support.harness.dynamo_cluster import MS, put
@@ -137,7 +137,10 @@ def test_levels_of_other_families_are_refused_before_the_core() -> None:
     promises = backend.promises(DEFAULT, 3)
     for level in (storage_pb2.CONSISTENCY_LEASE, storage_pb2.CONSISTENCY_LOCAL):
         body = put("acorn", "a1", level=level)
-        problem = check(backend, promises, body)
+        problem = validate_request(backend, promises, body)
         assert problem is not None
         assert "quorum" in problem
-    assert check(backend, promises, put("acorn", "a1", level=storage_pb2.CONSISTENCY_ALL)) is None
+    assert (
+        validate_request(backend, promises, put("acorn", "a1", level=storage_pb2.CONSISTENCY_ALL))
+        is None
+    )

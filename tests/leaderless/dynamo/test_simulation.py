@@ -13,7 +13,7 @@ import pytest
 from leaderless.dynamo import replica
 from leaderless.dynamo.settings import Fanout, ReadRepair
 from replication.values.versions import Versions
-from tests.support.harness.dynamo_simulation import World, simulate
+from tests.support.harness.dynamo_simulation import SeedResult, simulate
 from tests.support.oracles.causal_histories import Violation
 
 
@@ -21,14 +21,14 @@ from tests.support.oracles.causal_histories import Violation
 def test_guarantees_hold_in_every_seed() -> None:
     results = [simulate(seed) for seed in range(25)]
     # The seeds must exercise the system: operations, conflicts and repairs.
-    assert sum(result.acknowledged for result in results) > 25 * 30
-    assert max(result.onlooker.judge.siblings_most for result in results) > 2
+    assert sum(result.acknowledged_count for result in results) > 25 * 30
+    assert max(result.watcher.oracle.max_siblings for result in results) > 2
     assert {result.settings.read_fanout for result in results} == set(Fanout)
     assert {result.settings.versions for result in results} == set(Versions)
     assert {result.settings.read_repair for result in results} == set(ReadRepair)
-    assert sum(result.synced for result in results) >= 5
-    assert sum(result.onlooker.retries for result in results) > 25
-    assert sum(len(result.onlooker.judge.refusals) for result in results) > 5
+    assert sum(result.synced_key_count for result in results) >= 5
+    assert sum(result.watcher.retries for result in results) > 25
+    assert sum(len(result.watcher.oracle.refusals) for result in results) > 5
 
 
 def test_guarantees_hold_while_decoded_keys_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -83,7 +83,7 @@ REPAIR_CONFIGURATIONS: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {
 
 
 @cache
-def simulate_with_repair(alone: str, seed: int) -> World:
+def simulate_with_repair(alone: str, seed: int) -> SeedResult:
     """Return the result of a seed with one repair configuration. It is cached: do not modify it."""
     limits, settings = REPAIR_CONFIGURATIONS[alone]
     return simulate(seed, limits=limits, **settings)
@@ -92,7 +92,7 @@ def simulate_with_repair(alone: str, seed: int) -> World:
 @pytest.mark.long
 @pytest.mark.parametrize("alone", ["hints", "reads", "trees"])
 def test_each_repair_mechanism_alone_converges(alone: str) -> None:
-    differed = [simulate_with_repair(alone, seed).differed for seed in SEEDS]
+    differed = [simulate_with_repair(alone, seed).divergent_keys for seed in SEEDS]
     assert [at_the_end for *_, at_the_end in differed] == [[]] * len(SEEDS)
     # There was something to repair in many of them.
     assert sum(bool(healed) for healed, *_ in differed) > len(SEEDS) // 4
@@ -100,20 +100,22 @@ def test_each_repair_mechanism_alone_converges(alone: str) -> None:
 
 @pytest.mark.long
 def test_replicas_stay_divergent_without_repair() -> None:
-    divergent = [simulate_with_repair("nothing", seed).differed for seed in SEEDS]
+    divergent = [simulate_with_repair("nothing", seed).divergent_keys for seed in SEEDS]
     assert sum(bool(at_the_end) for *_, at_the_end in divergent) > len(SEEDS) // 4
     assert all(set(at_the_end) <= set(healed) for healed, _, at_the_end in divergent)
 
 
 @pytest.mark.long
 def test_anti_entropy_repairs_writes_beyond_the_hint_window() -> None:
-    behind = [seed for seed in SEEDS if simulate_with_repair("short hints", seed).differed[-1]]
+    behind = [
+        seed for seed in SEEDS if simulate_with_repair("short hints", seed).divergent_keys[-1]
+    ]
     assert len(behind) > len(SEEDS) // 10
     for seed in behind:
-        assert simulate_with_repair("short hints and trees", seed).differed[-1] == []
+        assert simulate_with_repair("short hints and trees", seed).divergent_keys[-1] == []
 
 
 @pytest.mark.long
 def test_read_repair_does_not_repair_unread_keys() -> None:
-    unread = [simulate_with_repair("reads", seed).differed[1] for seed in SEEDS]
+    unread = [simulate_with_repair("reads", seed).divergent_keys[1] for seed in SEEDS]
     assert sum(map(bool, unread)) > len(SEEDS) // 10

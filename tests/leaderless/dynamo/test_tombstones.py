@@ -7,10 +7,10 @@ from dataclasses import replace
 
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import Hints, Purge, Quorum, ReadRepair
-from replication.client.command import remove
+from replication.client.command import remove_member_request
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
-from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, delete, name_of, put
+from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, delete, put, write_name
 
 KEY = "acorn"
 READ_REPAIR_ONLY = DynamoSettings(hints=Hints.OFF, anti_entropy_ns=0, tombstone_grace_ns=2 * SECOND)
@@ -19,7 +19,7 @@ AFTER_REPAIR = replace(READ_REPAIR_ONLY, purge=Purge.AFTER_REPAIR)
 
 
 def write_names(response: storage_pb2.GetResponse) -> list[str]:
-    return sorted(name_of(version) for version in response.versions)
+    return sorted(write_name(version) for version in response.versions)
 
 
 def deleted_while_n3_was_down(settings: DynamoSettings) -> Cluster:
@@ -37,31 +37,31 @@ def deleted_while_n3_was_down(settings: DynamoSettings) -> Cluster:
 
 def test_purging_by_time_resurrects_a_deleted_key() -> None:
     cluster = deleted_while_n3_was_down(TIME)
-    assert cluster.held("n1", KEY) == cluster.held("n2", KEY) == []
+    assert cluster.stored_writes("n1", KEY) == cluster.stored_writes("n2", KEY) == []
     assert write_names(cluster.read("n1", KEY, r=3)) == ["a1"]
     cluster.deliver()
-    assert [cluster.held(node, KEY) for node in ("n1", "n2", "n3")] == [["a1"]] * 3
-    undone = cluster.told("delete_undone")
-    assert {name_of(event.delete_undone.version) for event in undone} == {"a1"}
+    assert [cluster.stored_writes(node, KEY) for node in ("n1", "n2", "n3")] == [["a1"]] * 3
+    undone = cluster.events_of_kind("delete_undone")
+    assert {write_name(event.delete_undone.version) for event in undone} == {"a1"}
     assert cluster.counters("n1")["deletes_undone"] == 1
 
 
 def test_key_stays_deleted_unless_tombstones_are_purged_by_time() -> None:
     for purge in (Purge.NEVER, Purge.AFTER_REPAIR):
         cluster = deleted_while_n3_was_down(replace(READ_REPAIR_ONLY, purge=purge))
-        assert cluster.held("n1", KEY) == ["a2"]
+        assert cluster.stored_writes("n1", KEY) == ["a2"]
         assert write_names(cluster.read("n1", KEY, r=3)) == ["a2"]
-        assert cluster.told("delete_undone") == []
+        assert cluster.events_of_kind("delete_undone") == []
 
 
 def test_tombstone_is_purged_everywhere_after_repair() -> None:
     cluster = deleted_while_n3_was_down(AFTER_REPAIR)
-    assert cluster.told("tombstone_purged") == []
+    assert cluster.events_of_kind("tombstone_purged") == []
     cluster.read("n1", KEY, r=3)
     cluster.run(2 * SECOND)
-    assert len(cluster.told("tombstone_purged")) == 3
+    assert len(cluster.events_of_kind("tombstone_purged")) == 3
     for node in ("n1", "n2", "n3"):
-        assert cluster.held(node, KEY) == []
+        assert cluster.stored_writes(node, KEY) == []
         assert cluster.disks[node].spaces["kv"] == {}
     assert write_names(cluster.read("n2", KEY, r=3)) == []
 
@@ -79,15 +79,15 @@ def test_hint_for_the_key_prevents_the_purge() -> None:
     cluster.run(700 * MS)
     context = cluster.write("n1", put(KEY, "a1", w=3)).context
     cluster.heal()
-    cluster.cut |= {("n4", "n3")}
+    cluster.blocked_links |= {("n4", "n3")}
     cluster.run(200 * MS)
     cluster.result("n1", delete(KEY, "a2", context))
     cluster.run(4 * SECOND)
-    assert cluster.held("n3", KEY) == ["a2"]
-    assert cluster.told("tombstone_purged") == []
+    assert cluster.stored_writes("n3", KEY) == ["a2"]
+    assert cluster.events_of_kind("tombstone_purged") == []
     cluster.heal()
     cluster.run(2 * SECOND)
-    assert len(cluster.told("tombstone_purged")) == 3
+    assert len(cluster.events_of_kind("tombstone_purged")) == 3
 
 
 def test_grace_period_continues_after_a_restart() -> None:
@@ -99,9 +99,9 @@ def test_grace_period_continues_after_a_restart() -> None:
         cluster.stop(node)
         cluster.start(node)
     cluster.run(500 * MS)
-    assert cluster.held("n1", KEY) == ["a2"]
+    assert cluster.stored_writes("n1", KEY) == ["a2"]
     cluster.run(700 * MS)
-    assert cluster.held("n1", KEY) == []
+    assert cluster.stored_writes("n1", KEY) == []
 
 
 def test_rewritten_key_is_not_purged() -> None:
@@ -111,7 +111,7 @@ def test_rewritten_key_is_not_purged() -> None:
     assert isinstance(response, storage_pb2.DeleteResponse)
     cluster.write("n1", put(KEY, "a3", response.context))
     cluster.run(4 * SECOND)
-    assert cluster.held("n1", KEY) == ["a3"]
+    assert cluster.stored_writes("n1", KEY) == ["a3"]
 
 
 def test_second_delete_restarts_the_grace_period() -> None:
@@ -123,9 +123,9 @@ def test_second_delete_restarts_the_grace_period() -> None:
         cluster.write("n1", put(KEY, "a3", w=3))
         cluster.result("n1", delete(KEY, "a4", cluster.read("n1", KEY).context))
         cluster.run(SECOND)  # the first delete's grace period has ended
-        assert cluster.held("n1", KEY) == ["a4"]
+        assert cluster.stored_writes("n1", KEY) == ["a4"]
         cluster.run(2 * SECOND)
-        assert cluster.held("n1", KEY) == []
+        assert cluster.stored_writes("n1", KEY) == []
 
 
 def test_write_after_a_purge_is_not_covered_by_an_old_tombstone() -> None:
@@ -136,8 +136,8 @@ def test_write_after_a_purge_is_not_covered_by_an_old_tombstone() -> None:
     cluster.result("n1", delete(KEY, "a2", cluster.read("n1", KEY).context))
     cluster.wall_offset_ns["n3"] = -60 * SECOND  # n3 keeps the tombstone for longer
     cluster.run(4 * SECOND)
-    assert cluster.held("n1", KEY) == []
-    assert cluster.held("n3", KEY) == ["a2"]
+    assert cluster.stored_writes("n1", KEY) == []
+    assert cluster.stored_writes("n3", KEY) == ["a2"]
     cluster.heal()
     cluster.run(SECOND)
     written = cluster.write("n1", put(KEY, "b1", w=3))
@@ -153,13 +153,13 @@ def test_replicas_do_not_keep_a_tombstone_alive_for_each_other() -> None:
     cluster.result("n1", delete(KEY, "a2", context))
     cluster.wall_offset_ns["n3"] = -SECOND
     cluster.run(6 * SECOND)
-    assert [cluster.held(node, KEY) for node in ("n1", "n2", "n3")] == [[], [], []]
+    assert [cluster.stored_writes(node, KEY) for node in ("n1", "n2", "n3")] == [[], [], []]
 
 
 def test_purging_by_time_resurrects_keys_with_last_write_wins_too() -> None:
     cluster = deleted_while_n3_was_down(replace(TIME, versions=Versions.LWW))
     assert write_names(cluster.read("n1", KEY, r=3)) == ["a1"]
-    assert cluster.told("delete_undone")
+    assert cluster.events_of_kind("delete_undone")
 
 
 def test_tombstone_is_purged_after_its_first_primary_has_left() -> None:
@@ -168,7 +168,7 @@ def test_tombstone_is_purged_after_its_first_primary_has_left() -> None:
     cluster.result("n4", delete(KEY, "a2", context))
     cluster.stop("n1")  # so that the tombstone cannot be purged yet
     cluster.run(3 * SECOND)
-    cluster.send("n4", remove("n1"))
+    cluster.send("n4", remove_member_request("n1"))
     cluster.run(3 * SECOND)
-    owners = cluster.cores["n4"]._node.ring.preference(KEY)
-    assert [cluster.held(node, KEY) for node in owners] == [[], [], []]
+    owners = cluster.cores["n4"]._node.ring.preference_list(KEY)
+    assert [cluster.stored_writes(node, KEY) for node in owners] == [[], [], []]

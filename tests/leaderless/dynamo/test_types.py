@@ -16,13 +16,13 @@ from leader.raft import RaftSettings
 from leader.raft import backend as raft
 from leaderless.dynamo import DynamoSettings, backend
 from replication.errors import InvalidRequest, Overloaded
-from replication.protocol import Backend, check
+from replication.protocol import Backend, validate_request
 from replication.v1 import storage_pb2
 from replication.values import counters_and_sets
 from replication.values.versions import (
-    EMPTY,
-    NOTHING,
-    DottedVersions,
+    EMPTY_SIBLINGS,
+    EMPTY_VECTOR,
+    DottedVersionVectors,
     Siblings,
     Version,
     Versions,
@@ -68,7 +68,9 @@ def read_value(cluster: Cluster, node: str = "n3", r: int = 3) -> str:
 class Replicas:
     """Three replicas without messaging, and a model of their expected state."""
 
-    states: dict[str, Siblings] = field(default_factory=lambda: dict.fromkeys(ACTORS, EMPTY))
+    states: dict[str, Siblings] = field(
+        default_factory=lambda: dict.fromkeys(ACTORS, EMPTY_SIBLINGS)
+    )
     counted: dict[int, int] = field(default_factory=dict)  # by number of the write
     tags: dict[int, str] = field(default_factory=dict)  # of additions: their element
     knows: dict[str, set[int]] = field(default_factory=lambda: {actor: set() for actor in ACTORS})
@@ -80,17 +82,17 @@ class Replicas:
         """Apply an update; return the client's new context. By default it has read everything."""
         stored = self.states[actor]
         context = stored.vector if context is None else context
-        version = counters_and_sets.recognised(stored, body, actor)
+        version = counters_and_sets.find_applied_update(stored, body, actor)
         if version is None:
             version = Version(
-                value=counters_and_sets.value_of(stored, body, actor),
+                value=counters_and_sets.updated_value(stored, body, actor),
                 tombstone=body.update == counters_and_sets.REMOVE,
                 write_id=body.write_id,
-                dot=storage_pb2.Dot(actor=actor, counter=stored.vector.top(actor) + 1),
+                dot=storage_pb2.Dot(actor=actor, counter=stored.vector.max_counter(actor) + 1),
                 update=body.update,
             )
-        write = counters_and_sets.write_of(stored, version, body.value, context)
-        self.states[actor] = DottedVersions().merge(stored, decode(encode(write)))
+        write = counters_and_sets.build_update_write(stored, version, body.value, context)
+        self.states[actor] = DottedVersionVectors().merge(stored, decode(encode(write)))
         return context.with_dot(version.dot.actor, version.dot.counter)
 
     def perform(self, number: int, step: tuple[str, str, str, int]) -> None:
@@ -109,7 +111,9 @@ class Replicas:
             self.removed[actor] |= mine
             self.apply(actor, update(counters_and_sets.REMOVE, element, f"x{number}"))
         else:
-            self.states[other] = DottedVersions().merge(self.states[other], self.states[actor])
+            self.states[other] = DottedVersionVectors().merge(
+                self.states[other], self.states[actor]
+            )
             self.knows[other] |= self.knows[actor]
             self.removed[other] |= self.removed[actor]
 
@@ -121,7 +125,7 @@ class Replicas:
 def elements_of(siblings: Siblings) -> list[str]:
     sets = [
         version
-        for version in counters_and_sets.shown(siblings)
+        for version in counters_and_sets.visible_versions(siblings)
         if version.update == counters_and_sets.ADD
     ]
     return sets[0].value.decode().split(",") if sets else []
@@ -147,14 +151,14 @@ def test_replicas_with_the_same_updates_converge_to_the_model(
         replicas.perform(number, step)
     for actor in ACTORS:
         assert elements_of(replicas.states[actor]) == replicas.expected(actor)
-    merge = DottedVersions().merge
+    merge = DottedVersionVectors().merge
     states = list(replicas.states.values())
     merged = [reduce(merge, order) for order in permutations(states)]
     assert len({encode(state) for state in merged}) == 1, "commutative"
     one, two, three = states
-    assert merge(merge(one, two), three).same(merge(one, merge(two, three))), "associative"
+    assert merge(merge(one, two), three).is_equivalent(merge(one, merge(two, three))), "associative"
     assert all(merge(merged[0], state) is merged[0] for state in states), "idempotent"
-    assert counters_and_sets.total(merged[0]) == sum(replicas.counted.values())
+    assert counters_and_sets.counter_total(merged[0]) == sum(replicas.counted.values())
     tags = set().union(*replicas.knows.values()) - set().union(*replicas.removed.values())
     assert elements_of(merged[0]) == sorted({replicas.tags[tag] for tag in tags})
 
@@ -176,7 +180,7 @@ def test_removal_covers_exactly_the_additions_its_client_has_read_or_made(
 ) -> None:
     """Other additions stay, even if the replica knows them (Shapiro et al., §3.3.5)."""
     replicas = Replicas()
-    contexts = dict.fromkeys("xyz", NOTHING)
+    contexts = dict.fromkeys("xyz", EMPTY_VECTOR)
     seen: dict[str, set[int]] = {client: set() for client in "xyz"}
     for number, (what, client, actor, other, element) in enumerate(drawn, 1):
         stored, context = replicas.states[actor], contexts[client]
@@ -202,7 +206,7 @@ def test_element_added_repeatedly_by_one_client_is_stored_once() -> None:
     """A client has seen its own additions, even if it never reads."""
     replicas = Replicas()
     for number in range(1, 100):
-        replicas.apply("n1", add("milk", f"x{number}"), NOTHING)
+        replicas.apply("n1", add("milk", f"x{number}"), EMPTY_VECTOR)
     assert len(replicas.states["n1"].versions) == 1
 
 
@@ -217,8 +221,8 @@ def test_retried_increment_counts_once(
             for other in ACTORS:
                 replicas.perform(number, ("merge", other, actor, 0))
         replicas.apply(actor, increment(f"x{write}", write))
-    merged = reduce(DottedVersions().merge, replicas.states.values())
-    assert counters_and_sets.total(merged) == sum({write for _, write, _ in attempts})
+    merged = reduce(DottedVersionVectors().merge, replicas.states.values())
+    assert counters_and_sets.counter_total(merged) == sum({write for _, write, _ in attempts})
 
 
 def test_counter_stays_small_and_loses_no_increment() -> None:
@@ -227,14 +231,14 @@ def test_counter_stays_small_and_loses_no_increment() -> None:
     for number in range(1, 200):
         replicas.apply("n1", increment(f"x{number}", number))
         replicas.apply("n2", increment(f"y{number}", number))
-    merged = reduce(DottedVersions().merge, replicas.states.values())
-    assert counters_and_sets.total(merged) == 2 * sum(range(1, 200))
+    merged = reduce(DottedVersionVectors().merge, replicas.states.values())
+    assert counters_and_sets.counter_total(merged) == 2 * sum(range(1, 200))
     assert len(merged.versions) == 2
     assert not merged.vector.holes
-    assert len(encode(merged)) < 2 * counters_and_sets.LATEST_MAX * 20
+    assert len(encode(merged)) < 2 * counters_and_sets.RECENT_INCREMENTS_MAX * 20
     before = replicas.states["n1"]
-    replicas.apply("n1", increment(f"x{200 - counters_and_sets.LATEST_MAX}"))
-    assert replicas.states["n1"].same(before), (
+    replicas.apply("n1", increment(f"x{200 - counters_and_sets.RECENT_INCREMENTS_MAX}"))
+    assert replicas.states["n1"].is_equivalent(before), (
         "a retry of the oldest listed increment is recognised"
     )
 
@@ -252,7 +256,7 @@ def test_a_counter_counts_on_both_sides_of_a_partition() -> None:
     cluster.heal()
     cluster.run(SECOND)
     assert read_value(cluster) == "55"
-    assert not cluster.told("siblings_created"), "counters need no conflict resolution"
+    assert not cluster.events_of_kind("siblings_created"), "counters need no conflict resolution"
 
 
 def test_addition_wins_over_a_concurrent_removal() -> None:
@@ -294,7 +298,7 @@ def test_removal_keeps_an_unread_addition_by_another_client() -> None:
 def test_removal_is_refused_by_a_replica_that_lacks_its_context() -> None:
     """The replica cannot determine which versions in the context belong to the element."""
     cluster = Cluster(NO_ANTI_ENTROPY)
-    cluster.cut |= {("n1", "n3"), ("n2", "n3")}
+    cluster.blocked_links |= {("n1", "n3"), ("n2", "n3")}
     cluster.write("n1", add("milk", "a1"))
     context = cluster.read("n1", KEY).context
     refusal = cluster.result("n3", update(counters_and_sets.REMOVE, "milk", "b1", context, w=1))
@@ -315,7 +319,7 @@ def test_retried_increment_counts_once_at_any_coordinator(second: str) -> None:
     cluster.heal()
     cluster.run(SECOND)
     assert read_value(cluster) == "107"
-    for number in range(2, 2 * counters_and_sets.LATEST_MAX):
+    for number in range(2, 2 * counters_and_sets.RECENT_INCREMENTS_MAX):
         cluster.write(("n1", "n2", "n3")[number % 3], increment(f"a{number}", 0))
     assert read_value(cluster) == "107", "later increments do not change that"
 
@@ -358,8 +362,8 @@ def test_set_elements_do_not_count_toward_sibling_limits() -> None:
     for number in range(1, 10):
         cluster.write(("n1", "n2")[number % 2], add(f"e{number}", f"a{number}"))
     assert read_value(cluster) == ",".join(f"e{number}" for number in range(1, 10))
-    assert not cluster.told("siblings_created")
-    assert not cluster.told("siblings_excessive")
+    assert not cluster.events_of_kind("siblings_created")
+    assert not cluster.events_of_kind("siblings_excessive")
 
 
 @pytest.mark.parametrize("body", [increment("a1", 2**40), add("a,b", "a1"), add("", "a1")])
@@ -369,7 +373,7 @@ def test_malformed_update_is_refused(body: storage_pb2.PutRequest) -> None:
 
 def test_updates_are_refused_unless_the_settings_support_counters_and_sets() -> None:
     def problem(asked: Backend, settings: Any, body: storage_pb2.PutRequest) -> str | None:
-        return check(asked, asked.promises(settings, 3), body)
+        return validate_request(asked, asked.promises(settings, 3), body)
 
     assert problem(backend, DynamoSettings(), increment("a1")) is None
     for kind in Versions:

@@ -12,10 +12,10 @@ from google.protobuf.message import Message
 from leaderless.dynamo import DynamoCore, backend
 from leaderless.dynamo.quorum import (
     AcceptedWrite,
-    Item,
-    Need,
-    PendingTable,
+    PendingRequestTable,
+    PendingT,
     PendingWrite,
+    QuorumRequirement,
     WriteBody,
 )
 from leaderless.v1 import dynamo_pb2
@@ -26,15 +26,17 @@ from replication.values.versions import (
     Version,
     VersionVector,
     decode,
-    single_write,
+    siblings_from_single_write,
 )
 
 
-class _HastyTable(PendingTable):
-    def add(self, item: Item, deadline_ns: int, overdue: Callable[[Instant, Item], None]) -> int:
+class _QuorumOfOneTable(PendingRequestTable):
+    def add(
+        self, item: PendingT, deadline_ns: int, on_timeout: Callable[[Instant, PendingT], None]
+    ) -> int:
         if isinstance(item, PendingWrite):
-            item.need = Need(1, 0)
-        return super().add(item, deadline_ns, overdue)
+            item.quorum = QuorumRequirement(1, 0)
+        return super().add(item, deadline_ns, on_timeout)
 
 
 class AcknowledgesAfterOne(DynamoCore):
@@ -42,7 +44,7 @@ class AcknowledgesAfterOne(DynamoCore):
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
-        self._node.pending = _HastyTable(self._node.numbers)
+        self._node.pending = _QuorumOfOneTable(self._node.request_numbers)
         return effects
 
 
@@ -93,10 +95,10 @@ class RepliesAndNeverRepairs(DynamoCore):
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
         reads = self._coordinator.reads
-        reads._complete = (  # type: ignore[method-assign]
+        reads._on_quorum_reached = (  # type: ignore[method-assign]
             lambda now, number, read: reads._reply(now, read)
         )
-        reads._repair = lambda now, read: None  # type: ignore[method-assign]
+        reads._repair_stale_replicas = lambda now, read: None  # type: ignore[method-assign]
         return effects
 
 
@@ -108,10 +110,10 @@ class ReusesDots(DynamoCore):
         writes, original = self._coordinator.writes, self._coordinator.writes._new_version
 
         def from_what_was_read(
-            now: Instant, body: WriteBody, held: Siblings, context: VersionVector
+            now: Instant, body: WriteBody, stored: Siblings, context: VersionVector
         ) -> Version:
-            version = original(now, body, held, context)
-            version.dot.counter = 1 + context.top(version.dot.actor)
+            version = original(now, body, stored, context)
+            version.dot.counter = 1 + context.max_counter(version.dot.actor)
             return version
 
         writes._new_version = from_what_was_read  # type: ignore[method-assign]
@@ -131,28 +133,28 @@ class ContextCoversTheUnread(DynamoCore):
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
-        writes, original = self._coordinator.writes, self._coordinator.writes._accept
+        writes, original = self._coordinator.writes, self._coordinator.writes._accept_write
 
         def accept(now: Instant, body: WriteBody, *, stand_in: bool) -> AcceptedWrite:
             write = original(now, body, stand_in=stand_in)
             known = self._node.replica.siblings(body.key).vector
             version = write.siblings.versions[write.dot]
-            write.siblings = single_write(version, known.join(write.siblings.vector))
+            write.siblings = siblings_from_single_write(version, known.join(write.siblings.vector))
             return write
 
-        writes._accept = accept  # type: ignore[method-assign]
+        writes._accept_write = accept  # type: ignore[method-assign]
         return effects
 
 
-class KeepsOneOfTwo(DynamoCore):
+class DropsSiblings(DynamoCore):
     """Drops siblings by the wall clock, and claims to keep them all."""
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
         clock = LastWriteWins()
 
-        def merge(held: Siblings, incoming: Siblings) -> Siblings:
-            return clock.merge(held, incoming)
+        def merge(stored: Siblings, incoming: Siblings) -> Siblings:
+            return clock.merge(stored, incoming)
 
         self._node.replica._versioning.merge = merge  # type: ignore[method-assign]
         return effects
@@ -167,7 +169,7 @@ class ForgetsPromises(DynamoCore):
         prepare, propose = acceptors.prepare, acceptors.propose
 
         def forget(key: str) -> None:
-            if acceptors.knows(key):
+            if acceptors.has_record(key):
                 acceptors._records[key].ClearField("promised")
 
         def prepare_without_promise(key: str, ballot: dynamo_pb2.Ballot) -> dynamo_pb2.Promise:
@@ -182,7 +184,7 @@ class ForgetsPromises(DynamoCore):
         return effects
 
 
-class LeavesItHalfDone(DynamoCore):
+class HidesAcceptedProposals(DynamoCore):
     """Its Paxos acceptors omit accepted proposals from their promises."""
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
@@ -198,17 +200,19 @@ class LeavesItHalfDone(DynamoCore):
         return effects
 
 
-def _broken(name: str, create: Any) -> Any:
+def _broken_backend(name: str, create: Any) -> Any:
     return replace(backend, name=name, create=create)
 
 
-acknowledges_after_one = _broken("acknowledges-after-one", AcknowledgesAfterOne)
-replicates_in_the_background = _broken("replicates-in-the-background", ReplicatesInTheBackground)
-repair_overwrites = _broken("repair-overwrites", RepairOverwrites)
-replies_and_never_repairs = _broken("replies-and-never-repairs", RepliesAndNeverRepairs)
-reuses_dots = _broken("reuses-dots", ReusesDots)
-sends_before_it_persists = _broken("sends-before-it-persists", SendsBeforeItPersists)
-context_covers_the_unread = _broken("context-covers-the-unread", ContextCoversTheUnread)
-keeps_one_of_two = _broken("keeps-one-of-two", KeepsOneOfTwo)
-forgets_promises = _broken("forgets_promises", ForgetsPromises)
-leaves_it_half_done = _broken("leaves_it_half_done", LeavesItHalfDone)
+acknowledges_after_one = _broken_backend("acknowledges-after-one", AcknowledgesAfterOne)
+replicates_in_the_background = _broken_backend(
+    "replicates-in-the-background", ReplicatesInTheBackground
+)
+repair_overwrites = _broken_backend("repair-overwrites", RepairOverwrites)
+replies_and_never_repairs = _broken_backend("replies-and-never-repairs", RepliesAndNeverRepairs)
+reuses_dots = _broken_backend("reuses-dots", ReusesDots)
+sends_before_it_persists = _broken_backend("sends-before-it-persists", SendsBeforeItPersists)
+context_covers_the_unread = _broken_backend("context-covers-the-unread", ContextCoversTheUnread)
+keeps_one_of_two = _broken_backend("keeps-one-of-two", DropsSiblings)
+forgets_promises = _broken_backend("forgets_promises", ForgetsPromises)
+leaves_it_half_done = _broken_backend("leaves_it_half_done", HidesAcceptedProposals)

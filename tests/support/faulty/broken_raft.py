@@ -14,13 +14,13 @@ from leader.raft import RaftCore, RaftSettings, backend
 from leader.raft.leader import Leader
 from leader.raft.log import Index, Term
 from leader.raft.reads import Keys
-from leader.raft.state_machine import Outcome, write_response
+from leader.raft.state_machine import Outcome, build_write_response
 from leader.v1 import raft_pb2
 from replication.protocol import Effect, Instant, Membership, NodeId, Persist, RequestId
 from replication.v1 import storage_pb2
 
 
-class HastyLeader(Leader):
+class EarlyAckLeader(Leader):
     """Acknowledges what it has written itself, without waiting for a majority."""
 
     def flush(self, now_ns: int) -> None:
@@ -29,14 +29,16 @@ class HastyLeader(Leader):
             # The result of a compare-and-set is unknown until it is applied.
             if command is not storage_pb2.CompareAndSetRequest:
                 del self._writes[index]
-                response = write_response(command, Outcome(self.term, index), self.replica.node)
+                response = build_write_response(
+                    command, Outcome(self.term, index), self.replica.node
+                )
                 self.replica.reply(request_id, response)
 
 
 class AcknowledgesBeforeCommit(RaftCore):
-    """See ``HastyLeader``. The acknowledged write is lost if no follower received it."""
+    """See ``EarlyAckLeader``. The acknowledged write is lost if no follower received it."""
 
-    leader_type = HastyLeader
+    leader_type = EarlyAckLeader
 
 
 class StaleReads(RaftCore):
@@ -65,21 +67,21 @@ class ReadsUnconfirmed(RaftCore):
     leader_type = UnconfirmedLeader
 
 
-class LonelyLeader(Leader):
+class QuorumlessLeader(Leader):
     """Counts its own copy as a majority."""
 
-    def _commit(self) -> None:
+    def _advance_commit_index(self) -> None:
         for index, _, outcome in self.replica.commit(self.replica.log.handed_index):
             if index in self._writes:
                 request_id, command = self._writes.pop(index)
-                response = write_response(command, outcome, self.replica.node)
+                response = build_write_response(command, outcome, self.replica.node)
                 self.replica.reply(request_id, response)
 
 
 class CommitsAlone(RaftCore):
-    """See ``LonelyLeader``."""
+    """See ``QuorumlessLeader``."""
 
-    leader_type = LonelyLeader
+    leader_type = QuorumlessLeader
 
 
 class CountingLeader(Leader):
@@ -114,15 +116,22 @@ class SendsBeforePersist(RaftCore):
         return sorted(effects, key=lambda effect: isinstance(effect, Persist))
 
 
-def _hasty(membership: Membership, settings: RaftSettings, rng: Random) -> RaftCore:
+def _create_early_ack_core(membership: Membership, settings: RaftSettings, rng: Random) -> RaftCore:
     return AcknowledgesBeforeCommit(membership, settings, rng)
 
 
-def _stale(membership: Membership, settings: RaftSettings, rng: Random) -> RaftCore:
+def _create_stale_read_core(
+    membership: Membership, settings: RaftSettings, rng: Random
+) -> RaftCore:
     return StaleReads(membership, settings, rng)
 
 
 acknowledges_before_commit = replace(
-    backend, name="raft-acknowledges-before-commit", title="Raft, broken", create=_hasty
+    backend,
+    name="raft-acknowledges-before-commit",
+    title="Raft, broken",
+    create=_create_early_ack_core,
 )
-stale_reads = replace(backend, name="raft-stale-reads", title="Raft, broken", create=_stale)
+stale_reads = replace(
+    backend, name="raft-stale-reads", title="Raft, broken", create=_create_stale_read_core
+)

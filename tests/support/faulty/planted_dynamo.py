@@ -13,11 +13,20 @@ from google.protobuf.message import Message
 
 from leaderless.dynamo import DynamoCore, DynamoSettings, backend
 from leaderless.dynamo.invariants import invariants
-from leaderless.dynamo.quorum import ChosenWrite, Need, Origin, PendingWrite
+from leaderless.dynamo.quorum import ChosenWrite, Origin, PendingWrite, QuorumRequirement
 from leaderless.v1 import dynamo_pb2
-from replication.protocol import Backend, Effect, Instant, Life, Membership, NodeId, Put, Saved
+from replication.protocol import (
+    Backend,
+    Effect,
+    Instant,
+    Membership,
+    NodeId,
+    ProcessLifetime,
+    Put,
+    Saved,
+)
 from tests.support.faulty.broken_dynamo import (
-    KeepsOneOfTwo,
+    DropsSiblings,
     RepairOverwrites,
     SendsBeforeItPersists,
 )
@@ -46,27 +55,27 @@ class LosesContexts(DynamoCore):
         return super().receive(now, sender, message)
 
 
-class ForgetsItsIncarnation(DynamoCore):
+class ReusesActorName(DynamoCore):
     """Uses the same actor name in every process lifetime, so a wiped node reuses its old dots."""
 
-    def _identity(self, now: Instant, saved: Saved) -> tuple[str, Life, list[Put]]:
-        _, life, writes = super()._identity(now, saved)
+    def _begin_lifetime(self, now: Instant, saved: Saved) -> tuple[str, ProcessLifetime, list[Put]]:
+        _, life, writes = super()._begin_lifetime(now, saved)
         return f"{self._membership.node}#0", life, writes
 
 
-class CountsAnew(DynamoCore):
+class ReusesRequestNumbers(DynamoCore):
     """Restarts its request numbers at 1 in each process lifetime.
 
     So a late reply from before a restart counts for a different request: a write is acknowledged
     without being replicated, or a ring gets the votes for another (Paxos Made Simple §2.2).
     """
 
-    def _identity(self, now: Instant, saved: Saved) -> tuple[str, Life, list[Put]]:
-        actor, life, writes = super()._identity(now, saved)
+    def _begin_lifetime(self, now: Instant, saved: Saved) -> tuple[str, ProcessLifetime, list[Put]]:
+        actor, life, writes = super()._begin_lifetime(now, saved)
         return actor, replace(life, numbers=count(1)), writes
 
 
-class DropsWhatItOwnsNoMore(DynamoCore):
+class DropsUnownedKeysEarly(DynamoCore):
     """Drops the keys that it no longer owns without checking that the new owners have them.
 
     A write that only this node acknowledged is lost if its hints were not stored yet.
@@ -74,20 +83,20 @@ class DropsWhatItOwnsNoMore(DynamoCore):
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
-        self._leftovers._ask = (  # type: ignore[method-assign]
-            lambda now, key: self._node.forget(key, self._node.replica)
+        self._leftover_cleanup._query_owners = (  # type: ignore[method-assign]
+            lambda now, key: self._node.drop_key(key, self._node.replica)
         )
         return effects
 
-    def _ring_changed(self, now: Instant) -> None:
+    def _on_ring_changed(self, now: Instant) -> None:
         pending = self._node.pending
         for number, item in pending.items():
             if isinstance(item, PendingWrite) and item.replied:
                 pending.remove(number)
-        super()._ring_changed(now)
+        super()._on_ring_changed(now)
 
 
-class AnswersOnceItIsChosen(DynamoCore):
+class AcknowledgesBeforeReplicating(DynamoCore):
     """Acknowledges a compare-and-set that a majority has accepted but only one replica stores.
 
     Plain reads ignore accepted proposals, so they may miss it.
@@ -95,28 +104,34 @@ class AnswersOnceItIsChosen(DynamoCore):
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
-        writes, original = self._coordinator.writes, self._coordinator.writes.settle
+        writes, original = self._coordinator.writes, self._coordinator.writes.replicate_paxos_value
 
         def settle(
-            now: Instant, origin: Origin, write: ChosenWrite, wanted: Need, deadline_ns: int
+            now: Instant,
+            origin: Origin,
+            write: ChosenWrite,
+            quorum: QuorumRequirement,
+            deadline_ns: int,
         ) -> None:
-            original(now, origin, write, Need(1, 1), deadline_ns)
+            original(now, origin, write, QuorumRequirement(1, 1), deadline_ns)
 
-        writes.settle = settle  # type: ignore[method-assign]
+        writes.replicate_paxos_value = settle  # type: ignore[method-assign]
         return effects
 
 
-def _planted(
+def _planted_backend(
     core: Callable[[Membership, DynamoSettings, Random], DynamoCore], name: str
 ) -> Backend:
     return replace(backend, name=f"dynamo-{name}", title=f"Dynamo ({name})", create=core)
 
 
-repair_overwrites = _planted(RepairOverwrites, "repair-overwrites")
-loses_contexts = _planted(LosesContexts, "loses-contexts")
-forgets_its_incarnation = _planted(ForgetsItsIncarnation, "forgets-its-incarnation")
-keeps_one_of_two = _planted(KeepsOneOfTwo, "keeps-one-of-two")
-sends_before_it_persists = _planted(SendsBeforeItPersists, "sends-before-it-persists")
-counts_anew = _planted(CountsAnew, "counts-anew")
-answers_once_it_is_chosen = _planted(AnswersOnceItIsChosen, "answers-once-it-is-chosen")
-drops_what_it_owns_no_more = _planted(DropsWhatItOwnsNoMore, "drops-what-it-owns-no-more")
+repair_overwrites = _planted_backend(RepairOverwrites, "repair-overwrites")
+loses_contexts = _planted_backend(LosesContexts, "loses-contexts")
+forgets_its_incarnation = _planted_backend(ReusesActorName, "forgets-its-incarnation")
+keeps_one_of_two = _planted_backend(DropsSiblings, "keeps-one-of-two")
+sends_before_it_persists = _planted_backend(SendsBeforeItPersists, "sends-before-it-persists")
+reuses_request_numbers = _planted_backend(ReusesRequestNumbers, "reuses-request-numbers")
+answers_once_it_is_chosen = _planted_backend(
+    AcknowledgesBeforeReplicating, "answers-once-it-is-chosen"
+)
+drops_what_it_owns_no_more = _planted_backend(DropsUnownedKeysEarly, "drops-what-it-owns-no-more")

@@ -9,12 +9,12 @@ from random import Random
 from typing import Any
 
 from leader.multi_leader import AsyncCore, CertifiedCore, Mode, MultiLeaderSettings, backend
-from leader.multi_leader.certified import CertifyingMachine, read_of
+from leader.multi_leader.certified import CertifyingMachine, encode_read_context
 from leader.multi_leader.invariants import invariants
-from leader.multi_leader.log import Log, Positions, includes
+from leader.multi_leader.log import Log, Positions, vector_includes
 from leader.multi_leader.peers import Peer
-from leader.multi_leader.snapshots import Copies
-from leader.multi_leader.tombstones import Deletes
+from leader.multi_leader.snapshots import SnapshotTransfers
+from leader.multi_leader.tombstones import TombstoneCollector
 from leader.raft.settings import RaftSettings
 from leader.raft.state_machine import Command
 from leader.v1 import multi_leader_pb2
@@ -33,14 +33,14 @@ from replication.protocol import (
     Saved,
 )
 from replication.v1 import storage_pb2
-from replication.values.versions import Dot, HybridClock, Siblings, decode, encode
+from replication.values.versions import Dot, HybridClockLastWriteWins, Siblings, decode, encode
 
 __all__ = ["invariants"]  # found by replication.simulation.invariants
 
 
-class _NoTieBreak(HybridClock):
-    def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        return incoming if incoming.newest_ns() > held.newest_ns() else held
+class _NoTieBreak(HybridClockLastWriteWins):
+    def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
+        return incoming if incoming.newest_timestamp_ns() > stored.newest_timestamp_ns() else stored
 
 
 class ComparesTimesOnly(AsyncCore):
@@ -51,17 +51,17 @@ class ComparesTimesOnly(AsyncCore):
         self.keys._versioning = _NoTieBreak()
 
 
-class KeepsTheTimeOfApplying(AsyncCore):
+class RestampsReplicatedWrites(AsyncCore):
     """Timestamps a replicated write on arrival instead of at its origin (A4)."""
 
-    def _apply(self) -> None:
-        for record in self._waiting.values():
+    def _apply_buffered_records(self) -> None:
+        for record in self._buffered_records.values():
             siblings = multi_leader_pb2.Record.FromString(record.SerializeToString())
-            record.siblings = _stamped(siblings.siblings, self._now_ns)
-        super()._apply()
+            record.siblings = _with_timestamp(siblings.siblings, self._now_ns)
+        super()._apply_buffered_records()
 
 
-def _stamped(encoded: bytes, now_ns: int) -> bytes:
+def _with_timestamp(encoded: bytes, now_ns: int) -> bytes:
     siblings = decode(encoded)
     for version in siblings.versions.values():
         version.timestamp_ns = now_ns
@@ -76,7 +76,7 @@ class IgnoresUnknownDeletes(AsyncCore):
         merge = self.keys.merge
 
         def ignoring(key: str, incoming: Siblings) -> Siblings:
-            unknown = key not in self.keys.held and incoming.is_deleted()
+            unknown = key not in self.keys.siblings_by_key and incoming.is_deleted()
             return incoming if unknown else merge(key, incoming)
 
         self.keys.merge = ignoring  # type: ignore[method-assign]
@@ -91,26 +91,30 @@ class IgnoresUnknownUpdates(AsyncCore):
 
         def ignoring(key: str, incoming: Siblings) -> Siblings:
             follows = sum(incoming.vector.tops.values()) > len(incoming.versions)
-            return incoming if follows and key not in self.keys.held else merge(key, incoming)
+            return (
+                incoming
+                if follows and key not in self.keys.siblings_by_key
+                else merge(key, incoming)
+            )
 
         self.keys.merge = ignoring  # type: ignore[method-assign]
 
 
-class _Forgetful(Deletes):
-    def due(self, log: Log) -> dict[str, set[Dot]]:
-        due, self._next = self._next, {}
+class _EagerTombstoneCollector(TombstoneCollector):
+    def take_purgeable(self, log: Log) -> dict[str, set[Dot]]:
+        due, self._next_round = self._next_round, {}
         return due
 
 
-class ForgetsDeletesAtOnce(AsyncCore):
+class PurgesTombstonesEarly(AsyncCore):
     """Purges tombstones at the next heartbeat, even if other leaders lack them (A8)."""
 
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        self.keys.deletes = _Forgetful(len(self.peers))
+        self.keys.tombstones = _EagerTombstoneCollector(len(self.peers))
 
 
-class DoesNotPassOn(AsyncCore):
+class DoesNotForward(AsyncCore):
     """Replicates only its own writes, even in a star or a ring (A12)."""
 
     def __init__(self, *args: Any) -> None:
@@ -118,27 +122,27 @@ class DoesNotPassOn(AsyncCore):
         self.routes._relays = False
 
 
-class DropsOnlyItsOwn(AsyncCore):
+class FloodsForeignWrites(AsyncCore):
     """Forwards every write that it receives, every time, except its own (A10)."""
 
-    def _hear(self, peer: Peer, news: multi_leader_pb2.News) -> None:
-        super()._hear(peer, news)
+    def _on_peer_update(self, peer: Peer, news: multi_leader_pb2.News) -> None:
+        super()._on_peer_update(peer, news)
         for record in filter(self._is_foreign, news.records):
             for node in self.peers:
-                self._tell(node, [record], gap=False)
+                self._send_records(node, [record], gap=False)
 
     def _is_foreign(self, record: multi_leader_pb2.Record) -> bool:
         return record.origin != self.origin
 
 
-class DropsNothing(DropsOnlyItsOwn):
+class FloodsAllWrites(FloodsForeignWrites):
     """Also forwards its own writes when they come back (A11)."""
 
     def _is_foreign(self, record: multi_leader_pb2.Record) -> bool:
         return True
 
 
-class BooksAlone(AsyncCore):
+class ComparesLocally(AsyncCore):
     """Runs compare-and-set locally, although another leader may write the key too (A14)."""
 
     def __init__(self, *args: Any) -> None:
@@ -146,16 +150,16 @@ class BooksAlone(AsyncCore):
         self.keys._home = True
 
 
-class AddsAgain(AsyncCore):
+class ReappliesDuplicates(AsyncCore):
     """Applies a duplicate of an increment again (A15)."""
 
-    def _hear(self, peer: Peer, news: multi_leader_pb2.News) -> None:
+    def _on_peer_update(self, peer: Peer, news: multi_leader_pb2.News) -> None:
         for record in news.records:
             if record.number <= self.log.applied.get(record.origin, 0):
                 duplicate = storage_pb2.PutRequest(key=record.key, value=b"1")
                 duplicate.update = storage_pb2.UPDATE_INCREMENT
-                self._write(Instant(self._now_ns, self._now_ns), duplicate)
-        super()._hear(peer, news)
+                self._apply_local_write(Instant(self._now_ns, self._now_ns), duplicate)
+        super()._on_peer_update(peer, news)
 
 
 class AnswersBeforeTheFlush(CertifiedCore):
@@ -165,8 +169,8 @@ class AnswersBeforeTheFlush(CertifiedCore):
         super().__init__(*args)
         self._unwritten: list[Effect] = []
 
-    def _done(self, now: Instant, inner: list[Effect]) -> list[Effect]:
-        effects = super()._done(now, inner)
+    def _collect_effects(self, now: Instant, raft_effects: list[Effect]) -> list[Effect]:
+        effects = super()._collect_effects(now, raft_effects)
         self._unwritten += [effect for effect in effects if isinstance(effect, Persist)]
         return [effect for effect in effects if not isinstance(effect, Persist)]
 
@@ -186,11 +190,11 @@ class HomeMoves(AsyncCore):
         self.home: NodeId = "n1"
         self.after: Positions = {}
 
-    def home_of(self, key: str) -> NodeId:
+    def home_leader_of(self, key: str) -> NodeId:
         return self.home
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        if self.home == self.node and not includes(self.log.applied, self.after):
+        if self.home == self.node and not vector_includes(self.log.applied, self.after):
             return [Reply(request_id, Overloaded("the key is moving here"))]
         return super().submit(now, request_id, request)
 
@@ -200,15 +204,17 @@ class _IndexingMachine(CertifyingMachine):
         super().__init__(settings)
         self.index: dict[str, bytes] = {}  # by key: the read context of its last write
 
-    def _objection(self, command: Command) -> str | None:
+    def _find_conflict_key(self, command: Command) -> str | None:
         assert isinstance(command, storage_pb2.PutRequest | storage_pb2.DeleteRequest)
         if command.context != self.index.get(command.key, command.context):
             return command.key
-        self.index[command.key] = read_of(storage_pb2.Version(write_id=command.write_id))
+        self.index[command.key] = encode_read_context(
+            storage_pb2.Version(write_id=command.write_id)
+        )
         return None
 
 
-class KeepsAnIndex(CertifiedCore):
+class UsesCertificationIndex(CertifiedCore):
     """Certifies against an index of recent writes, as Group Replication and Galera do.
 
     A key that is not in the index counts as unchanged. So the time of pruning matters (C4, C5), and
@@ -222,28 +228,28 @@ class KeepsAnIndex(CertifiedCore):
         self.raft.replica.machine.index.clear()  # type: ignore[attr-defined]
 
 
-class _GrudgingMachine(_IndexingMachine):
-    def _objection(self, command: Command) -> str | None:
-        key = super()._objection(command)
+class _RejectedWriteIndexingMachine(_IndexingMachine):
+    def _find_conflict_key(self, command: Command) -> str | None:
+        key = super()._find_conflict_key(command)
         if key is not None:
-            self.index[key] = read_of(storage_pb2.Version(write_id=command.write_id))
+            self.index[key] = encode_read_context(storage_pb2.Version(write_id=command.write_id))
         return key
 
 
-class KeepsTheRefused(CertifiedCore):
+class IndexesRejectedWrites(CertifiedCore):
     """A write that was refused stays in the index, as if it had changed its key."""
 
-    machine_type = _GrudgingMachine
+    machine_type = _RejectedWriteIndexingMachine
 
 
 class _LenientMachine(CertifyingMachine):
     lenient = False
 
-    def _objection(self, command: Command) -> str | None:
-        return None if self.lenient else super()._objection(command)
+    def _find_conflict_key(self, command: Command) -> str | None:
+        return None if self.lenient else super()._find_conflict_key(command)
 
 
-class JudgesByWhoItIs(CertifiedCore):
+class CertifiesPerNode(CertifiedCore):
     """The verdict depends on more than the log: n1 refuses nothing."""
 
     machine_type = _LenientMachine
@@ -254,19 +260,19 @@ class JudgesByWhoItIs(CertifiedCore):
         return effects
 
 
-class _PartByPart(Copies):
-    def take(self, now_ns: int, sender: NodeId, page: multi_leader_pb2.Page) -> None:
+class _NonAtomicSnapshots(SnapshotTransfers):
+    def on_page(self, now_ns: int, sender: NodeId, page: multi_leader_pb2.Page) -> None:
         for item in page.keys:
             self._keys.merge(item.key, decode(item.siblings))
-        super().take(now_ns, sender, page)
+        super().on_page(now_ns, sender, page)
 
 
-class ShowsHalfCopies(AsyncCore):
+class ExposesPartialSnapshots(AsyncCore):
     """Exposes each page of a snapshot as soon as it arrives."""
 
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        self._copies.__class__ = _PartByPart
+        self._snapshots.__class__ = _NonAtomicSnapshots
 
 
 def _planted(core: type[AsyncCore], name: str) -> Backend:
@@ -279,7 +285,7 @@ def _planted(core: type[AsyncCore], name: str) -> Backend:
 
 
 compares_times_only = _planted(ComparesTimesOnly, "compares-times-only")
-keeps_the_time_of_applying = _planted(KeepsTheTimeOfApplying, "keeps-the-time-of-applying")
+keeps_the_time_of_applying = _planted(RestampsReplicatedWrites, "keeps-the-time-of-applying")
 ignores_unknown_deletes = _planted(IgnoresUnknownDeletes, "ignores-unknown-deletes")
-forgets_deletes_at_once = _planted(ForgetsDeletesAtOnce, "forgets-deletes-at-once")
-shows_half_copies = _planted(ShowsHalfCopies, "shows-half-copies")
+forgets_deletes_at_once = _planted(PurgesTombstonesEarly, "forgets-deletes-at-once")
+shows_half_copies = _planted(ExposesPartialSnapshots, "shows-half-copies")

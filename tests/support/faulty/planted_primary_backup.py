@@ -31,7 +31,7 @@ from replication.protocol import (
 __all__ = ["invariants"]  # found by replication.simulation.invariants
 
 
-class _Lonely(Monitor):
+class _QuorumlessMonitor(Monitor):
     @property
     def _majority(self) -> int:
         return 1
@@ -44,10 +44,10 @@ class LeadsUnelected(PrimaryBackupCore):
         self, membership: Membership, settings: PrimaryBackupSettings, rng: Random
     ) -> None:
         super().__init__(membership, settings, rng)
-        self.monitor.__class__ = _Lonely
+        self.monitor.__class__ = _QuorumlessMonitor
 
 
-class PromotesAnybody(PrimaryBackupCore):
+class PromotesLeastAdvanced(PrimaryBackupCore):
     """Promotes the least advanced of its voters."""
 
     def __init__(
@@ -59,9 +59,9 @@ class PromotesAnybody(PrimaryBackupCore):
         def decide(failover: Failover) -> None:
             least = min(failover.votes, key=lambda voter: failover.votes[voter])
             failover.votes = {least: failover.votes[least]}
-            Monitor._decide(monitor, failover)
+            Monitor._choose_new_primary(monitor, failover)
 
-        monitor._decide = decide  # type: ignore[method-assign]
+        monitor._choose_new_primary = decide  # type: ignore[method-assign]
 
 
 class _EndlessLease(Primary):
@@ -99,7 +99,9 @@ class ForgetsItsEpoch(PrimaryBackupCore):
 class AltersRecords(PrimaryBackupCore):
     """Stores records that differ from those the primary sent."""
 
-    def _follow(self, sender: NodeId, message: primary_backup_pb2.PrimaryBackupMessage) -> None:
+    def _on_replication_message(
+        self, sender: NodeId, message: primary_backup_pb2.PrimaryBackupMessage
+    ) -> None:
         altered = primary_backup_pb2.PrimaryBackupMessage()
         altered.CopyFrom(message)
         for number, data in enumerate(altered.replicate.records):
@@ -107,10 +109,10 @@ class AltersRecords(PrimaryBackupCore):
             if record.changes:
                 record.changes[0].version.value += b"!"
                 altered.replicate.records[number] = record.SerializeToString()
-        super()._follow(sender, altered)
+        super()._on_replication_message(sender, altered)
 
 
-class RepeatsOnePart(PrimaryBackupCore):
+class IgnoresLostResync(PrimaryBackupCore):
     """Continues a resync although the standby has restarted and needs the first chunk.
 
     The standby then cannot finish the resync until there is another primary.
@@ -122,12 +124,12 @@ class RepeatsOnePart(PrimaryBackupCore):
         return [] if lost else super().receive(now, sender, message)
 
 
-class _HastyPrimary(Primary):
-    def _answer(
+class _EarlyConflictPrimary(Primary):
+    def _reply_when_committed(
         self, request_id: RequestId, based_on: Index, answer: Keys | Conflict, deadline_ns: int
     ) -> None:
         based_on = 0 if isinstance(answer, Conflict) else based_on
-        super()._answer(request_id, based_on, answer, deadline_ns)
+        super()._reply_when_committed(request_id, based_on, answer, deadline_ns)
 
 
 class RefusesTooEarly(PrimaryBackupCore):
@@ -136,7 +138,7 @@ class RefusesTooEarly(PrimaryBackupCore):
     def _become_primary(self, epoch: int) -> None:
         super()._become_primary(epoch)
         assert self.primary is not None
-        self.primary.__class__ = _HastyPrimary
+        self.primary.__class__ = _EarlyConflictPrimary
 
 
 Create = Callable[[Membership, PrimaryBackupSettings, Random], PrimaryBackupCore]
@@ -147,9 +149,9 @@ def _planted(name: str, create: Create) -> Backend:
 
 
 leads_unelected = _planted("backups-lead-unelected", LeadsUnelected)
-promotes_anybody = _planted("backups-promote-anybody", PromotesAnybody)
+promotes_least_advanced = _planted("backups-promote-least-advanced", PromotesLeastAdvanced)
 never_resigns = _planted("backups-never-resign", NeverResigns)
 forgets_its_epoch = _planted("backups-forget-their-epoch", ForgetsItsEpoch)
 alters_records = _planted("backups-alter-records", AltersRecords)
-repeats_one_part = _planted("backups-repeat-one-part", RepeatsOnePart)
+repeats_one_part = _planted("backups-repeat-one-part", IgnoresLostResync)
 refuses_too_early = _planted("backups-refuse-too-early", RefusesTooEarly)

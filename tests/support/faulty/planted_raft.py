@@ -27,7 +27,7 @@ from tests.support.faulty.broken_raft import (
 __all__ = ["invariants"]  # found by replication.simulation.invariants
 
 
-class CutsWhatMatches(RaftCore):
+class TruncatesMatchingEntries(RaftCore):
     """Truncates the log after the entries of a message, even without a conflict.
 
     A late copy of a short AppendEntries then undoes what a longer one brought, which this node has
@@ -79,7 +79,7 @@ class ForgetsItsTerm(RaftCore):
         return effects
 
 
-class CountsReadsAnew(RaftCore):
+class ReusesReadIndexNumbers(RaftCore):
     """Numbers its ReadIndex requests from 1 after every restart.
 
     So a delayed response from before a restart confirms a later read (dissertation §6.4).
@@ -98,12 +98,12 @@ def _planted(core: Callable[[Membership, RaftSettings, Random], RaftCore], name:
 votes_twice = _planted(VotesTwice, "votes-twice")
 commits_older_terms = _planted(CommitsOlderTerms, "commits-older-terms")
 sends_before_persist = _planted(SendsBeforePersist, "sends-before-persist")
-cuts_what_matches = _planted(CutsWhatMatches, "cuts-what-matches")
+cuts_what_matches = _planted(TruncatesMatchingEntries, "cuts-what-matches")
 reads_unconfirmed = _planted(ReadsUnconfirmed, "reads-unconfirmed")
 leads_unelected = _planted(LeadsUnelected, "leads-unelected")
 alters_entries = _planted(AltersEntries, "alters-entries")
 forgets_its_term = _planted(ForgetsItsTerm, "forgets-its-term")
-counts_reads_anew = _planted(CountsReadsAnew, "counts-reads-anew")
+reuses_read_numbers = _planted(ReusesReadIndexNumbers, "reuses-read-numbers")
 acknowledges_before_commit = _planted(AcknowledgesBeforeCommit, "acknowledges-before-commit")
 stale_reads = _planted(StaleReads, "stale-reads")
 commits_alone = _planted(CommitsAlone, "commits-alone")

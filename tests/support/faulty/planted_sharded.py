@@ -14,7 +14,7 @@ from leader.sharded.group import Group
 from leader.sharded.groups import Groups
 from leader.sharded.invariants import invariants
 from leader.sharded.locks import Transactions
-from leader.sharded.ranges import Birth, RangeMachine
+from leader.sharded.ranges import RangeMachine, SplitResult
 from leader.v1.sharded_pb2 import Transaction
 from replication.errors import NotLeader, OperationError
 from replication.protocol import (
@@ -33,8 +33,8 @@ __all__ = ["invariants"]  # found by replication.simulation.invariants
 
 
 class _ForgetfulGroups(Groups):
-    def _leave_empty(self, group: Group) -> tuple[int, NodeId]:
-        super()._leave_empty(group)
+    def _stop_placeholder_core(self, group: Group) -> tuple[int, NodeId]:
+        super()._stop_placeholder_core(group)
         return 0, ""
 
 
@@ -45,12 +45,12 @@ class ForgetsVotes(ShardedCore):
 
 
 class _OverwritingGroups(Groups):
-    def _bear(self, parent: Group, birth: Birth) -> None:
+    def _create_split_group(self, parent: Group, birth: SplitResult) -> None:
         assert birth.machine.keys is not None, "it has a range"
-        group = self.named(birth.machine.keys.start)
+        group = self.find_by_name(birth.machine.keys.start)
         if group is not None:
             group.core.replica.machine.keys = None  # type: ignore[attr-defined]
-        super()._bear(parent, birth)
+        super()._create_split_group(parent, birth)
 
 
 class OverwritesNewer(ShardedCore):
@@ -60,10 +60,10 @@ class OverwritesNewer(ShardedCore):
 
 
 class _HalfWritingGroups(Groups):
-    def _bear(self, parent: Group, birth: Birth) -> None:
-        super()._bear(parent, birth)
+    def _create_split_group(self, parent: Group, birth: SplitResult) -> None:
+        super()._create_split_group(parent, birth)
         assert birth.machine.keys is not None, "it has a range"
-        group = self.named(birth.machine.keys.start)
+        group = self.find_by_name(birth.machine.keys.start)
         assert group is not None, "the split must have created it"
         group.effects = [effect for effect in group.effects if not isinstance(effect, Persist)]
 
@@ -75,25 +75,25 @@ class WritesHalfASplit(ShardedCore):
 
 
 class _OldGroups(Groups):
-    def of(self, key: str) -> Group:
+    def group_for_key(self, key: str) -> Group:
         return next(iter(self))
 
 
-class BelievesTheClient(ShardedCore):
+class ReadsFromOldRange(ShardedCore):
     """Serves every key from the first range, as if no range had been split (M4)."""
 
     groups_type = _OldGroups
 
-    def _answer(self, group: Group, reply: Reply) -> Effect | None:
+    def _on_group_reply(self, group: Group, reply: Reply) -> Effect | None:
         if isinstance(reply.result, storage_pb2.GetResponse):
-            group.requests -= 1
+            group.pending_requests -= 1
             return reply
-        return super()._answer(group, reply)
+        return super()._on_group_reply(group, reply)
 
 
 class _UncheckedMachine(RangeMachine):
-    def _once(self, outcome: Outcome, command: Command) -> Outcome:
-        return StateMachine._once(self, outcome, command)
+    def _apply_once(self, outcome: Outcome, command: Command) -> Outcome:
+        return StateMachine._apply_once(self, outcome, command)
 
 
 class _UncheckingGroups(Groups):
@@ -107,7 +107,7 @@ class ChecksTooEarly(ShardedCore):
 
 
 class _LateMachine(RangeMachine):
-    def _split(self, at: str, term: int) -> None:
+    def _apply_split(self, at: str, term: int) -> None:
         """Ignore the split."""
 
 
@@ -121,7 +121,7 @@ class AppliesSplitsLate(ShardedCore):
     groups_type = _LateGroups
 
 
-class LeavesTheLease(ShardedCore):
+class PinsLeaseToOneNode(ShardedCore):
     """n1 holds the lease even if it is not the leader: all others redirect to it (M10)."""
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
@@ -131,7 +131,7 @@ class LeavesTheLease(ShardedCore):
 
 
 class _ForgetfulTransactions(Transactions):
-    def steps(self) -> Iterator[Transaction]:
+    def snapshot_steps(self) -> Iterator[Transaction]:
         return iter(())
 
 
@@ -149,37 +149,37 @@ class ForgetsLocks(ShardedCore):
     groups_type = _ForgetfulLocksGroups
 
 
-class _OpenTransactions(Transactions):
-    def met(self, keys: Iterable[str], writing: Container[str] = ()) -> str | None:
-        return super().met([key for key in keys if key in writing], writing)
+class _WriteOnlyLocks(Transactions):
+    def find_locked_key(self, keys: Iterable[str], writing: Container[str] = ()) -> str | None:
+        return super().find_locked_key([key for key in keys if key in writing], writing)
 
 
-class _OpenMachine(RangeMachine):
-    transactions_type = _OpenTransactions
+class _WriteOnlyLocksMachine(RangeMachine):
+    transactions_type = _WriteOnlyLocks
 
 
-class _OpenGroups(Groups):
-    machine_type = _OpenMachine
+class _WriteOnlyLocksGroups(Groups):
+    machine_type = _WriteOnlyLocksMachine
 
 
 class ReadsPastLocks(ShardedCore):
     """Locks are for writers only, so a transaction may read one range earlier than another."""
 
-    groups_type = _OpenGroups
+    groups_type = _WriteOnlyLocksGroups
 
 
-class _HastyCoordinator(Coordinator):
-    def end(self, request_id: RequestId, result: Response | OperationError) -> None:
-        attempt = self._attempts.get(request_id)
+class _EarlyAbortCoordinator(Coordinator):
+    def end_transaction(self, request_id: RequestId, result: Response | OperationError) -> None:
+        attempt = self._pending.get(request_id)
         if attempt is not None and isinstance(result, OperationError):
             attempt.decided_at = None
-        super().end(request_id, result)
+        super().end_transaction(request_id, result)
 
 
 class LosesDecisions(ShardedCore):
     """A deposed coordinator aborts, although the next leader may commit the decision."""
 
-    coordinator_type = _HastyCoordinator
+    coordinator_type = _EarlyAbortCoordinator
 
 
 checks_too_early = replace(backend, name="sharded-checks-too-early", create=ChecksTooEarly)

@@ -13,29 +13,29 @@ import pytest
 
 from replication.backends.registry import load_backend
 from replication.engines.engine import Engine, Host
-from replication.engines.install.packages import find
-from replication.engines.system import PATIENCE, START_S_MIN
+from replication.engines.install.packages import find_installation
+from replication.engines.system import START_S_MIN, START_TIMEOUT_FACTOR
 
 LOOPBACK = ip_address("127.0.0.0")
 STOP_S = 10.0
 
 
-def place_of(name: str) -> Any:
+def require_installation(name: str) -> Any:
     """Return the installation of a database; skip the test if it is not installed."""
     engine = load_backend(name).engine
     assert engine is not None
-    installation = find(name, engine.package)
+    installation = find_installation(name, engine.package)
     if installation.missing:
         pytest.skip(f"{name} is not installed: {', '.join(installation.missing)}")
     return installation
 
 
 @asynccontextmanager
-async def served(
+async def running_database(
     name: str, folder: Path, nodes: int = 1, **settings: object
 ) -> AsyncIterator[Engine]:
     """Start a database, yield its engine once it is available, and then stop it."""
-    backend, installation = load_backend(name), place_of(name)
+    backend, installation = load_backend(name), require_installation(name)
     assert backend.engine is not None
     hosts = {}
     for number in range(1, nodes + 1):
@@ -49,7 +49,7 @@ async def served(
     engine = backend.engine(backend.settings_type(**settings), hosts)
     servers: list[asyncio.subprocess.Process] = []
     try:
-        async with asyncio.timeout(max(START_S_MIN, PATIENCE * engine.package.start_s)):
+        async with asyncio.timeout(max(START_S_MIN, START_TIMEOUT_FACTOR * engine.package.start_s)):
             for host in hosts.values():
                 await engine.prepare(host)
                 with (host.folder / "log").open("wb") as log:
@@ -65,10 +65,10 @@ async def served(
                             )
                         )
             for host in hosts.values():
-                await _until_it(host, engine.connect)
+                await _retry_until_success(host, engine.connect)
             await engine.form()
             for host in hosts.values():
-                await _until_it(host, partial(_serves, engine))
+                await _retry_until_success(host, partial(_require_serving, engine))
         yield engine
     finally:
         await engine.close()
@@ -81,7 +81,7 @@ async def served(
                 await server.wait()
 
 
-async def _until_it(host: Host, attempt: Callable[[Host], Awaitable[None]]) -> None:
+async def _retry_until_success(host: Host, attempt: Callable[[Host], Awaitable[None]]) -> None:
     while True:
         try:
             return await attempt(host)
@@ -89,6 +89,6 @@ async def _until_it(host: Host, attempt: Callable[[Host], Awaitable[None]]) -> N
             await asyncio.sleep(0.1)
 
 
-async def _serves(engine: Engine, host: Host) -> None:
+async def _require_serving(engine: Engine, host: Host) -> None:
     if not (await engine.status(host)).serving:
         raise ConnectionError(f"{host.node} does not serve yet")

@@ -26,17 +26,17 @@ A = b"a" * 10_000
 LOG = "node.log"
 
 
-class Disk:
+class DiskProcess:
     """A simulated disk mounted over a folder, served by a child process."""
 
     def __init__(self, folder: Path) -> None:
-        commands, self._tell = os.pipe()
-        self._said, replies = os.pipe()
+        commands, self._command_fd = os.pipe()
+        self._reply_fd, replies = os.pipe()
         self._server = os.fork()
         if not self._server:
-            os.close(self._tell)
+            os.close(self._command_fd)
             try:
-                disk = server.Disk(folder, LOG)
+                disk = server.DiskServer(folder, LOG)
                 os.write(replies, b"{}")
                 disk.serve(commands, replies)
             except BaseException:
@@ -45,22 +45,22 @@ class Disk:
                 os._exit(0)
         os.close(commands)
         os.close(replies)
-        os.read(self._said, BLOCK)
+        os.read(self._reply_fd, BLOCK)
 
-    def tell(self, words: str) -> dict[str, int]:
-        os.write(self._tell, words.encode())
-        result: dict[str, int] = json.loads(os.read(self._said, BLOCK))
+    def send_command(self, command: str) -> dict[str, int]:
+        os.write(self._command_fd, command.encode())
+        result: dict[str, int] = json.loads(os.read(self._reply_fd, BLOCK))
         return result
 
     def cut(self, *, torn: bool = False) -> dict[str, int]:
-        result = self.tell(f"cut {int(torn)}")
-        os.close(self._tell)
-        os.close(self._said)
+        result = self.send_command(f"cut {int(torn)}")
+        os.close(self._command_fd)
+        os.close(self._reply_fd)
         os.waitpid(self._server, 0)
         return result
 
 
-def left(folder: Path) -> dict[str, bytes | None]:
+def read_tree(folder: Path) -> dict[str, bytes | None]:
     """Return the contents of all files below a folder, with None for subfolders."""
     return {
         str(path.relative_to(folder)): path.read_bytes() if path.is_file() else None
@@ -72,14 +72,14 @@ def left(folder: Path) -> dict[str, bytes | None]:
 
 
 def write(name: str, data: bytes, at: int = 0, flags: int = 0, *, sync: bool = False) -> None:
-    with opened(name, flags) as file:
+    with open_descriptor(name, flags) as file:
         os.pwrite(file, data, at)
         if sync:
             os.fsync(file)
 
 
 @contextmanager
-def opened(name: str, flags: int = 0) -> Iterator[int]:
+def open_descriptor(name: str, flags: int = 0) -> Iterator[int]:
     file = os.open(name, os.O_RDWR | os.O_CREAT | flags, 0o600)
     try:
         yield file
@@ -95,14 +95,14 @@ def sync_folder(name: str = ".") -> None:
 
 def write_directly(flags: int = 0) -> None:
     """Write with O_DIRECT, bypassing the page cache, as InnoDB does."""
-    with opened("f", os.O_DIRECT | flags) as file, mmap.mmap(-1, 2 * BLOCK) as aligned:
+    with open_descriptor("f", os.O_DIRECT | flags) as file, mmap.mmap(-1, 2 * BLOCK) as aligned:
         aligned.write(b"d" * 2 * BLOCK)
         os.pwritev(file, [aligned], 0)
 
 
 def write_by_map(*, sync: bool) -> None:
     """Write through mmap, as Cassandra writes its commit log."""
-    with opened("f") as file, mmap.mmap(file, len(A)) as result:
+    with open_descriptor("f") as file, mmap.mmap(file, len(A)) as result:
         result[5000:5003] = b"MMM"
         if sync:
             result.flush()
@@ -110,7 +110,7 @@ def write_by_map(*, sync: bool) -> None:
 
 def read_by_map() -> None:
     """Read through mmap, as bbolt does: writes are visible at once."""
-    with opened("f") as file, mmap.mmap(file, len(A), prot=mmap.PROT_READ) as result:
+    with open_descriptor("f") as file, mmap.mmap(file, len(A), prot=mmap.PROT_READ) as result:
         before = result[:1]
         os.pwrite(file, b"Z", 0)
         os.pwrite(file, before + result[:1], 1)
@@ -118,12 +118,12 @@ def read_by_map() -> None:
 
 
 def allocate() -> None:
-    with opened("f") as file:
+    with open_descriptor("f") as file:
         os.posix_fallocate(file, 0, 20_000)
 
 
 def write_range() -> None:
-    with opened("f") as file:
+    with open_descriptor("f") as file:
         os.pwrite(file, b"q", 0)
         libc = ctypes.CDLL(None, use_errno=True)
         assert libc.sync_file_range(file, ctypes.c_long(0), ctypes.c_long(0), 7) == 0
@@ -242,16 +242,16 @@ def check_power_loss_cases(folder: Path) -> None:
     for number, case in enumerate(CASES):
         case_folder = folder / str(number)
         case_folder.mkdir()
-        disk = Disk(case_folder)
+        disk = DiskProcess(case_folder)
         os.chdir(case_folder)  # after mounting, to enter the mounted file system
         for step in case.first:
             step()
-        disk.tell("settle")
+        disk.send_command("settle")
         for step in case.then:
             step()
         os.chdir(folder)
         disk.cut()
-        print(json.dumps([case.claim, repr(left(case_folder)), repr(case.left)]))
+        print(json.dumps([case.claim, repr(read_tree(case_folder)), repr(case.left)]))
 
 
 # Other disk faults. Each check yields (claim, actual, expected).
@@ -259,30 +259,30 @@ def check_power_loss_cases(folder: Path) -> None:
 Claims = Iterator[tuple[str, object, object]]
 
 
-def check_full_disk(disk: Disk) -> Claims:
+def check_full_disk(disk: DiskProcess) -> Claims:
     write(LOG, b"1")
-    disk.tell("set 0 0 1")
+    disk.send_command("set 0 0 1")
     try:
         write("f", b"1")
     except OSError as error:
         yield "a full disk rejects writes", error.errno, errno.ENOSPC
     write(LOG, b"22")
-    yield "rejected writes are counted", disk.tell("set 0 0 0")["refused"], 1
+    yield "rejected writes are counted", disk.send_command("set 0 0 0")["refused"], 1
     write("f", b"1")
 
 
-def check_slow_disk(disk: Disk) -> Claims:
-    disk.tell("set 60000000 0 0")
+def check_slow_disk(disk: DiskProcess) -> Claims:
+    disk.send_command("set 60000000 0 0")
     begun_s = time.monotonic()
     write("f", b"1", sync=True)
     yield "a slow sync takes longer", time.monotonic() - begun_s >= 0.06, True
-    yield "slow syncs are counted", disk.tell("set 0 0 0")["slowed"], 1
+    yield "slow syncs are counted", disk.send_command("set 0 0 0")["slowed"], 1
 
 
-def check_stalled_disk(disk: Disk) -> Claims:
-    disk.tell("set 0 1 0")
+def check_stalled_disk(disk: DiskProcess) -> Claims:
+    disk.send_command("set 0 1 0")
     killed, waits = sync_in_child("f"), sync_in_child("g")
-    while disk.tell("set 0 1 0")["stalled"] < 2:
+    while disk.send_command("set 0 1 0")["stalled"] < 2:
         pass
     write("h", b"1")
     os.kill(killed, signal.SIGKILL)
@@ -292,7 +292,7 @@ def check_stalled_disk(disk: Disk) -> Claims:
         int(signal.SIGKILL),
     )
     yield "the other one still waits", os.waitpid(waits, os.WNOHANG), (0, 0)
-    disk.tell("set 0 0 0")
+    disk.send_command("set 0 0 0")
     yield "it finishes when the stall ends", os.waitpid(waits, 0)[1], 0
 
 
@@ -309,7 +309,7 @@ def check_faults(folder: Path) -> None:
     for fault in (check_full_disk, check_slow_disk, check_stalled_disk):
         case_folder = folder / fault.__name__
         case_folder.mkdir()
-        disk = Disk(case_folder)
+        disk = DiskProcess(case_folder)
         os.chdir(case_folder)
         for claim, result, expected in fault(disk):
             print(json.dumps([claim, repr(result), repr(expected)]))
@@ -323,12 +323,12 @@ def check_writeback(folder: Path) -> None:
         case_folder = folder / f"after {age_s}"
         case_folder.mkdir()
         often = patch.object(server, "WRITE_BACK_S", 0.0)
-        with often, patch.object(files, "WRITTEN_BACK_S", age_s):
-            disk = Disk(case_folder)
+        with often, patch.object(files, "DIRTY_EXPIRE_S", age_s):
+            disk = DiskProcess(case_folder)
         (case_folder / "f").write_bytes(A)
         disk.cut()
         claim = f"data older than {age_s} s is written back without a sync"
-        print(json.dumps([claim, repr(left(case_folder)), repr({"f": expected})]))
+        print(json.dumps([claim, repr(read_tree(case_folder)), repr({"f": expected})]))
 
 
 def check_torn_writes(folder: Path) -> None:
@@ -338,7 +338,7 @@ def check_torn_writes(folder: Path) -> None:
         case_folder = folder / f"torn {number}"
         case_folder.mkdir()
         (case_folder / "f").write_bytes(old)
-        disk = Disk(case_folder)
+        disk = DiskProcess(case_folder)
         with (case_folder / "f").open("r+b") as file:
             file.write(new)
         disk.cut(torn=True)

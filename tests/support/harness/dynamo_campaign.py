@@ -15,21 +15,21 @@ from typing import Any
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import Verdict
-from replication.fuzz.seeds import Failure, draw_scenario, judge
+from replication.fuzz.seeds import Failure, draw_scenario, find_failure
 from replication.history import History
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import Simulated, simulate
+from replication.simulation.execute import SimulationResult, simulate
 
 Tables = dict[str, Any]
 
-LINKS = (
+LINK_FAULTS = (
     *("partition", "one-way", "bridge", "majorities-ring"),
     *("delay", "jitter", "loss", "duplicate", "reorder", "bandwidth"),
 )
-MACHINES = ("kill", "restart", "pause", "power-loss", "slow-disk", "stalled-disk")
-CLOCKS = ("clock-jump", "clock-drift")
-MEMBERS = ("join", "join", "leave")  # joins are twice as likely: they bring new disks
+MACHINE_FAULTS = ("kill", "restart", "pause", "power-loss", "slow-disk", "stalled-disk")
+CLOCK_FAULTS = ("clock-jump", "clock-drift")
+MEMBERSHIP_FAULTS = ("join", "join", "leave")  # joins are twice as likely: they bring new disks
 
 SETTINGS: Tables = {
     "n": [3],
@@ -50,7 +50,7 @@ SETTINGS: Tables = {
 
 
 @dataclass(frozen=True)
-class Kind:
+class CampaignKind:
     """A campaign kind: the faults to inject and the settings to draw from."""
 
     faults: tuple[str, ...]
@@ -59,21 +59,21 @@ class Kind:
 
 
 KINDS = {
-    "strict": Kind((*LINKS, *MACHINES, *CLOCKS, *MEMBERS), {}),
-    "sloppy": Kind(
-        (*LINKS, *MACHINES, *CLOCKS, *MEMBERS),
+    "strict": CampaignKind((*LINK_FAULTS, *MACHINE_FAULTS, *CLOCK_FAULTS, *MEMBERSHIP_FAULTS), {}),
+    "sloppy": CampaignKind(
+        (*LINK_FAULTS, *MACHINE_FAULTS, *CLOCK_FAULTS, *MEMBERSHIP_FAULTS),
         {"quorum": ["sloppy"], "hints": ["buffered", "durable"]},
     ),
-    "wipes": Kind(
-        (*LINKS, *MACHINES, *CLOCKS, *MEMBERS, "wipe", "wipe", "wipe"),
+    "wipes": CampaignKind(
+        (*LINK_FAULTS, *MACHINE_FAULTS, *CLOCK_FAULTS, *MEMBERSHIP_FAULTS, "wipe", "wipe", "wipe"),
         {"w": [2, 3], "r": [2, 3], "versions": ["dvv"]},
     ),
-    "merkle": Kind(
-        (*LINKS, *MACHINES, *CLOCKS, *MEMBERS),
+    "merkle": CampaignKind(
+        (*LINK_FAULTS, *MACHINE_FAULTS, *CLOCK_FAULTS, *MEMBERSHIP_FAULTS),
         {"hints": ["off"], "read_repair": ["off"], "anti_entropy": ["100ms", "300ms"]},
     ),
-    "hints": Kind(
-        (*LINKS, "pause", "slow-disk", "stalled-disk", *CLOCKS),
+    "hints": CampaignKind(
+        (*LINK_FAULTS, "pause", "slow-disk", "stalled-disk", *CLOCK_FAULTS),
         {
             "hints": ["buffered", "durable"],
             "quorum": ["strict", "sloppy"],
@@ -83,29 +83,38 @@ KINDS = {
             "purge": ["never"],
         },
     ),
-    "reads": Kind(
-        (*LINKS, *MACHINES, *CLOCKS, *MEMBERS),
+    "reads": CampaignKind(
+        (*LINK_FAULTS, *MACHINE_FAULTS, *CLOCK_FAULTS, *MEMBERSHIP_FAULTS),
         {"hints": ["off"], "read_repair": ["async", "blocking"], "anti_entropy": ["0s"]},
     ),
-    "conditional": Kind((*LINKS, *MACHINES, *CLOCKS, *MEMBERS), {}, conditional=True),
-    # Used only from ``LATER`` on, so that lower seeds keep their scenarios.
-    "replaced": Kind((*LINKS, *MACHINES, *CLOCKS, *MEMBERS, "replace"), {}),
-    "eager": Kind((*LINKS, *MACHINES, *CLOCKS, *MEMBERS), {"ring_changes": ["eager"]}),
-    "timed": Kind((*LINKS, *MACHINES, *CLOCKS, *MEMBERS), {"purge": ["time"]}),
+    "conditional": CampaignKind(
+        (*LINK_FAULTS, *MACHINE_FAULTS, *CLOCK_FAULTS, *MEMBERSHIP_FAULTS), {}, conditional=True
+    ),
+    # Used only from ``ALL_KINDS_FIRST_SEED`` on, so that lower seeds keep their scenarios.
+    "replaced": CampaignKind(
+        (*LINK_FAULTS, *MACHINE_FAULTS, *CLOCK_FAULTS, *MEMBERSHIP_FAULTS, "replace"), {}
+    ),
+    "eager": CampaignKind(
+        (*LINK_FAULTS, *MACHINE_FAULTS, *CLOCK_FAULTS, *MEMBERSHIP_FAULTS),
+        {"ring_changes": ["eager"]},
+    ),
+    "timed": CampaignKind(
+        (*LINK_FAULTS, *MACHINE_FAULTS, *CLOCK_FAULTS, *MEMBERSHIP_FAULTS), {"purge": ["time"]}
+    ),
 }
-FIRST_KINDS = 7
-LATER = 1_060_000
+BASE_KIND_COUNT = 7
+ALL_KINDS_FIRST_SEED = 1_060_000
 
 
-def kind_of(seed: int) -> str:
+def kind_for_seed(seed: int) -> str:
     """Return the campaign kind of a seed."""
     names = list(KINDS)
-    return names[seed % (FIRST_KINDS if seed < LATER else len(names))]
+    return names[seed % (BASE_KIND_COUNT if seed < ALL_KINDS_FIRST_SEED else len(names))]
 
 
-def drawn(seed: int) -> Tables:
+def scenario_for_seed(seed: int) -> Tables:
     """Return the scenario of a seed."""
-    kind = KINDS[kind_of(seed)]
+    kind = KINDS[kind_for_seed(seed)]
     workload: Tables = {"mix": {"get": 0.4, "put": 0.45, "delete": 0.15}}
     if kind.conditional:
         workload = {
@@ -122,7 +131,7 @@ def drawn(seed: int) -> Tables:
             "leaderless": {"dynamo": {**SETTINGS, **kind.settings}},
         },
     }
-    tables = draw_scenario(raw, kind_of(seed), seed)
+    tables = draw_scenario(raw, kind_for_seed(seed), seed)
     settings = tables["leaderless"]["dynamo"]
     if settings["hints"] == settings["read_repair"] == "off" and settings["anti_entropy"] == "0s":
         # Without any repair, a replica may keep a deleted value until the end (1050063).
@@ -134,16 +143,18 @@ def drawn(seed: int) -> Tables:
     return tables
 
 
-def run(seed: int) -> Simulated:
+def run_seed(seed: int) -> SimulationResult:
     """Simulate the leaderless side of a seed."""
-    name = kind_of(seed)
-    return simulate(read_scenario(drawn(seed), name, f"seed {seed}").plan, Family.LEADERLESS)
+    name = kind_for_seed(seed)
+    return simulate(
+        read_scenario(scenario_for_seed(seed), name, f"seed {seed}").plan, Family.LEADERLESS
+    )
 
 
-def failure(seed: int, simulated: Simulated) -> Failure | None:
+def find_campaign_failure(seed: int, simulated: SimulationResult) -> Failure | None:
     """Return the first violated guarantee of the seed's campaign kind, or None."""
-    history, name = simulated.history, kind_of(seed)
-    found = judge(simulated)
+    history, name = simulated.history, kind_for_seed(seed)
+    found = find_failure(simulated)
     if found is not None and not _is_zombie(name, found, history):
         return found
     findings = analyse(history).findings
@@ -176,9 +187,9 @@ def main(first: int, last: int) -> None:
     began = time.process_time()
     sums: dict[str, Counter[str]] = {name: Counter() for name in KINDS}
     for seed in range(first, last + 1):
-        simulated = run(seed)
-        broken = failure(seed, simulated)
-        count = sums[kind_of(seed)]
+        simulated = run_seed(seed)
+        broken = find_campaign_failure(seed, simulated)
+        count = sums[kind_for_seed(seed)]
         history = simulated.history
         count["seeds"] += 1
         count["failed"] += broken is not None
@@ -191,7 +202,7 @@ def main(first: int, last: int) -> None:
             operation.outcome.value == "ok" for operation in history.operations
         )
         if broken is not None:
-            print(f"{seed} {kind_of(seed)}: {broken.check}: {broken.text}"[:900], flush=True)
+            print(f"{seed} {kind_for_seed(seed)}: {broken.check}: {broken.text}"[:900], flush=True)
     for name, count in sums.items():
         print(name, dict(count))
     print(f"seeds {first}-{last}: {time.process_time() - began:.0f} s of CPU", flush=True)

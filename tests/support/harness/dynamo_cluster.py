@@ -26,7 +26,7 @@ from replication.v1 import event_pb2, storage_pb2
 MS = 1_000_000
 SECOND = 1000 * MS
 WALL_NS = 1_700_000_000 * SECOND
-FIVE = ("n1", "n2", "n3", "n4", "n5")
+FIVE_NODES = ("n1", "n2", "n3", "n4", "n5")
 
 CreateCore = Callable[[Membership, DynamoSettings, Random], DynamoCore]
 
@@ -60,7 +60,7 @@ def write_id(name: str) -> storage_pb2.WriteId:
     return storage_pb2.WriteId(client_id=name[0], sequence=int(name[1:]))
 
 
-def name_of(version: storage_pb2.Version) -> str:
+def write_name(version: storage_pb2.Version) -> str:
     return f"{version.write_id.client_id}{version.write_id.sequence}"
 
 
@@ -93,7 +93,7 @@ def get(
     return storage_pb2.GetRequest(key=key, r=r, consistency=level)
 
 
-def get_serial() -> storage_pb2.GetRequest:
+def linearizable_get() -> storage_pb2.GetRequest:
     return storage_pb2.GetRequest(key="acorn", consistency=storage_pb2.CONSISTENCY_LINEARIZABLE)
 
 
@@ -114,7 +114,7 @@ class Cluster:
     def __init__(
         self,
         settings: DynamoSettings | None = None,
-        members: Sequence[NodeId] = FIVE,
+        members: Sequence[NodeId] = FIVE_NODES,
         create: CreateCore = DynamoCore,
         spares: Sequence[NodeId] = (),
     ) -> None:
@@ -126,7 +126,7 @@ class Cluster:
         self.cores: dict[NodeId, DynamoCore] = {}
         self.disks = {node: Disk() for node in (*members, *spares)}
         self.queue: list[tuple[NodeId, NodeId, Message]] = []
-        self.cut: set[tuple[NodeId, NodeId]] = set()  # from, to
+        self.blocked_links: set[tuple[NodeId, NodeId]] = set()  # from, to
         self.replies: dict[int, Response | OperationError] = {}
         self.events: list[tuple[NodeId, event_pb2.Event]] = []
         self.effects: dict[NodeId, list[Effect]] = {node: [] for node in (*members, *spares)}
@@ -144,8 +144,8 @@ class Cluster:
         self._starts += 1
         core = self.create(Membership(node, self.members), self.settings, Random(self._starts))
         self.cores[node] = core
-        self.perform(node, core.start(self.instant(node), self.disks[node]))
-        self.perform(node, core.flush(self.instant(node)))
+        self.apply_effects(node, core.start(self.instant(node), self.disks[node]))
+        self.apply_effects(node, core.flush(self.instant(node)))
 
     def stop(self, node: NodeId) -> None:
         """Kill a node. Messages from it stay in flight; messages to it are lost."""
@@ -157,18 +157,18 @@ class Cluster:
         for node in nodes:
             for other in self.disks:
                 if other not in nodes:
-                    self.cut |= {(node, other), (other, node)}
+                    self.blocked_links |= {(node, other), (other, node)}
 
     def heal(self) -> None:
-        self.cut.clear()
+        self.blocked_links.clear()
 
     def send(self, node: NodeId, body: RequestBody, timeout_ns: int = SECOND) -> int:
         """Submit an operation and flush without delivering anything; return its request id."""
         self._request_id += 1
         request = Request(body, self.now_ns + timeout_ns)
         core = self.cores[node]
-        self.perform(node, core.submit(self.instant(node), self._request_id, request))
-        self.perform(node, core.flush(self.instant(node)))
+        self.apply_effects(node, core.submit(self.instant(node), self._request_id, request))
+        self.apply_effects(node, core.flush(self.instant(node)))
         return self._request_id
 
     def result(self, node: NodeId, body: RequestBody) -> Response | OperationError:
@@ -196,10 +196,10 @@ class Cluster:
         while ready := [envelope for envelope in self.queue if only(envelope[0], envelope[1])]:
             self.queue = [envelope for envelope in self.queue if not only(envelope[0], envelope[1])]
             for sender, to, message in ready:
-                if to in self.cores and (sender, to) not in self.cut:
+                if to in self.cores and (sender, to) not in self.blocked_links:
                     core = self.cores[to]
-                    self.perform(to, core.receive(self.instant(to), sender, message))
-                    self.perform(to, core.flush(self.instant(to)))
+                    self.apply_effects(to, core.receive(self.instant(to), sender, message))
+                    self.apply_effects(to, core.flush(self.instant(to)))
 
     def run(self, duration_ns: int) -> None:
         """Advance time in steps of 10 ms, delivering all messages without delay."""
@@ -209,11 +209,11 @@ class Cluster:
             for node, core in list(self.cores.items()):
                 due_ns = core.wake_at()
                 if due_ns is not None and due_ns <= self.now_ns:
-                    self.perform(node, core.wake(self.instant(node)))
-                    self.perform(node, core.flush(self.instant(node)))
+                    self.apply_effects(node, core.wake(self.instant(node)))
+                    self.apply_effects(node, core.flush(self.instant(node)))
             self.deliver()
 
-    def perform(self, node: NodeId, effects: list[Effect]) -> None:
+    def apply_effects(self, node: NodeId, effects: list[Effect]) -> None:
         self.effects[node] += effects
         for effect in effects:
             match effect:
@@ -227,7 +227,7 @@ class Cluster:
                 case Observe():
                     self.events.append((node, effect.event))
 
-    def told(self, kind: str, node: NodeId | None = None) -> list[event_pb2.Event]:
+    def events_of_kind(self, kind: str, node: NodeId | None = None) -> list[event_pb2.Event]:
         """Return the events of one kind, of one node or of all."""
         return [
             event
@@ -235,11 +235,11 @@ class Cluster:
             if event.WhichOneof("kind") == kind and node in (None, source)
         ]
 
-    def held(self, node: NodeId, key: str) -> list[str]:
+    def stored_writes(self, node: NodeId, key: str) -> list[str]:
         """Return the names of the writes whose versions a replica holds."""
         for contents in self.cores[node].contents():
             if contents.key == key and not contents.stand_in:
-                return sorted(name_of(version) for version in contents.versions)
+                return sorted(write_name(version) for version in contents.versions)
         return []
 
     def counters(self, node: NodeId) -> dict[str, int]:

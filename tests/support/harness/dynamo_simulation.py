@@ -30,11 +30,11 @@ from replication.protocol import (
     Response,
     Send,
 )
-from replication.simulation.execute import Simulated
+from replication.simulation.execute import SimulationResult
 from replication.simulation.execute import simulate as simulate_side
 from replication.v1 import storage_pb2
 from replication.values.versions import decode, decode_context
-from tests.support.oracles.causal_histories import NOTHING_READ, History, Judge, Violation
+from tests.support.oracles.causal_histories import NOTHING_READ, CausalOracle, History, Violation
 
 Tables = dict[str, Any]
 Write = storage_pb2.PutRequest | storage_pb2.DeleteRequest
@@ -60,7 +60,7 @@ SETTINGS: Tables = {
     "push_pull": ["500ms"],
     "anti_entropy": ["0s", "50ms", "100ms"],
 }
-SWARM: Tables = {
+FUZZ_LIMITS: Tables = {
     "nodes": [3, 4, 5],
     "clients": [2, 4],
     "keys": [2, 2],
@@ -81,19 +81,21 @@ SWARM: Tables = {
 }
 
 
-class Onlooker:
+class OracleWatcher:
     """Passes durable writes, sent messages and client replies to the oracle.
 
     Its clock is a call counter, since the guarantees depend only on the order of events.
     """
 
     def __init__(self, settings: DynamoSettings) -> None:
-        self.judge = Judge(settings)
+        self.oracle = CausalOracle(settings)
         self._calls = 0
-        self._lines: dict[NodeId, deque[Persist | Send]] = defaultdict(deque)  # in effect order
-        self._asked: dict[int, tuple[int, RequestBody]] = {}  # by id of the body
-        self._read: dict[tuple[str, bytes], History] = {}  # by key and context
-        self._tries: Counter[tuple[str, str]] = Counter()
+        self._effect_queues: dict[NodeId, deque[Persist | Send]] = defaultdict(
+            deque
+        )  # in effect order
+        self._open_requests: dict[int, tuple[int, RequestBody]] = {}  # by id of the body
+        self._history_by_context: dict[tuple[str, bytes], History] = {}  # by key and context
+        self._attempts: Counter[tuple[str, str]] = Counter()
         self._refused: Counter[tuple[str, str]] = Counter()
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
@@ -101,115 +103,119 @@ class Onlooker:
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
         self._calls += 1
-        self._asked[id(body)] = (self._calls, body)
+        self._open_requests[id(body)] = (self._calls, body)
         if isinstance(body, Write):
-            write = _name(body)
-            self._tries[body.key, write] += 1
-            self.judge.began(body.key, write, self._history(body))
+            write = _write_name(body)
+            self._attempts[body.key, write] += 1
+            self.oracle.on_write_started(body.key, write, self._causal_history(body))
 
-    def _history(self, body: Write) -> History:
-        return self._read[body.key, body.context] if body.context else NOTHING_READ
+    def _causal_history(self, body: Write) -> History:
+        return self._history_by_context[body.key, body.context] if body.context else NOTHING_READ
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> int | None:
-        queue = self._lines[node]
+        queue = self._effect_queues[node]
         queue += [effect for effect in effects if isinstance(effect, Persist | Send)]
-        self._let_out(node)
+        self._release_sends(node)
         return sum(isinstance(effect, Persist) for effect in effects) or None
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
         assert isinstance(token, int), "the token is what stepped returned"
         for _ in range(token):
-            persist = self._lines[node].popleft()
+            persist = self._effect_queues[node].popleft()
             assert isinstance(persist, Persist), "earlier messages have been released"
-            self.judge.persisted(node, persist)
-            self._let_out(node)
+            self.oracle.on_persisted(node, persist)
+            self._release_sends(node)
 
-    def _let_out(self, node: NodeId) -> None:
+    def _release_sends(self, node: NodeId) -> None:
         """Release the messages that are not queued behind a disk write."""
-        queue = self._lines[node]
+        queue = self._effect_queues[node]
         while queue and isinstance(queue[0], Send):
-            self.judge.sent(node, queue.popleft().message)  # type: ignore[union-attr]
+            self.oracle.on_message_sent(node, queue.popleft().message)  # type: ignore[union-attr]
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
         if wiped:
-            self._lines[node].clear()
-            self.judge.wiped(node)
+            self._effect_queues[node].clear()
+            self.oracle.on_disk_wiped(node)
 
     def started(self, node: NodeId, core: Core) -> None:
         """Record the prefix of the unsynced writes that reached the disk before the crash."""
         assert isinstance(core, DynamoCore), "the oracle needs a DynamoCore"
-        persists = [effect for effect in self._lines[node] if isinstance(effect, Persist)]
-        self._lines[node].clear()
-        while persists and not _survived(core, persists[-1]):
+        persists = [effect for effect in self._effect_queues[node] if isinstance(effect, Persist)]
+        self._effect_queues[node].clear()
+        while persists and not _survived_restart(core, persists[-1]):
             persists.pop()
         for persist in persists:
-            self.judge.persisted(node, persist)
+            self.oracle.on_persisted(node, persist)
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
         self._calls += 1
-        began, _ = self._asked.pop(id(body), (self._calls, body))
+        began, _ = self._open_requests.pop(id(body), (self._calls, body))
         if isinstance(result, OperationError):
             if isinstance(body, Write) and result.definite:
-                self._refused[body.key, _name(body)] += 1
+                self._refused[body.key, _write_name(body)] += 1
         elif isinstance(result, storage_pb2.GetResponse):
             assert isinstance(body, storage_pb2.GetRequest), "a read response answers a read"
-            seen = self.judge.read(began, self._calls, body.key, result)
-            self._read[body.key, result.context] = seen
+            seen = self.oracle.on_read_returned(began, self._calls, body.key, result)
+            self._history_by_context[body.key, result.context] = seen
         else:
             assert isinstance(body, Write), "clients read, put and delete"
             assert isinstance(result, storage_pb2.PutResponse | storage_pb2.DeleteResponse)
-            write = _name(body)
+            write = _write_name(body)
             settled = body.consistency == storage_pb2.CONSISTENCY_UNSPECIFIED
-            self.judge.wrote(self._calls, body.key, write, body.context, result, settled=settled)
+            self.oracle.on_write_acknowledged(
+                self._calls, body.key, write, body.context, result, uses_default_quorum=settled
+            )
             # With plain version vectors, the returned context may omit the client's own write.
             covered = decode_context(body.key, result.context).covers(
                 result.dot.actor, result.dot.counter
             )
-            seen = self._history(body) | ({write} if covered else set())
-            self._read[body.key, result.context] = seen
+            seen = self._causal_history(body) | ({write} if covered else set())
+            self._history_by_context[body.key, result.context] = seen
 
     @property
     def retries(self) -> int:
         """The number of times that a write was sent again."""
-        return self._tries.total() - len(self._tries)
+        return self._attempts.total() - len(self._attempts)
 
-    def conclude(self, nodes: Sequence[NodeId], keys: Sequence[str], repaired: bool) -> None:
+    def check_final_state(
+        self, nodes: Sequence[NodeId], keys: Sequence[str], repaired: bool
+    ) -> None:
         """Check refused writes, lost writes and convergence at the end of the run."""
         for write, count in self._refused.items():
-            if count == self._tries[write]:
-                self.judge.refused(*write)
-        self.judge.refusals_were_true()
-        settings = self.judge.settings
+            if count == self._attempts[write]:
+                self.oracle.on_write_refused(*write)
+        self.oracle.check_refused_writes()
+        settings = self.oracle.settings
         ring = make_ring(tuple(nodes), settings.partitions, settings.n)
         for key in keys:
-            self.judge.nothing_is_lost(key, ring.preference(key))
+            self.oracle.check_no_lost_writes(key, ring.preference_list(key))
             if repaired:
-                self.judge.converged(key, ring.preference(key))
+                self.oracle.check_converged(key, ring.preference_list(key))
 
 
 @dataclass
-class World:
+class SeedResult:
     """The result of a seed that met its guarantees."""
 
-    simulated: Simulated
-    onlooker: Onlooker
+    simulated: SimulationResult
+    watcher: OracleWatcher
     settings: DynamoSettings
 
     @property
-    def acknowledged(self) -> int:
+    def acknowledged_count(self) -> int:
         """The number of acknowledged operations."""
         return sum(
             operation.outcome is Outcome.OK for operation in self.simulated.history.operations
         )
 
     @property
-    def synced(self) -> int:
+    def synced_key_count(self) -> int:
         """The number of keys that anti-entropy repaired."""
         counters = self.simulated.history.counters.values()
         return sum(node_counters["merkle_keys_synced"] for node_counters in counters)
 
     @property
-    def differed(self) -> list[list[str]]:
+    def divergent_keys(self) -> list[list[str]]:
         """The divergent keys after the faults ended, before the final reads, and after them."""
         samples = self.simulated.history.samples
         final = [
@@ -223,21 +229,23 @@ class World:
 
 def simulate(
     seed: int, core: str = "dynamo", limits: Tables | None = None, **settings: list[Any]
-) -> World:
+) -> SeedResult:
     """Simulate one seed. Raises Violation, which names the seed.
 
     ``core`` is a backend of ``broken_dynamo``, or the correct one by default. ``limits`` and
-    ``settings`` override entries of ``SWARM`` and ``SETTINGS``.
+    ``settings`` override entries of ``FUZZ_LIMITS`` and ``SETTINGS``.
     """
-    tables = _draw(seed, core, {**SWARM, **(limits or {})}, {**SETTINGS, **settings})
+    tables = _random_scenario(
+        seed, core, {**FUZZ_LIMITS, **(limits or {})}, {**SETTINGS, **settings}
+    )
     plan = read_scenario(tables, core, f"seed {seed}").plan
     dynamo = plan.backends[Family.LEADERLESS].settings
     assert isinstance(dynamo, DynamoSettings)
-    onlooker = Onlooker(dynamo)
-    retries = property(lambda session: session.client.retries - session._unsure_attempts)
+    onlooker = OracleWatcher(dynamo)
+    retries = property(lambda session: session.client.retries - session._indeterminate_attempts)
     with (
         # A run ends when the versions converge. Wait longer, so that the vectors do too.
-        patch("replication.runner.convergence.EQUAL_IN_A_ROW", 12),
+        patch("replication.runner.convergence.CONVERGED_SAMPLES_MIN", 12),
         # Our clients send a leaderless write once. Others may send it again, and make two dots.
         patch("replication.client.session.Session._retries", retries),
     ):
@@ -245,13 +253,13 @@ def simulate(
     try:
         if simulated.history.problems:
             raise Violation("; ".join(simulated.history.problems))
-        onlooker.conclude(plan.nodes, plan.keys(), _repairs(plan, dynamo))
+        onlooker.check_final_state(plan.nodes, plan.keys(), _must_converge(plan, dynamo))
     except Violation as violation:
         raise Violation(f"seed {seed}: {violation}\n{dynamo}") from None
-    return World(simulated, onlooker, dynamo)
+    return SeedResult(simulated, onlooker, dynamo)
 
 
-def _draw(seed: int, core: str, limits: Tables, settings: Tables) -> Tables:
+def _random_scenario(seed: int, core: str, limits: Tables, settings: Tables) -> Tables:
     name = core.replace("_", "-")
     path = "dynamo" if core == "dynamo" else f"tests.support.faulty.broken_dynamo:{core}"
     raw = {
@@ -276,7 +284,7 @@ def _draw(seed: int, core: str, limits: Tables, settings: Tables) -> Tables:
     return tables
 
 
-def _repairs(plan: Plan, settings: DynamoSettings) -> bool:
+def _must_converge(plan: Plan, settings: DynamoSettings) -> bool:
     """Return whether the replicas must converge; any one repair mechanism suffices."""
     if settings.anti_entropy_ns or settings.read_repair is not ReadRepair.OFF:
         return True
@@ -286,15 +294,15 @@ def _repairs(plan: Plan, settings: DynamoSettings) -> bool:
     return settings.hints is not Hints.OFF and long_enough and not crashes
 
 
-def _name(body: Write) -> str:
+def _write_name(body: Write) -> str:
     return f"{body.write_id.client_id}{body.write_id.sequence}"
 
 
-def _survived(core: DynamoCore, persist: Persist) -> bool:
+def _survived_restart(core: DynamoCore, persist: Persist) -> bool:
     """Return whether a restarted node has the data that ``persist`` was writing."""
     node = core._node
     for write in persist.writes:
-        place = {"kv": node.replica, "stand-in": node.stand_ins}.get(write.space)
+        place = {"kv": node.replica, "stand-in": node.fallback_store}.get(write.space)
         if place is None:
             continue
         if isinstance(write, Erase):

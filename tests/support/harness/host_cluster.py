@@ -27,8 +27,8 @@ from replication.v1 import (
 
 ROOT = Path(__file__).resolve().parents[3]
 SECRET = "the secret of the test"
-KNOWS_SECRET = grpc.aio.Metadata((SECRET_METADATA, SECRET))
-PATIENCE_SECONDS = 60.0  # generous: only a failing test waits this long
+AUTH_METADATA = grpc.aio.Metadata((SECRET_METADATA, SECRET))
+TIMEOUT_SECONDS = 60.0  # generous: only a failing test waits this long
 
 
 @contextlib.contextmanager
@@ -88,7 +88,7 @@ class Client:
 
     async def status(self) -> Any:
         """Return the node's status."""
-        return await self.control.Status(control_pb2.StatusRequest(), metadata=KNOWS_SECRET)
+        return await self.control.Status(control_pb2.StatusRequest(), metadata=AUTH_METADATA)
 
 
 @dataclass
@@ -125,7 +125,7 @@ async def nodes_in_process(folder: Path, count: int, **changes: Any) -> AsyncIte
     assert not failures, failures
 
 
-def on_one_node(folder: Path, scenario: Callable[[Nodes, Client], Awaitable[None]]) -> None:
+def run_on_one_node(folder: Path, scenario: Callable[[Nodes, Client], Awaitable[None]]) -> None:
     """Run ``scenario`` against one node in this process, for at most 20 s."""
 
     async def run() -> None:
@@ -135,7 +135,7 @@ def on_one_node(folder: Path, scenario: Callable[[Nodes, Client], Awaitable[None
     asyncio.run(run())
 
 
-def operations(requests: list[storage_pb2.PutRequest]) -> storage_pb2.PipelineRequest:
+def pipeline_request(requests: list[storage_pb2.PutRequest]) -> storage_pb2.PipelineRequest:
     """Return the puts as one frame of a Pipeline, numbered from 1."""
     return storage_pb2.PipelineRequest(
         operations=[
@@ -145,21 +145,21 @@ def operations(requests: list[storage_pb2.PutRequest]) -> storage_pb2.PipelineRe
     )
 
 
-async def eventually(holds: Callable[[], Any], what: str) -> None:
+async def eventually(condition: Callable[[], Any], description: str) -> None:
     """Poll a sync or async condition until it is true; fail on timeout."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:
-        result = holds()
+        result = condition()
         if asyncio.iscoroutine(result):
             result = await result
         if result:
             return
-        assert time.monotonic() < deadline, what
+        assert time.monotonic() < deadline, description
         await asyncio.sleep(0.005)
 
 
 @dataclass
-class Spawned:
+class NodeSubprocess:
     """One node process, started as a launcher starts it."""
 
     config: NodeConfig
@@ -178,15 +178,15 @@ class Spawned:
         """Return what the node wrote to stderr."""
         return self.log.read_text()
 
-    def end(self, number: int = signal.SIGTERM) -> tuple[int, float]:
+    def stop_with_signal(self, number: int = signal.SIGTERM) -> tuple[int, float]:
         """Send a signal; return the exit code and the seconds until the exit."""
         begun = time.monotonic()
         self.popen.send_signal(number)
-        code = self.popen.wait(PATIENCE_SECONDS)
+        code = self.popen.wait(TIMEOUT_SECONDS)
         return code, time.monotonic() - begun
 
 
-def spawn(config: NodeConfig) -> Spawned:
+def spawn(config: NodeConfig) -> NodeSubprocess:
     """Start one node process, which is killed when this thread ends."""
     folder = Path(config.folder)
     (folder / "node.json").write_text(config.to_json())
@@ -201,11 +201,11 @@ def spawn(config: NodeConfig) -> Spawned:
             stderr=stderr,
             text=True,
         )
-    return Spawned(config, popen, log)
+    return NodeSubprocess(config, popen, log)
 
 
 @contextlib.contextmanager
-def spawned(folder: Path, count: int, **changes: Any) -> Iterator[list[Spawned]]:
+def spawn_nodes(folder: Path, count: int, **changes: Any) -> Iterator[list[NodeSubprocess]]:
     """Start ``count`` node processes and wait until all serve; kill them at the end."""
     with reserve_ports(count) as ports:
         nodes = [spawn(config) for config in make_configs(folder, ports, **changes).values()]
@@ -215,13 +215,13 @@ def spawned(folder: Path, count: int, **changes: Any) -> Iterator[list[Spawned]]
             yield nodes
         finally:
             for node in nodes:
-                release(node)
+                kill_and_close(node)
 
 
-def release(node: Spawned) -> None:
+def kill_and_close(node: NodeSubprocess) -> None:
     """Kill a node that may still run and close its pipes."""
     node.popen.kill()
-    node.popen.wait(PATIENCE_SECONDS)
+    node.popen.wait(TIMEOUT_SECONDS)
     for pipe in (node.popen.stdin, node.popen.stdout):
         assert pipe is not None
         pipe.close()

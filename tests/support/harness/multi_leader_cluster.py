@@ -12,7 +12,7 @@ from tests.support.harness.raft_cluster import MS, Cluster, Rule, get, put
 NOTHING_LOST: Rule = lambda _: False  # noqa: E731
 
 
-class Leaders(Cluster):
+class MultiLeaderCluster(Cluster):
     """Leaders n1 to nN; messages and time advance only when the test says so."""
 
     cores: dict[NodeId, AsyncCore | CertifiedCore]  # type: ignore[assignment]
@@ -58,6 +58,6 @@ class Leaders(Cluster):
         assert isinstance(result, storage_pb2.GetResponse)
         return sorted(version.value for version in result.versions if not version.tombstone)
 
-    def everywhere(self, key: str = "k") -> list[list[bytes]]:
+    def read_all_nodes(self, key: str = "k") -> list[list[bytes]]:
         """Return the values that each node reads."""
         return [self.read(node, key) for node in self.names]

@@ -11,8 +11,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from replication.engines.commands import run_to_end
-from replication.engines.sandbox.namespaces import Network
+from replication.engines.commands import run_subprocess
+from replication.engines.sandbox.namespaces import NamespaceNetwork
 from replication.plan.model import LinkRule
 
 PORT = 7
@@ -44,22 +44,28 @@ for trip in range(int(sys.argv[3])):
 
 
 async def measure(folder: Path, cases: list[list[dict[str, Any]]]) -> None:
-    network = Network(["n1", "n2"], folder)
+    network = NamespaceNetwork(["n1", "n2"], folder)
     await network.start()
     address = (network.address("n2"), str(PORT))
     echo = await asyncio.create_subprocess_exec(
-        *(*network.entrance("n2"), sys.executable, "-c", ECHO, *address),
+        *(*network.command_prefix("n2"), sys.executable, "-c", ECHO, *address),
         stdout=asyncio.subprocess.PIPE,
     )
     assert echo.stdout is not None
     await echo.stdout.readline()
-    call = (*network.entrance("n1"), sys.executable, "-c", CALL, *address, str(TRIPS))
+    call = (*network.command_prefix("n1"), sys.executable, "-c", CALL, *address, str(TRIPS))
     link = "n1", "n2"
     for faults in cases:
-        before = {effect: (await network.struck(effect, [link]))[link] for effect in EFFECTS}
+        before = {
+            effect: (await network.affected_message_counts(effect, [link]))[link]
+            for effect in EFFECTS
+        }
         await network.set_rules([LinkRule(*link, **fault) for fault in faults])
-        trips = [float(trip) for trip in (await run_to_end(*call)).printed.split()]
-        after = {effect: (await network.struck(effect, [link]))[link] for effect in EFFECTS}
+        trips = [float(trip) for trip in (await run_subprocess(*call)).stdout.split()]
+        after = {
+            effect: (await network.affected_message_counts(effect, [link]))[link]
+            for effect in EFFECTS
+        }
         print(
             json.dumps(
                 {"ms": trips} | {effect: after[effect] - before[effect] for effect in EFFECTS}

@@ -15,7 +15,7 @@ from random import Random
 
 from replication.api import load_scenario
 from replication.engines.engine import Engine, Host
-from replication.engines.system import Databases
+from replication.engines.system import DatabaseCluster
 from replication.errors import NotLeader
 from replication.protocol import Family
 from replication.v1 import event_pb2, storage_pb2
@@ -27,12 +27,12 @@ ANY = storage_pb2.CONSISTENCY_UNSPECIFIED
 WRITABLE_ROLES = event_pb2.ROLE_LEADER, event_pb2.ROLE_REPLICA
 
 
-async def writable_host(system: Databases, nodes: Sequence[str]) -> Host:
+async def writable_host(system: DatabaseCluster, nodes: Sequence[str]) -> Host:
     """Wait until all nodes are available; return one that accepts writes."""
     while True:
         statuses = await system.statuses(nodes)
         leading = [node for node, status in statuses.items() if status.role in WRITABLE_ROLES]
-        if leading and not await system.missing(nodes):
+        if leading and not await system.unavailability_reason(nodes):
             return system.engine.hosts[leading[0]]
         await asyncio.sleep(POLL_S)
 
@@ -44,7 +44,7 @@ async def write(engine: Engine, host: Host, key: str, acknowledged: set[str]) ->
             acknowledged.add(key)
 
 
-async def lost_keys(system: Databases, nodes: Sequence[str], keys: set[str]) -> set[str]:
+async def lost_keys(system: DatabaseCluster, nodes: Sequence[str], keys: set[str]) -> set[str]:
     """Return the keys that can no longer be read."""
     lost: set[str] = set()
     host = await writable_host(system, nodes)
@@ -64,7 +64,7 @@ async def lost_keys(system: Databases, nodes: Sequence[str], keys: set[str]) -> 
 async def run(folder: Path, cuts: int, overrides: list[str]) -> None:
     plan = load_scenario("power-cut", overrides).plan
     family = Family(overrides[0].partition("=")[0].removeprefix("cluster."))
-    system = Databases(plan.nodes, plan.backends[family], folder, Random(0), disks=True)
+    system = DatabaseCluster(plan.nodes, plan.backends[family], folder, Random(0), disks=True)
     acknowledged: set[str] = set()
     lost: set[str] = set()
     try:

@@ -36,8 +36,10 @@ class Cluster:
         self.now_ns = 10 * SECOND
         self.disks = {name: MemoryDisk() for name in self.members}
         self.cores: dict[NodeId, PrimaryBackupCore] = {}
-        self.cut: set[frozenset[NodeId]] = set()
-        self.loses: Callable[[primary_backup_pb2.PrimaryBackupMessage], bool] = lambda _: False
+        self.broken_links: set[frozenset[NodeId]] = set()
+        self.should_drop: Callable[[primary_backup_pb2.PrimaryBackupMessage], bool] = lambda _: (
+            False
+        )
         self.events: list[tuple[NodeId, event_pb2.Event]] = []
         self.results: dict[int, Result] = {}
         self._inbox: list[tuple[NodeId, NodeId, bytes]] = []
@@ -59,10 +61,10 @@ class Cluster:
 
     def isolate(self, *side: NodeId) -> None:
         others = [name for name in self.members if name not in side]
-        self.cut = {frozenset((one, other)) for one in side for other in others}
+        self.broken_links = {frozenset((one, other)) for one in side for other in others}
 
-    def mend(self) -> None:
-        self.cut = set()
+    def heal(self) -> None:
+        self.broken_links = set()
 
     def run(self, milliseconds: int) -> None:
         for _ in range(milliseconds):
@@ -83,10 +85,10 @@ class Cluster:
             inbox, self._inbox = self._inbox, []
             for sender, to, data in inbox:
                 core_or_none = self.cores.get(to)
-                if core_or_none is None or frozenset((sender, to)) in self.cut:
+                if core_or_none is None or frozenset((sender, to)) in self.broken_links:
                     continue
                 message = primary_backup_pb2.PrimaryBackupMessage.FromString(data)
-                if not self.loses(message):
+                if not self.should_drop(message):
                     self._perform(to, core_or_none.receive(self.now, sender, message))
 
     def _perform(self, name: NodeId, effects: list[Effect]) -> None:
@@ -102,7 +104,7 @@ class Cluster:
                 case Observe(event):
                     self.events.append((name, event))
 
-    def ask(self, node: NodeId, body: StorageRequest, timeout_ns: int = SECOND) -> int:
+    def submit(self, node: NodeId, body: StorageRequest, timeout_ns: int = SECOND) -> int:
         """Submit a request and deliver all messages without advancing time; return its number."""
         self._requests += 1
         request = Request(body, self.now_ns + timeout_ns)
@@ -112,7 +114,7 @@ class Cluster:
 
     def result(self, node: NodeId, body: StorageRequest) -> Result | None:
         """Return the answer that comes without time passing, None if there is none."""
-        return self.results.get(self.ask(node, body))
+        return self.results.get(self.submit(node, body))
 
     def primaries(self) -> list[NodeId]:
         return [
@@ -121,18 +123,18 @@ class Cluster:
             if core.primary is not None and core.primary.confirmed
         ]
 
-    def primary(self, patience_ms: int = 3000) -> NodeId:
+    def primary(self, timeout_ms: int = 3000) -> NodeId:
         """Wait for a primary and return it."""
-        for _ in range(patience_ms):
+        for _ in range(timeout_ms):
             primaries = self.primaries()
             if primaries:
                 return primaries[-1]
             self.run(1)
         raise AssertionError("no node became the primary")
 
-    def successor(self, old: NodeId, patience_ms: int = 3000) -> NodeId:
+    def successor(self, old: NodeId, timeout_ms: int = 3000) -> NodeId:
         """Wait for a primary other than ``old`` and return it."""
-        for _ in range(patience_ms):
+        for _ in range(timeout_ms):
             primaries = [name for name in self.primaries() if name != old]
             if primaries:
                 return primaries[0]
@@ -146,7 +148,7 @@ class Cluster:
         version = self.cores[node].replica.database.get(key)
         return None if version is None or version.tombstone else version.value
 
-    def told(self, kind: str, by: NodeId | None = None) -> Iterator[event_pb2.Event]:
+    def events_of(self, kind: str, by: NodeId | None = None) -> Iterator[event_pb2.Event]:
         for node, event in self.events:
             if event.WhichOneof("kind") == kind and by in (None, node):
                 yield event

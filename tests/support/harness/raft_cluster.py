@@ -271,15 +271,15 @@ class Cluster:
     def log(self, node: NodeId) -> list[bytes]:
         return [data for _, data in self.disks[node].scan("log")]
 
-    def events_told(self, kind: str) -> list[tuple[NodeId, event_pb2.Event]]:
+    def events_with_nodes(self, kind: str) -> list[tuple[NodeId, event_pb2.Event]]:
         """Return the events of one kind, each with its node."""
         return [event for event in self.events if event[1].WhichOneof("kind") == kind]
 
-    def joint(self, node: NodeId) -> bool:
+    def is_joint(self, node: NodeId) -> bool:
         """Return whether ``node`` uses a joint configuration."""
         return self.cores[node].replica.configuration.is_joint
 
-    def get_all(self, node: NodeId) -> dict[str, storage_pb2.Version]:
+    def applied_state(self, node: NodeId) -> dict[str, storage_pb2.Version]:
         """Return what ``node`` has applied."""
         return dict(self.cores[node].replica.machine.items())
 
@@ -306,10 +306,10 @@ class Cluster:
                     self.events.append((node, event))
 
 
-def between(*nodes: NodeId) -> Rule:
+def outside_partition(*nodes: NodeId) -> Rule:
     """Match messages from or to other nodes; dropping them partitions ``nodes`` off."""
     return lambda envelope: envelope.sender not in nodes or envelope.to not in nodes
 
 
-def to(*nodes: NodeId) -> Rule:
+def addressed_to(*nodes: NodeId) -> Rule:
     return lambda envelope: envelope.to in nodes

@@ -19,14 +19,14 @@ class Transcript(Cluster):
 
     lines: list[str]
 
-    def say(self, text: str) -> None:
+    def begin_section(self, text: str) -> None:
         """Begin a section of the transcript."""
         self.lines += ["", f"# {text}"]
 
     def receive(
         self, node: NodeId, sender: NodeId, message: raft_pb2.RaftMessage, flush: bool = True
     ) -> None:
-        self._note(f"{sender} -> {node}  {message_words(message)}")
+        self._record_line(f"{sender} -> {node}  {describe_message(message)}")
         super().receive(node, sender, message, flush)
 
     def deliver_all(self, lost: set[NodeId] | None = None) -> None:
@@ -36,25 +36,27 @@ class Transcript(Cluster):
         def drop(envelope: Envelope) -> bool:
             if envelope.sender not in unreachable and envelope.to not in unreachable:
                 return False
-            self._note(f"{envelope.sender} -x {envelope.to}  {message_words(envelope.message)}")
+            self._record_line(
+                f"{envelope.sender} -x {envelope.to}  {describe_message(envelope.message)}"
+            )
             return True
 
         self.settle(drop)
 
-    def _note(self, text: str) -> None:
+    def _record_line(self, text: str) -> None:
         if not hasattr(self, "lines"):
             self.lines = []
         self.lines.append(f"{(self.now_ns - SECOND) // MS:6} ms  {text}")
 
     def _perform(self, node: NodeId, effects: list[Effect]) -> None:
         for effect in effects:
-            text = effect_words(effect)
+            text = describe_effect(effect)
             if text:
-                self._note(f"    {node}  {text}")
+                self._record_line(f"    {node}  {text}")
         super()._perform(node, effects)
 
 
-def compare(name: str, transcript: Transcript, rerecord: bool) -> None:
+def compare_with_recording(name: str, transcript: Transcript, rerecord: bool) -> None:
     """Compare the transcript with its golden file; with ``rerecord``, overwrite the file first."""
     text = "\n".join(transcript.lines).strip() + "\n"
     path = FOLDER / f"{name}.txt"
@@ -65,13 +67,13 @@ def compare(name: str, transcript: Transcript, rerecord: bool) -> None:
     assert text == path.read_text(), "review the difference, then run: pytest --rerecord"
 
 
-def message_words(message: raft_pb2.RaftMessage) -> str:
+def describe_message(message: raft_pb2.RaftMessage) -> str:
     """Return a message in one line: its term and what it is about."""
     kind = message.WhichOneof("kind") or "nothing"
     body = getattr(message, kind)
     text = f"t{message.term} {kind}"
     if isinstance(body, raft_pb2.AppendEntries):
-        entries = " ".join(entry_words(data) for data in body.entries) or "heartbeat"
+        entries = " ".join(describe_entry(data) for data in body.entries) or "heartbeat"
         before = f"after {body.prev_log_index}/t{body.prev_log_term}"
         return f"{text} {before} [{entries}] commit {body.commit_index} round {body.round}"
     if isinstance(body, raft_pb2.AppendEntriesResult):
@@ -97,18 +99,18 @@ def message_words(message: raft_pb2.RaftMessage) -> str:
     return text
 
 
-def entry_words(data: bytes) -> str:
+def describe_entry(data: bytes) -> str:
     """Return a short description of an entry."""
     entry = raft_pb2.Entry.FromString(data)
     kind = entry.WhichOneof("command")
     if kind is None:
         return f"no-op/t{entry.term}"
     if kind == "configuration":
-        return f"{configuration_words(entry.configuration)}/t{entry.term}"
+        return f"{describe_configuration(entry.configuration)}/t{entry.term}"
     return f"{kind} {getattr(entry, kind).key}/t{entry.term}"
 
 
-def configuration_words(
+def describe_configuration(
     configuration: raft_pb2.Configuration | event_pb2.ConfigurationChanged,
 ) -> str:
     joint = f" with {','.join(configuration.outgoing)}" if configuration.outgoing else ""
@@ -116,7 +118,7 @@ def configuration_words(
     return f"voters {','.join(configuration.voters)}{joint}{learners}"
 
 
-def effect_words(effect: Effect) -> str:
+def describe_effect(effect: Effect) -> str:
     """Describe a disk write, a reply or an event; messages are recorded on delivery instead."""
     match effect:
         case Persist(writes):
@@ -124,10 +126,10 @@ def effect_words(effect: Effect) -> str:
             for write in writes:
                 what = "puts" if isinstance(write, Put) else "erases"
                 key = write.key if isinstance(write, Put) else write.start
-                parts.append(f"{what} {write.space}:{key_words(key)}")
+                parts.append(f"{what} {write.space}:{describe_key(key)}")
             return "disk: " + ", ".join(parts)
         case Reply(request_id, result):
-            return f"answers request {request_id}: {result_words(result)}"
+            return f"answers request {request_id}: {describe_result(result)}"
         case Observe(event):
             kind = event.WhichOneof("kind") or ""
             if kind in SILENT_EVENTS:
@@ -135,7 +137,7 @@ def effect_words(effect: Effect) -> str:
             if kind == "configuration_changed":
                 changed = event.configuration_changed
                 state = "committed" if changed.committed else "in force"
-                return f"emits {state}: {configuration_words(changed)}"
+                return f"emits {state}: {describe_configuration(changed)}"
             fields = str(getattr(event, kind)).replace("\n", " ").strip()
             return f"emits {kind}: {fields}"
         case Send():
@@ -143,7 +145,7 @@ def effect_words(effect: Effect) -> str:
     return ""
 
 
-def key_words(key: bytes) -> str:
+def describe_key(key: bytes) -> str:
     """Return a key as text, or as the numbers that it holds."""
     if key[:1].isalpha():
         return key.decode()
@@ -152,7 +154,7 @@ def key_words(key: bytes) -> str:
     )
 
 
-def result_words(result: object) -> str:
+def describe_result(result: object) -> str:
     if isinstance(result, OperationError):
         return f"{result.reason} {result.message}"
     if isinstance(result, control_pb2.CommandResponse):

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from replication.analysis.analyse import analyse, judge, known_checks
 from replication.analysis.findings import ExpectationResult, SideFindings
-from replication.analysis.metrics.lookup import measure, measure_problem
+from replication.analysis.metrics.lookup import measure_problem, metric_value
 from replication.plan.load import load_scenario
 from replication.plan.plan import Plan
 from replication.plan.scenario import Scenario, make_plan
@@ -16,28 +16,28 @@ from replication.protocol import Family
 from replication.simulation.execute import simulate
 
 
-def scenario(name: str) -> Scenario:
+def load_checked_scenario(name: str) -> Scenario:
     """Return a scenario, or one variant of it: "name:variant"."""
     return load_scenario(name, known_checks=known_checks(), measure_problem=measure_problem)
 
 
-def leader(name: str, seed: int) -> list[ExpectationResult]:
+def leader_expectation_results(name: str, seed: int) -> list[ExpectationResult]:
     """Return the results of the leader side's expectations for one seed."""
     return _expectation_results(name, seed, Family.LEADER)
 
 
-def leaderless(name: str, seed: int) -> list[ExpectationResult]:
+def leaderless_expectation_results(name: str, seed: int) -> list[ExpectationResult]:
     """Return the results of the leaderless side's expectations for one seed."""
     return _expectation_results(name, seed, Family.LEADERLESS)
 
 
-def measured(name: str, seed: int, family: Family, path: str) -> float | None:
+def simulated_metric(name: str, seed: int, family: Family, path: str) -> float | None:
     """Return a metric of one side for one seed."""
-    return measure(_side_findings(make_plan(scenario(name), seed), family), path)
+    return metric_value(_side_findings(make_plan(load_checked_scenario(name), seed), family), path)
 
 
 def _expectation_results(name: str, seed: int, family: Family) -> list[ExpectationResult]:
-    plan = make_plan(scenario(name), seed)
+    plan = make_plan(load_checked_scenario(name), seed)
     return judge(plan.expectations, {family.value: _side_findings(plan, family)})
 
 
@@ -54,9 +54,9 @@ def main(seeds: range, names: list[str]) -> None:
     """
     for name in names:
         leader_plans: list[Plan] = []
-        for variant in scenario(name).variants or ("",):
+        for variant in load_checked_scenario(name).variants or ("",):
             full = f"{name}:{variant}" if variant else name
-            plan = make_plan(scenario(full), 1)
+            plan = make_plan(load_checked_scenario(full), 1)
             leader_plan = _leader_part(plan)
             if leader_plan in leader_plans:
                 families: tuple[Family, ...] = (Family.LEADERLESS,)

@@ -39,8 +39,8 @@ class ScriptedCore:
 
     membership: Membership
     calls: list[tuple[str, int]] = field(default_factory=list)  # (method, monotonic_ns)
-    found: dict[bytes, bytes] = field(default_factory=dict)  # on its disk when it started
-    heard: list[tuple[NodeId, Message]] = field(default_factory=list)
+    recovered: dict[bytes, bytes] = field(default_factory=dict)  # on its disk when it started
+    received: list[tuple[NodeId, Message]] = field(default_factory=list)
     alarm_ns: int | None = None
     wall_ns: int = 0
 
@@ -50,12 +50,12 @@ class ScriptedCore:
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         self._log_call("start", now)
-        self.found = dict(saved.scan("kv"))
+        self.recovered = dict(saved.scan("kv"))
         return []
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         self._log_call("receive", now)
-        self.heard.append((sender, message))
+        self.received.append((sender, message))
         return []
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:

@@ -13,7 +13,7 @@ from replication.v1 import storage_pb2
 from tests.support.harness.raft_cluster import MS, Cluster, get, put
 
 # No automatic splits, leader balancing or sleep.
-STILL = ShardedSettings(split_rate=0, balance_ns=0, sleep_after_ns=0)
+NO_MAINTENANCE = ShardedSettings(split_rate=0, balance_ns=0, sleep_after_ns=0)
 
 
 class ShardedCluster(Cluster):
@@ -24,14 +24,14 @@ class ShardedCluster(Cluster):
 
     def __init__(
         self,
-        settings: ShardedSettings = STILL,
+        settings: ShardedSettings = NO_MAINTENANCE,
         size: int = 3,
         core_type: type[ShardedCore] = ShardedCore,
         spares: int = 0,
     ) -> None:
         # Which parts of a batched message are delivered, by receiver.
-        self.hears: Callable[[NodeId, sharded_pb2.GroupMessage], bool] = lambda *_: True
-        self.hears_step: Callable[[NodeId, sharded_pb2.Transaction], bool] = lambda *_: True
+        self.message_filter: Callable[[NodeId, sharded_pb2.GroupMessage], bool] = lambda *_: True
+        self.step_filter: Callable[[NodeId, sharded_pb2.Transaction], bool] = lambda *_: True
         super().__init__(size, settings, core_type, spares=spares)  # type: ignore[arg-type]
 
     def receive(self, node: NodeId, sender: NodeId, message: Message, flush: bool = True) -> None:
@@ -40,28 +40,28 @@ class ShardedCluster(Cluster):
         filtered.CopyFrom(message)
         del filtered.groups[:]
         filtered.groups.extend(
-            envelope for envelope in message.groups if self.hears(node, envelope)
+            envelope for envelope in message.groups if self.message_filter(node, envelope)
         )
         del filtered.transactions[:]
         filtered.transactions.extend(
-            step for step in message.transactions if self.hears_step(node, step)
+            step for step in message.transactions if self.step_filter(node, step)
         )
         super().receive(node, sender, filtered, flush)
 
     def group(self, node: NodeId, name: str = "") -> Group:
         """Return a group as ``node`` has it."""
-        found = self.cores[node].groups.named(name)
+        found = self.cores[node].groups.find_by_name(name)
         assert found is not None, f"{node} does not know group {name!r}"
         return found
 
-    def leads(self, name: str = "") -> list[NodeId]:
+    def leaders_of(self, name: str = "") -> list[NodeId]:
         """Return the nodes that consider themselves the leader of a group."""
-        found = [(node, core.groups.named(name)) for node, core in self.cores.items()]
+        found = [(node, core.groups.find_by_name(name)) for node, core in self.cores.items()]
         return [node for node, group in found if group is not None and group.core.leader]
 
-    def move(self, name: str, to: NodeId) -> None:
+    def transfer_leadership(self, name: str, to: NodeId) -> None:
         """Transfer the leadership of a range to ``to``."""
-        [leader] = self.leads(name)
+        [leader] = self.leaders_of(name)
         group = self.group(leader, name)
         term = group.core.replica.term
         timeout_now = raft_pb2.RaftMessage(term=term, timeout_now=raft_pb2.TimeoutNow())
@@ -69,14 +69,14 @@ class ShardedCluster(Cluster):
         message.groups.add(group=name, message=timeout_now)
         self.receive(to, leader, message)
         self.run(100 * MS)
-        assert self.leads(name) == [to]
+        assert self.leaders_of(name) == [to]
 
-    def divide(self, node: NodeId, at: str, name: str = "") -> None:
+    def split_range(self, node: NodeId, at: str, name: str = "") -> None:
         """Let ``node``, which leads the range, put a split into its log."""
         leader = self.group(node, name).core.leader
         assert leader is not None, f"{node} does not lead {name!r}"
         leader.append_extension(sharded_pb2.RangeCommand(at=at).SerializeToString())
-        self.cores[node].groups.take(self.group(node, name), [])
+        self.cores[node].groups.collect_effects(self.group(node, name), [])
         self._perform(node, self.cores[node].flush(self.now))
 
     def run(self, duration_ns: int, without: frozenset[NodeId] = frozenset()) -> None:
@@ -95,10 +95,10 @@ class ShardedCluster(Cluster):
 
     def read(self, node: NodeId, key: str, *, local: bool = False) -> list[bytes] | str:
         """Return the values that ``node`` answers with, or the name of its refusal."""
-        return told(self.answer(node, get(key, local)))
+        return read_result(self.answer(node, get(key, local)))
 
 
-def told(result: Response | OperationError) -> list[bytes] | str:
+def read_result(result: Response | OperationError) -> list[bytes] | str:
     """Return the values of a read, or the name of its error."""
     if isinstance(result, OperationError):
         return result.reason

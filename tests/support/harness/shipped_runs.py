@@ -33,7 +33,7 @@ SUBSTITUTES = {
 
 
 def can_be_simulated(name):
-    variants = sweeps.variants(api.load_scenario, name, (), {}, BOTH)
+    variants = sweeps.expand_variants(api.load_scenario, name, (), {}, BOTH)
     choices = [choice for v in variants for choice in v.scenario.plan.backends.values()]
     return name not in SUBSTITUTES and not any(load_backend(c.path).engine for c in choices)
 
@@ -41,16 +41,18 @@ def can_be_simulated(name):
 def simulate(name, overrides=(), seeds=None, *, control=False):
     """Return the findings of every variant and seed, and then those of their control runs."""
     overrides = [*SUBSTITUTES.get(name.partition(":")[0], ()), *overrides]
-    variants = sweeps.variants(api.load_scenario, name, overrides, {}, BOTH)
-    chosen = sweeps.choices("simulate", BOTH, variants, seeds)
+    variants = sweeps.expand_variants(api.load_scenario, name, overrides, {}, BOTH)
+    chosen = sweeps.plan_runs("simulate", BOTH, variants, seeds)
     if control:
-        chosen += sweeps.controls(api.load_scenario, chosen)
+        chosen += sweeps.plan_control_runs(api.load_scenario, chosen)
 
     def run(wave):
-        wanted = [api.Virtual(c.scenario, c.seed, c.families, c.again) for c in wave]
+        wanted = [
+            api.SimulationRequest(c.scenario, c.seed, c.families, c.reproduce_command) for c in wave
+        ]
         return api.simulate_each(wanted, runs=None, workers=1)
 
-    found = [findings for _, findings in sweeps.run_each(api.load_scenario, chosen, run)]
+    found = [findings for _, findings in sweeps.run_sweep(api.load_scenario, chosen, run)]
     return sorted(found, key=lambda findings: findings.control)
 
 
@@ -61,7 +63,7 @@ def main(seeds, names):
         failures = [run for run in runs if run.verdict is not Verdict.VALID]
         print(f"{name}: {len(runs) - len(failures)} of {len(runs)} runs valid", flush=True)
         for run in failures:
-            print(f"  {run.again}: {summarize(run).shortfall}", flush=True)
+            print(f"  {run.again}: {summarize(run).failure_reason}", flush=True)
         failed += len(failures)
     return int(failed > 0)
 

@@ -5,18 +5,18 @@ from pathlib import Path
 from typing import Any
 
 from replication.cluster.process import process_state
-from replication.cluster.processes import Processes
+from replication.cluster.processes import PlannedProcessSystem
 from replication.history import History
 from replication.history.files import write_history
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.runner.execute import Side, Tell
+from replication.runner.execute import ProgressCallback, SideRun
 from replication.runner.execute import execute as execute_on
 from replication.runner.execute import execute_both as execute_sides
 
 
-def plan(
+def short_plan(
     *faults: dict[str, Any],
     duration: str = "1500ms",
     cluster: dict[str, Any] | None = None,
@@ -47,19 +47,27 @@ def plan(
 
 
 async def execute(
-    plan: Plan, family: Family, folder: Path, earlier: Any = None, tell: Tell | None = None
-) -> Side:
+    plan: Plan,
+    family: Family,
+    folder: Path,
+    earlier: Any = None,
+    on_progress: ProgressCallback | None = None,
+) -> SideRun:
     """Run one side on processes in ``folder``."""
-    return await execute_on(plan, family, Processes(plan, family, folder), earlier, tell)
+    return await execute_on(
+        plan, family, PlannedProcessSystem(plan, family, folder), earlier, on_progress
+    )
 
 
-async def execute_both(plan: Plan, folder: Path, tell: Tell | None = None) -> dict[Family, History]:
+async def execute_both(
+    plan: Plan, folder: Path, on_progress: ProgressCallback | None = None
+) -> dict[Family, History]:
     """Run both sides on processes, each in its part of ``folder``."""
     return await execute_sides(
         plan,
-        lambda family: Processes(plan, family, folder / family.value),
+        lambda family: PlannedProcessSystem(plan, family, folder / family.value),
         lambda history: write_history(history, folder / history.family),
-        tell,
+        on_progress,
     )
 
 
@@ -72,6 +80,6 @@ def pids(folder: Path, nodes: str = "n*") -> list[int]:
     return found
 
 
-def assert_nothing_left(folder: Path) -> None:
+def assert_no_process_left(folder: Path) -> None:
     left = [pid for pid in pids(folder) if process_state(pid) not in "XZ"]
     assert not left

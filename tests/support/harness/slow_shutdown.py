@@ -9,14 +9,14 @@ from typing import Any
 from replication.host.process import HostProcess
 from tests.support.harness import echo_core
 
-LET_GO = signal.SIGUSR1
+EXIT_SIGNAL = signal.SIGUSR1
 
 
 def _create(*arguments: Any, answers: bool) -> echo_core.EchoCore:
     """Patch the shutdown. Only a node process calls this, so no other process is affected."""
     stop = HostProcess.stop
     may_exit = asyncio.Event()
-    asyncio.get_running_loop().add_signal_handler(LET_GO, may_exit.set)
+    asyncio.get_running_loop().add_signal_handler(EXIT_SIGNAL, may_exit.set)
 
     async def delayed_stop(self: HostProcess, reason: str) -> None:
         if not self.node.failed.done():

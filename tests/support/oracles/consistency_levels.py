@@ -4,43 +4,45 @@ from collections.abc import Callable, Iterator, Sequence
 from random import Random
 from typing import Any
 
-from replication.analysis.linearizability.models import MODELS, UNREAD
+from replication.analysis.linearizability.models import MODELS, NO_RESULT
 from replication.analysis.objects.calls import Call
 from replication.history import Outcome
 
 Before = Callable[[Call, Call], bool]
 
 
-def in_time(one: Call, other: Call) -> bool:
+def precedes_in_real_time(one: Call, other: Call) -> bool:
     return one.complete_ns is not None and one.complete_ns < other.invoke_ns
 
 
-def in_session(one: Call, other: Call) -> bool:
-    return one.process == other.process and in_time(one, other)
+def precedes_in_session(one: Call, other: Call) -> bool:
+    return one.process == other.process and precedes_in_real_time(one, other)
 
 
-def some_order(calls: Sequence[Call], model: str, before: Before) -> bool:
+def has_valid_order(calls: Sequence[Call], model: str, before: Before) -> bool:
     """Return whether an order keeps ``before`` and explains every answer of all keys."""
     done = [op for op in calls if op.outcome is not Outcome.FAIL]
-    start = {op.key: MODELS[model].make(None).initial for op in done}
-    return _some_order(done, start, model, before)
+    start = {op.key: MODELS[model].create(None).initial for op in done}
+    return _search_orders(done, start, model, before)
 
 
-def _some_order(remaining: list[Call], states: dict[Any, Any], model: str, before: Before) -> bool:
+def _search_orders(
+    remaining: list[Call], states: dict[Any, Any], model: str, before: Before
+) -> bool:
     if all(op.complete_ns is None for op in remaining):
         return True
     for call in remaining:
         if any(before(other, call) for other in remaining if other is not call):
             continue
-        state = MODELS[model].make(None).apply(states[call.key], call.action)
+        state = MODELS[model].create(None).apply(states[call.key], call.action)
         if state is not None:
             rest = [op for op in remaining if op is not call]
-            if _some_order(rest, {**states, call.key: state}, model, before):
+            if _search_orders(rest, {**states, call.key: state}, model, before):
                 return True
     return False
 
 
-def seen(calls: Sequence[Call], read: Call, many: bool) -> set[int]:
+def observed_writes(calls: Sequence[Call], read: Call, many: bool) -> set[int]:
     """Return the writes that a read shows, by their indexes in ``calls``."""
     values = read.result if many else (read.result,)
     return {
@@ -50,14 +52,16 @@ def seen(calls: Sequence[Call], read: Call, many: bool) -> set[int]:
     }
 
 
-def missing(calls: Sequence[Call], model: str) -> Iterator[str]:
+def violated_levels(calls: Sequence[Call], model: str) -> Iterator[str]:
     """Yield "session" or "causal" for each write that a read misses, by the definitions."""
     many = model in ("append", "set")
-    shown = [seen(calls, op, many) if op.reads else set[int]() for op in calls]
+    shown = [
+        observed_writes(calls, op, many) if op.is_completed_read else set[int]() for op in calls
+    ]
     read = {write for nodes in shown for write in nodes}
     effective = [at for at, op in enumerate(calls) if op.complete_ns is not None or at in read]
     before = {
-        one: {other for other in effective if in_session(calls[other], calls[one])}
+        one: {other for other in effective if precedes_in_session(calls[other], calls[one])}
         for one in effective
     }
     past = {one: before[one] | shown[one] for one in effective}
@@ -71,7 +75,7 @@ def missing(calls: Sequence[Call], model: str) -> Iterator[str]:
         writes = {op for op in before[one] if calls[op].name != "read"}
         return writes.union(*(shown[op] for op in before[one]))
 
-    for one in (op for op in effective if calls[op].reads):
+    for one in (op for op in effective if calls[op].is_completed_read):
         through = shown[one].union(*(shown[op] for op in before[one]))
         session = (had(one) | shown[one]).union(*(had(op) for op in through))
         for write in past[one] | session:
@@ -99,7 +103,7 @@ def random_calls(rng: Random, model: str) -> list[Call]:
         process, key = rng.randrange(3), rng.choice("xy")
         start = free[process] + rng.randrange(1, 3)
         end = free[process] = start + rng.randrange(4)
-        call = Call(str(process), "read", None, UNREAD, key, start, end, Outcome.OK, number)
+        call = Call(str(process), "read", None, NO_RESULT, key, start, end, Outcome.OK, number)
         if rng.random() < 0.5:
             call.name, call.argument = added, number
             if rng.random() < 0.15:

@@ -12,7 +12,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
 
-from tests.support.harness.disks import BLOCK, Disk, left, opened, sync_folder, write
+from tests.support.harness.disks import (
+    BLOCK,
+    DiskProcess,
+    open_descriptor,
+    read_tree,
+    sync_folder,
+    write,
+)
 
 
 @dataclass
@@ -85,7 +92,7 @@ class Ext4Model:
         if name not in self.names or self.names[name] is None:
             sync_folder(name)
         else:
-            with opened(name) as file:
+            with open_descriptor(name) as file:
                 os.fsync(file)
             self._write(self.file(name))
         self._disk = dict(self.names)
@@ -148,13 +155,13 @@ def random_operation(model: Ext4Model, rng: Random) -> None:
 def matches_model(folder: Path, seed: int) -> bool:
     """Return whether the disk matches the model after this seed's operations."""
     folder.mkdir()
-    disk, model, rng = Disk(folder), Ext4Model(), Random(seed)
+    disk, model, rng = DiskProcess(folder), Ext4Model(), Random(seed)
     os.chdir(folder)
     for _ in range(rng.randrange(1, 60)):
         random_operation(model, rng)
     os.chdir(folder.parent)
     disk.cut()
-    return left(folder) == model.left()
+    return read_tree(folder) == model.left()
 
 
 if __name__ == "__main__":

@@ -5,8 +5,8 @@ from itertools import chain, combinations, permutations
 from random import Random
 from typing import Any
 
-from replication.analysis.linearizability.models import UNREAD
-from replication.analysis.transactions.history import APPEND, READ, Transaction, Transactions
+from replication.analysis.linearizability.models import NO_RESULT
+from replication.analysis.transactions.history import APPEND, READ, Transaction, TransactionHistory
 from replication.analysis.transactions.isolation import Level
 from replication.analysis.view import NEVER
 from replication.history import Outcome
@@ -14,7 +14,7 @@ from replication.history import Outcome
 State = dict[Any, Any]
 
 
-def transactions(*texts: str) -> Transactions:
+def parse_transactions(*texts: str) -> TransactionHistory:
     """Return transactions from texts such as "x+1 y=12", which are concurrent by default.
 
     "x+1" appends 1 to list x, "x:1" writes it to register x, "x=12" reads the list [1 2] or the
@@ -36,7 +36,7 @@ def transactions(*texts: str) -> Transactions:
             end = NEVER
         actions = [_action(token, lists, outcome is Outcome.OK) for token in (first, *tokens)]
         found.append(Transaction(str(number), actions, begin, end, outcome, 2 * number + 1))
-    return Transactions(sorted(found, key=lambda txn: txn.begin))
+    return TransactionHistory(sorted(found, key=lambda txn: txn.begin))
 
 
 def _action(word: str, lists: bool, known: bool) -> tuple[str, str, Any]:
@@ -44,7 +44,7 @@ def _action(word: str, lists: bool, known: bool) -> tuple[str, str, Any]:
     if sign != "=":
         return "append" if sign == "+" else "w", key, int(value)
     if not known:
-        return "r", key, UNREAD
+        return "r", key, NO_RESULT
     return "r", key, tuple(map(int, value)) if lists else int(value) if value else None
 
 
@@ -65,12 +65,12 @@ def random_transactions(random: Random, *, lists: bool) -> list[str]:
         if random.random() < 0.3:
             random.shuffle(order)
     return [
-        _beginning(random, number, count) + " ".join(_with_reads(random, one, versions, lists))
+        _random_prefix(random, number, count) + " ".join(_with_reads(random, one, versions, lists))
         for number, one in enumerate(made)
     ]
 
 
-def _beginning(random: Random, number: int, count: int) -> str:
+def _random_prefix(random: Random, number: int, count: int) -> str:
     """Return an outcome and a time range; half of the transactions span the whole history."""
     begin = random.randint(0, 2 * count) if random.random() < 0.5 else 0
     end = begin + random.randint(1, 2 * count) if begin else 100
@@ -94,7 +94,7 @@ def _with_reads(
             yield f"{key}={''.join(map(str, visible[key] if lists else visible[key][-1:]))}"
 
 
-def strongest(history: Transactions) -> Level:
+def strongest_level(history: TransactionHistory) -> Level:
     """Return the strongest level from read committed on that some order explains, or NONE."""
     found = Level.NONE
     unknown = [txn for txn in history.all if txn.outcome is Outcome.UNKNOWN]
@@ -102,7 +102,7 @@ def strongest(history: Transactions) -> Level:
     subsets = chain.from_iterable(combinations(unknown, size) for size in range(len(unknown) + 1))
     for some in subsets:
         for order in permutations([*done, *some]):
-            for level, fits in _FITS.items():
+            for level, fits in _LEVEL_PREDICATES.items():
                 if level > found and fits(order):
                     found = level
             if found is Level.STRICT_SERIALIZABLE:
@@ -110,7 +110,7 @@ def strongest(history: Transactions) -> Level:
     return found
 
 
-def _after(earlier: Iterable[Transaction]) -> State:
+def _state_after(earlier: Iterable[Transaction]) -> State:
     """Return the state after running these transactions serially."""
     state: State = {}
     for txn in earlier:
@@ -132,30 +132,32 @@ def _reads_from(txn: Transaction, state: State) -> bool:
         name, key, value = action
         if name != READ:
             _write(state, [action])
-        elif value is not UNREAD and state.get(key, () if lists else None) != value:
+        elif value is not NO_RESULT and state.get(key, () if lists else None) != value:
             return False
     return True
 
 
-def _serial(order: Sequence[Transaction]) -> bool:
-    return all(_reads_from(txn, _after(order[:at])) for at, txn in enumerate(order))
+def _is_serial(order: Sequence[Transaction]) -> bool:
+    return all(_reads_from(txn, _state_after(order[:at])) for at, txn in enumerate(order))
 
 
-def _strict(order: Sequence[Transaction]) -> bool:
+def _is_strict_serial(order: Sequence[Transaction]) -> bool:
     in_time = all(one.begin < other.end for one, other in combinations(order, 2))
-    return in_time and _serial(order)
+    return in_time and _is_serial(order)
 
 
-def _keys(txn: Transaction) -> set[Any]:
+def _written_keys(txn: Transaction) -> set[Any]:
     return {key for name, key, _ in txn.actions if name != READ}
 
 
-def _from_snapshots(order: Sequence[Transaction]) -> bool:
+def _is_snapshot_isolated(order: Sequence[Transaction]) -> bool:
     """Return whether each reads a snapshot after which no other transaction wrote its keys."""
     return all(
         any(
-            _reads_from(txn, _after(order[:since]))
-            and all(_keys(txn).isdisjoint(_keys(other)) for other in order[since:at])
+            _reads_from(txn, _state_after(order[:since]))
+            and all(
+                _written_keys(txn).isdisjoint(_written_keys(other)) for other in order[since:at]
+            )
             for since in range(at + 1)
         )
         for at, txn in enumerate(order)
@@ -165,7 +167,7 @@ def _from_snapshots(order: Sequence[Transaction]) -> bool:
 def _writers(txn: Transaction, order: Sequence[Transaction]) -> Iterator[Transaction]:
     """Yield the transactions whose writes ``txn`` saw."""
     for name, key, value in txn.actions:
-        if name == READ and value is not UNREAD:
+        if name == READ and value is not NO_RESULT:
             seen = value if isinstance(value, tuple) else (value,)
             for other in order:
                 if other is not txn and any(
@@ -174,16 +176,16 @@ def _writers(txn: Transaction, order: Sequence[Transaction]) -> Iterator[Transac
                     yield other
 
 
-def _committed(order: Sequence[Transaction]) -> bool:
+def _is_read_committed(order: Sequence[Transaction]) -> bool:
     """Return whether every read shows a state committed earlier in this order."""
-    final = _after(order)
+    final = _state_after(order)
     for at, txn in enumerate(order):
-        before = [{}, *(_after(order[: end + 1]) for end in range(at))]
+        before = [{}, *(_state_after(order[: end + 1]) for end in range(at))]
         own: State = {}
         for name, key, value in txn.actions:
             if name != READ:
                 _write(own, [(name, key, value)])
-            elif value is UNREAD:
+            elif value is NO_RESULT:
                 continue
             elif isinstance(value, tuple):
                 if value != final.get(key, ())[: len(value)]:
@@ -197,22 +199,22 @@ def _committed(order: Sequence[Transaction]) -> bool:
     return True
 
 
-def _atomic(order: Sequence[Transaction]) -> bool:
+def _is_read_atomic(order: Sequence[Transaction]) -> bool:
     """Return whether each transaction sees all or none of the writes of an earlier one."""
-    if not _committed(order):
+    if not _is_read_committed(order):
         return False
     for at, txn in enumerate(order):
         seen = {id(other) for other in _writers(txn, order)}
         visible = [other for other in order[:at] if id(other) in seen]
-        if len(visible) < len(seen) or not _reads_from(txn, _after(visible)):
+        if len(visible) < len(seen) or not _reads_from(txn, _state_after(visible)):
             return False
     return True
 
 
-_FITS = {
-    Level.READ_COMMITTED: _committed,
-    Level.READ_ATOMIC: _atomic,
-    Level.SNAPSHOT_ISOLATION: _from_snapshots,
-    Level.SERIALIZABLE: _serial,
-    Level.STRICT_SERIALIZABLE: _strict,
+_LEVEL_PREDICATES = {
+    Level.READ_COMMITTED: _is_read_committed,
+    Level.READ_ATOMIC: _is_read_atomic,
+    Level.SNAPSHOT_ISOLATION: _is_snapshot_isolated,
+    Level.SERIALIZABLE: _is_serial,
+    Level.STRICT_SERIALIZABLE: _is_strict_serial,
 }

@@ -8,21 +8,21 @@ from itertools import count
 from random import Random
 from typing import Any
 
-from replication.analysis.linearizability.models import UNREAD
+from replication.analysis.linearizability.models import NO_RESULT
 from replication.analysis.transactions.history import (
     APPEND,
     READ,
     WRITE,
     Action,
     Transaction,
-    Transactions,
+    TransactionHistory,
 )
 from replication.analysis.transactions.isolation import Level
 from replication.history import Outcome
 
 
 @dataclass
-class Running:
+class RunningTransaction:
     """A transaction in progress: it takes a step whenever its client is chosen."""
 
     plan: list[tuple[str, str, Any]]
@@ -52,14 +52,14 @@ class Store:
             state[key] = (*state.get(key, ()), value) if self.lists else value
         self.past.append(state)
 
-    def read(self, running: Running, state: dict[str, Any]) -> None:
+    def read(self, running: RunningTransaction, state: dict[str, Any]) -> None:
         """Do the reads that are left, from ``state``."""
         nothing = () if self.lists else None
         for name, key, value in running.plan[len(running.done) :]:
             seen = state.get(key, nothing) if name == READ else value
             running.done.append((name, key, seen))
 
-    def steps(self, running: Running) -> Iterator[None]:
+    def steps(self, running: RunningTransaction) -> Iterator[None]:
         """Run a transaction; others run at each yield. Return whether it is refused."""
         self.read(running, self.now)
         self.write(running.writes)
@@ -67,7 +67,7 @@ class Store:
 
 
 class LaggingReads(Store):
-    def steps(self, running: Running) -> Iterator[None]:
+    def steps(self, running: RunningTransaction) -> Iterator[None]:
         if running.writes:
             yield from super().steps(running)
         else:
@@ -75,29 +75,29 @@ class LaggingReads(Store):
             yield
 
 
-class Refused(Exception):
+class AbortedError(Exception):
     """The transaction is aborted and has no effect, as far as the client knows."""
 
 
 class FirstCommitterWins(Store):
-    def steps(self, running: Running) -> Iterator[None]:
+    def steps(self, running: RunningTransaction) -> Iterator[None]:
         self.read(running, running.snapshot)
         yield
         self.check(running)
         self.write(running.writes)
 
-    def check(self, running: Running) -> None:
+    def check(self, running: RunningTransaction) -> None:
         if any(self.now.get(key) != running.snapshot.get(key) for key, _ in running.writes):
-            raise Refused
+            raise AbortedError
 
 
-class NoCheck(FirstCommitterWins):
-    def check(self, running: Running) -> None:
+class NoConflictCheck(FirstCommitterWins):
+    def check(self, running: RunningTransaction) -> None:
         pass
 
 
 class RowLocksOnly(Store):
-    def steps(self, running: Running) -> Iterator[None]:
+    def steps(self, running: RunningTransaction) -> Iterator[None]:
         whole = running.plan
         for size in range(1, len(whole) + 1):
             running.plan = whole[:size]
@@ -106,15 +106,15 @@ class RowLocksOnly(Store):
         self.write(running.writes)
 
 
-class RefusedWritesStay(Store):
-    def steps(self, running: Running) -> Iterator[None]:
+class AbortedWritesPersist(Store):
+    def steps(self, running: RunningTransaction) -> Iterator[None]:
         yield from super().steps(running)
         if self.random.random() < 0.1:
-            raise Refused
+            raise AbortedError
 
 
-class OneByOne(Store):
-    def steps(self, running: Running) -> Iterator[None]:
+class NonAtomicWrites(Store):
+    def steps(self, running: RunningTransaction) -> Iterator[None]:
         whole = running.plan
         for size in range(1, len(whole) + 1):
             running.plan = whole[:size]
@@ -129,14 +129,14 @@ STORES: dict[str, tuple[Callable[[Random, bool], Store], Level]] = {
     "one at a time": (Store, Level.STRICT_SERIALIZABLE),
     "reads from a lagging replica": (LaggingReads, Level.SERIALIZABLE),
     "first committer wins": (FirstCommitterWins, Level.SNAPSHOT_ISOLATION),
-    "snapshots without a check": (NoCheck, Level.READ_ATOMIC),
+    "snapshots without a check": (NoConflictCheck, Level.READ_ATOMIC),
     "row locks only": (RowLocksOnly, Level.READ_COMMITTED),
-    "refused writes that stay": (RefusedWritesStay, Level.READ_UNCOMMITTED),
-    "writes that take effect one by one": (OneByOne, Level.NONE),
+    "refused writes that stay": (AbortedWritesPersist, Level.READ_UNCOMMITTED),
+    "writes that take effect one by one": (NonAtomicWrites, Level.NONE),
 }
 
 
-def simulated(
+def simulate_store(
     store: str,
     *,
     lists: bool,
@@ -144,45 +144,46 @@ def simulated(
     clients: int = 10,
     keys: str = "abcde",
     seed: int = 1,
-) -> Transactions:
+) -> TransactionHistory:
     """Return the history of ``clients`` on a store; a transaction uses each key at most once."""
     random = Random(seed)
     database = STORES[store][0](random, lists)
     values, positions = count(1), count()
     found: list[Transaction] = []
-    pending: dict[int, tuple[Transaction, Running, Iterator[None]]] = {}
+    pending: dict[int, tuple[Transaction, RunningTransaction, Iterator[None]]] = {}
     while len(found) < size or pending:
         client = random.randrange(clients)
         if client not in pending:
             if len(found) < size:
                 plan = _plan(random, lists, values, keys, len(found) // 100)
-                running = Running(plan, database.now)
+                running = RunningTransaction(plan, database.now)
                 transaction = Transaction(str(client), plan, next(positions), line=len(found) + 1)
                 found.append(transaction)
                 pending[client] = transaction, running, database.steps(running)
             continue
         transaction, running, steps = pending[client]
         if random.random() < 0.01:  # its client gives up; it goes on, or never begins
-            with suppress(Refused):
+            with suppress(AbortedError):
                 deque(steps if random.random() < 0.5 else (), maxlen=0)
-            transaction.actions = _unread(transaction)
+            transaction.actions = _without_read_results(transaction)
             del pending[client]
             continue
         try:
             if next(steps, "ended") is None:
                 continue
             transaction.outcome, transaction.actions = Outcome.OK, running.done
-        except Refused:
+        except AbortedError:
             transaction.outcome = Outcome.FAIL
-            transaction.actions = _unread(transaction)
+            transaction.actions = _without_read_results(transaction)
         transaction.end = next(positions)
         del pending[client]
-    return Transactions(found)
+    return TransactionHistory(found)
 
 
-def _unread(transaction: Transaction) -> list[Action]:
+def _without_read_results(transaction: Transaction) -> list[Action]:
     return [
-        (name, key, UNREAD if name == READ else value) for name, key, value in transaction.actions
+        (name, key, NO_RESULT if name == READ else value)
+        for name, key, value in transaction.actions
     ]
 
 

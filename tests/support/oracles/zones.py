@@ -9,7 +9,7 @@ from replication.analysis.view import NEVER
 _BEFORE_ALL = -1
 
 
-def holds(columns: RegisterColumns) -> bool:
+def is_linearizable(columns: RegisterColumns) -> bool:
     """Return whether the history is linearizable (Gibbons and Korach 1997)."""
     begun: dict[int, tuple[int, int]] = {}  # value -> key, invocation
     rows = list(

@@ -1,4 +1,6 @@
-"""Generates a site file for ``attach:`` from an existing description of a cluster.
+"""Generates a site file from an existing description of a cluster.
+
+A site file is the TOML file that tells ``attach:`` how to reach a running cluster.
 
 The input is a Compose file, a list of Kubernetes pods or a list of SSH hosts. Each has a module
 here that finds the members and the commands that inject faults into them.
@@ -12,19 +14,19 @@ from typing import Any
 import yaml
 
 from replication.engines.attach.discovery import compose, hosts, kubernetes
-from replication.engines.attach.discovery.members import Cluster
+from replication.engines.attach.discovery.members import DiscoveredCluster
 from replication.errors import ConfigError
 from replication.plan.files import read_text
 from replication.plan.units import to_toml
 
 STDIN = Path("-")
-EXPECTED = (
+UNKNOWN_FORMAT_MESSAGE = (
     "expected a Compose file, the output of `kubectl get pods -o json`, or a list of SSH hosts "
     "such as admin@10.0.0.1, one per line"
 )
 
 
-class Texts(yaml.SafeLoader):
+class StringScalarLoader(yaml.SafeLoader):
     """A YAML loader that keeps plain scalars such as 5432, no and 22:22 as strings."""
 
     yaml_implicit_resolvers = {  # noqa: RUF012
@@ -33,36 +35,38 @@ class Texts(yaml.SafeLoader):
     }
 
 
-def describe(file: Path, engine: str | None) -> str:
-    """Return the text of a site file; ``engine`` selects the database if there are several.
+def generate_site_file(file: Path, engine: str | None) -> str:
+    """Return the text of a site file for the cluster that ``file`` describes.
+
+    ``engine`` selects the database if the file describes several.
 
     Raises ConfigError with the reason if ``file`` describes no cluster.
     """
     name = "standard input" if file == STDIN else file.name
     text = read_text(Path("/dev/stdin") if file == STDIN else file)
     try:
-        cluster = _found(text, None if file == STDIN else file, engine)
+        cluster = _parse_cluster(text, None if file == STDIN else file, engine)
     except ConfigError as error:
         raise ConfigError([f"{name}: {problem}" for problem in error.problems]) from None
-    return to_toml(dict(_tables(cluster)), "\n".join(_comment(cluster, name)))
+    return to_toml(dict(_site_entries(cluster)), "\n".join(_header_lines(cluster, name)))
 
 
-def _found(text: str, file: Path | None, engine: str | None) -> Cluster:
-    if listed := hosts.listed(text):
-        return hosts.cluster(listed, engine)
-    document = _document(text)
+def _parse_cluster(text: str, file: Path | None, engine: str | None) -> DiscoveredCluster:
+    if listed := hosts.parse_host_list(text):
+        return hosts.discover_cluster(listed, engine)
+    document = _parse_document(text)
     if isinstance(document, Mapping) and "services" in document:
-        return compose.cluster(document, file, engine)
+        return compose.discover_cluster(document, file, engine)
     if isinstance(document, Mapping) and "kind" in document:
-        return kubernetes.cluster(document, engine)
-    raise ConfigError([EXPECTED])
+        return kubernetes.discover_cluster(document, engine)
+    raise ConfigError([UNKNOWN_FORMAT_MESSAGE])
 
 
-def _document(text: str) -> Any:
+def _parse_document(text: str) -> Any:
     try:
         if text.lstrip().startswith("{"):
             return json.loads(text)
-        return yaml.load(text, Texts)
+        return yaml.load(text, StringScalarLoader)
     except json.JSONDecodeError as error:
         raise ConfigError([f"line {error.lineno}: {error.msg}"]) from None
     except yaml.MarkedYAMLError as error:
@@ -74,22 +78,22 @@ def _document(text: str) -> Any:
         raise ConfigError(["the input is nested too deeply"]) from None
 
 
-def _comment(found: Cluster, name: str) -> Iterator[str]:
-    yield f"{found.known.title} with {len(found.members)} nodes, from {name}."
-    yield from found.remarks
-    variable = found.known.login(found.members[0].environment).get("password_from")
-    if variable and not any(variable in remark for remark in found.remarks):
+def _header_lines(cluster: DiscoveredCluster, name: str) -> Iterator[str]:
+    yield f"{cluster.database.title} with {len(cluster.members)} nodes, from {name}."
+    yield from cluster.remarks
+    variable = cluster.database.login_settings(cluster.members[0].environment).get("password_from")
+    if variable and not any(variable in remark for remark in cluster.remarks):
         yield f"Before the run: export {variable}=..."
 
 
-def _tables(found: Cluster) -> Iterator[tuple[str, Any]]:
-    nodes = {f"n{number}": member for number, member in enumerate(found.members, 1)}
-    yield "engine", found.known.engine
+def _site_entries(cluster: DiscoveredCluster) -> Iterator[tuple[str, Any]]:
+    nodes = {f"n{number}": member for number, member in enumerate(cluster.members, 1)}
+    yield "engine", cluster.database.engine
     yield "prefix", "replication/"
-    yield from found.known.login(found.members[0].environment).items()
+    yield from cluster.database.login_settings(cluster.members[0].environment).items()
     yield "nodes", {node: member.address for node, member in nodes.items()}
-    yield from found.known.more.items()
-    placeholders = list(found.members[0].names)
+    yield from cluster.database.extra_site_keys.items()
+    placeholders = list(cluster.members[0].names)
     yield (
         "names",
         {
@@ -97,4 +101,4 @@ def _tables(found: Cluster) -> Iterator[tuple[str, Any]]:
             for placeholder in placeholders
         },
     )
-    yield "faults", found.faults
+    yield "faults", cluster.faults

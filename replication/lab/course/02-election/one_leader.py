@@ -1,4 +1,4 @@
-"""Election Safety (Raft §5.2)."""
+"""Checks Raft's Election Safety property: at most one leader per term (Raft §5.2)."""
 
 
 def at_most_one_leader_per_term(history):

@@ -1,4 +1,4 @@
-"""Checks of how n1 grants votes and counts them."""
+"""Tests of how the student's replica (n1) grants votes and counts them."""
 
 from replication.lab.elections import one_vote_in_each_term
 

@@ -1,4 +1,4 @@
-"""Rule for the witness twist: n5 votes, but is never the leader."""
+"""Checks the extra requirement that n5 is a witness: it votes, but never becomes leader."""
 
 
 def n5_never_leads(history):

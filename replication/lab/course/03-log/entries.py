@@ -1,6 +1,6 @@
-"""Checks of log replication, with n1 as a follower and as the leader."""
+"""Tests of log replication, with the student's replica (n1) as a follower and as the leader."""
 
-from replication.lab.scripted import RESTARTS, orders, tells
+from replication.lab.scripted import RESTART_STEP, message_step, step_sequences
 from replication.replica import Value
 
 
@@ -22,7 +22,7 @@ def _elect_n1(node, lab):
 
 
 def _last_sent_index(lab, sent):
-    """Return the index of the last entry that was sent."""
+    """Return the highest log index covered by the Append messages in ``sent``."""
     sent = [message for _, message in sent if isinstance(message, lab.Append)]
     return max(message.previous_index + len(message.entries) for message in sent)
 
@@ -137,13 +137,13 @@ def every_interleaving_yields_same_state(node, lab):
     """Which of these steps loses data? Only the disk survives a restart."""
     a, b = _make_entry(lab, 1, b"a"), _make_entry(lab, 1, b"b", writer="c2")
     steps = (
-        tells("n2", lab.Append(1, 0, 0, [a], 0)),
-        tells("n2", lab.Append(1, 1, 1, [b, a], 1)),
-        tells("n2", lab.Append(1, 3, 1, [], 3)),
-        RESTARTS,
+        message_step("n2", lab.Append(1, 0, 0, [a], 0)),
+        message_step("n2", lab.Append(1, 1, 1, [b, a], 1)),
+        message_step("n2", lab.Append(1, 3, 1, [], 3)),
+        RESTART_STEP,
     )
-    last = tells("n2", lab.Append(1, 0, 0, [a, b, a], 3))
-    for moves in node.run_sequences((*sequence, last) for sequence in orders(steps, 3)):
+    last = message_step("n2", lab.Append(1, 0, 0, [a, b, a], 3))
+    for moves in node.run_sequences((*sequence, last) for sequence in step_sequences(steps, 3)):
         stored = getattr(moves[-1].values.get("k"), "data", None)
         assert stored == b"b", (
             "c1 wrote a, c2 wrote b, and c1 retried its write. All entries are committed, but n1 "

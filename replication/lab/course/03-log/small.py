@@ -1,4 +1,4 @@
-"""Check for the batch limit twist: the leader sends a long log in small batches."""
+"""Tests the extra requirement that the leader sends a long log in small batches."""
 
 
 def long_log_is_sent_in_batches(node, lab):

@@ -1,4 +1,4 @@
-"""Checks of the election restriction, after n1 has received two entries of term 2."""
+"""Tests of Raft's election restriction: a replica votes only for an up-to-date log (§5.4.1)."""
 
 from replication.lab.elections import one_vote_in_each_term
 

@@ -1,8 +1,15 @@
-"""Checks of fencing and leases, with n1 as a backup and as the primary."""
+"""Tests of fencing and leases, with the student's replica (n1) as a backup and as the primary."""
 
 from itertools import permutations
 
-from replication.lab.scripted import RESTARTS, orders, passes, reads, tells, writes
+from replication.lab.scripted import (
+    RESTART_STEP,
+    message_step,
+    read_step,
+    step_sequences,
+    wait_step,
+    write_step,
+)
 from replication.replica import Value
 
 LEASE_MS = 300
@@ -121,7 +128,10 @@ def _write_numbers(node, lab):
 
 
 def _is_causal_order(sequence):
-    """Return whether the writes are in order, and each acknowledgement follows its write."""
+    """Return whether ``sequence`` is a possible order of two writes, a read and four acks.
+
+    The writes must be in order, and each acknowledgement must follow its write.
+    """
     first, second, read, n2_first, n3_first, n2_second, n3_second = map(sequence.index, range(7))
     return (
         first < second < n2_second < n3_second
@@ -139,11 +149,11 @@ def responses_depend_only_on_replicated_writes(node, lab):
     first, second = _write_numbers(node, lab)
     copy = _reset_and_promote_n1(node, lab)
     acks = [
-        (backup, number, tells(backup, lab.Copied(copy.epoch, number, copy.sent_ns)))
+        (backup, number, message_step(backup, lab.Copied(copy.epoch, number, copy.sent_ns)))
         for number in (first, second)
         for backup in ("n2", "n3")
     ]
-    requests = [writes(101, b"first"), writes(102, b"second"), reads(103)]
+    requests = [write_step(101, b"first"), write_step(102, b"second"), read_step(103)]
     steps = [*requests, *(step for _, _, step in acks)]
     numbers = {b"first": first, b"second": second}
     sequences = [
@@ -261,14 +271,14 @@ def stale_acknowledgement_does_not_count(node, lab):
 def leases_and_fencing_hold_in_every_interleaving(node, lab):
     """What must a backup remember about its lease and its epoch, even across a restart?"""
     steps = (
-        tells("n2", _make_copy(lab, 1, 1, b"a")),
-        tells("n3", _make_copy(lab, 3, 1, b"b")),
-        tells("n4", lab.TakeOver(2)),
-        tells("n4", lab.TakeOver(7)),
-        RESTARTS,
-        passes(100),
+        message_step("n2", _make_copy(lab, 1, 1, b"a")),
+        message_step("n3", _make_copy(lab, 3, 1, b"b")),
+        message_step("n4", lab.TakeOver(2)),
+        message_step("n4", lab.TakeOver(7)),
+        RESTART_STEP,
+        wait_step(100),
     )
-    for moves in node.run_sequences(orders(steps, 3)):
+    for moves in node.run_sequences(step_sequences(steps, 3)):
         epoch, lease_granted = 0, False
         for move in moves:
             for to, message in move.sent:

@@ -1,6 +1,6 @@
-"""Checks of n1 as a coordinator, when replies are reordered or duplicated."""
+"""Tests of the student's replica (n1) as coordinator, with reordered or duplicated replies."""
 
-from replication.lab.scripted import MEMBERS, orders, reads, tells, writes
+from replication.lab.scripted import MEMBERS, message_step, read_step, step_sequences, write_step
 from replication.replica import Value
 
 WRITE, READ = 101, 102  # request ids
@@ -23,9 +23,11 @@ def read_returns_newest_reply(node, lab):
     _reset_with_value(node, lab)
     number = _request_id(lab, node.get("r")[1], lab.Ask)
     values = {"n2": Value(b"newest", "c2", 1, 3), "n3": Value(b"newer", "c3", 1, 2), "n4": None}
-    steps = [tells(peer, lab.Have(number, value)) for peer, value in values.items()]
+    steps = [message_step(peer, lab.Have(number, value)) for peer, value in values.items()]
     _reset_with_value(node, lab)
-    for moves in node.run_sequences((reads(READ, "r"), *sequence) for sequence in orders(steps, 3)):
+    for moves in node.run_sequences(
+        (read_step(READ, "r"), *sequence) for sequence in step_sequences(steps, 3)
+    ):
         newest = INITIAL
         for move in moves:
             value = getattr(move.step.message, "value", None)
@@ -42,12 +44,16 @@ def read_and_write_quorums_overlap(node, lab):
     _reset_with_value(node, lab)
     stored = lab.Stored(_request_id(lab, node.put("w", b"new")[1], lab.Store))
     nothing = lab.Have(_request_id(lab, node.get("r")[1], lab.Ask), None)
-    steps = [tells(peer, message) for peer in ("n2", "n3", "n4") for message in (stored, nothing)]
+    steps = [
+        message_step(peer, message) for peer in ("n2", "n3", "n4") for message in (stored, nothing)
+    ]
     _reset_with_value(node, lab)
-    requests = (writes(WRITE, b"new", "w"), reads(READ, "r"))
+    requests = (write_step(WRITE, b"new", "w"), read_step(READ, "r"))
     # A coordinator that needs four replies never responds in these orders; a quorum of 5 is safe.
     fewest = {WRITE: (MEMBERS, []), READ: (MEMBERS, [])}
-    for moves in node.run_sequences((*requests, *sequence) for sequence in orders(steps, 3)):
+    for moves in node.run_sequences(
+        (*requests, *sequence) for sequence in step_sequences(steps, 3)
+    ):
         for request, message in ((WRITE, stored), (READ, nothing)):
             quorum = _quorum_of_response(moves, request, message)
             if quorum and len(quorum[0]) < len(fewest[request][0]):
@@ -65,7 +71,10 @@ def read_and_write_quorums_overlap(node, lab):
 
 
 def _quorum_of_response(moves, request, message):
-    """Return the replicas that a response is based on and the steps up to it, or None."""
+    """Return the replicas that n1 had counted when it answered ``request``, and the steps so far.
+
+    Returns None if n1 did not answer the request in ``moves``.
+    """
     replicas = set()
     for count, move in enumerate(moves, 1):
         if move.step.message == message:

@@ -1,4 +1,4 @@
-"""Checks for the twist in which a concurrent write hides a tombstone."""
+"""Tests the extra requirement that a concurrent write wins over a delete's tombstone."""
 
 from replication.replica import Value
 

@@ -1,4 +1,4 @@
-"""Check for the twist in which hints expire after ten seconds."""
+"""Tests the extra requirement that hints for hinted handoff expire after ten seconds."""
 
 from replication.replica import Value
 

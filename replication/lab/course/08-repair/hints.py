@@ -1,6 +1,6 @@
 """Checks of hinted handoff, with n1 as the fallback node for n3 and as a coordinator."""
 
-from replication.lab.scripted import MEMBERS, RESTARTS, orders, passes, tells
+from replication.lab.scripted import MEMBERS, RESTART_STEP, message_step, step_sequences, wait_step
 from replication.replica import Value
 
 OLD, NEW = Value(b"old", "c1", 1, 1), Value(b"new", "c1", 2, 2)
@@ -94,10 +94,12 @@ def _is_handoff(to, message, lab):
 def newest_value_wins_in_every_interleaving(node, lab):
     """Messages may be delayed or duplicated. Which of two values is newer?"""
     key = next(key for key in map(str, range(9)) if "n1" in lab.ring_order(key, MEMBERS)[: lab.N])
-    old, new = (tells("n2", lab.Store(i, key, value, "n1")) for i, value in ((1, OLD), (2, NEW)))
-    late = tells("n3", lab.Bring(key, OLD))
+    old, new = (
+        message_step("n2", lab.Store(i, key, value, "n1")) for i, value in ((1, OLD), (2, NEW))
+    )
+    late = message_step("n3", lab.Bring(key, OLD))
     for moves in node.run_sequences(
-        (new, *sequence) for sequence in orders((old, late, RESTARTS), 2)
+        (new, *sequence) for sequence in step_sequences((old, late, RESTART_STEP), 2)
     ):
         stored = getattr(moves[-1].values.get(key), "data", None)
         assert stored == b"new", (
@@ -107,9 +109,11 @@ def newest_value_wins_in_every_interleaving(node, lab):
 
 def newest_hint_wins_in_every_interleaving(node, lab):
     """A write that becomes a hint may be delayed too."""
-    old, new = (tells("n2", lab.Store(i, "k", value, "n3")) for i, value in ((1, OLD), (2, NEW)))
+    old, new = (
+        message_step("n2", lab.Store(i, "k", value, "n3")) for i, value in ((1, OLD), (2, NEW))
+    )
     for moves in node.run_sequences(
-        (new, *sequence, passes(300)) for sequence in orders((old, RESTARTS), 2)
+        (new, *sequence, wait_step(300)) for sequence in step_sequences((old, RESTART_STEP), 2)
     ):
         assert NEW in _values_sent_to_n3(moves[-1].sent), (
             f"n1 does not hand off 'new' to n3. {moves[-1].trace}"

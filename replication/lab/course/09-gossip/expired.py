@@ -1,4 +1,4 @@
-"""Checks for the twist in which tombstones expire after a minute."""
+"""Tests the extra requirement that tombstones expire after a minute."""
 
 from replication.replica import Value
 

@@ -2,7 +2,7 @@
 
 from itertools import permutations
 
-from replication.lab.scripted import RESTARTS, tells
+from replication.lab.scripted import RESTART_STEP, message_step
 from replication.replica import Value
 
 
@@ -93,11 +93,11 @@ def every_interleaving_converges(node, lab):
     """The newer value must win, in any order of arrival. Only the disk survives a restart."""
     leaf = lab.leaf_of("k")
     steps = (
-        tells("n2", lab.Rumour("k", Value(b"old", "c1", 1, 1))),
-        tells("n3", lab.Rumour("k", Value(b"new", "c1", 2, 2))),
-        tells("n4", lab.Values(leaf, {"k": Value(b"too", "c2", 1, 2)})),
-        tells("n5", lab.Values(leaf, {"k": Value(b"old", "c1", 1, 1)})),
-        RESTARTS,
+        message_step("n2", lab.Rumour("k", Value(b"old", "c1", 1, 1))),
+        message_step("n3", lab.Rumour("k", Value(b"new", "c1", 2, 2))),
+        message_step("n4", lab.Values(leaf, {"k": Value(b"too", "c2", 1, 2)})),
+        message_step("n5", lab.Values(leaf, {"k": Value(b"old", "c1", 1, 1)})),
+        RESTART_STEP,
     )
     outcomes = {}
     for moves in node.run_sequences(permutations(steps)):

@@ -130,7 +130,7 @@ NAMES: Final = {
         "ScenarioSummary": "replication.plan.load:ScenarioSummary",
         "Step": "replication.plan.faults:Step",
         "Timing": "replication.plan.model:Timing",
-        "Unresolvable": "replication.plan.faults:Unresolvable",
+        "Unresolvable": "replication.plan.faults:UnresolvableTarget",
         "find_scenario": "replication.plan.load:find_scenario",
         "list_scenarios": "replication.plan.load:list_scenarios",
         "load_scenario": "replication.plan.load:load_scenario",

@@ -51,7 +51,7 @@ def write_submission(folder: Path, student: str, text: str | None) -> None:
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        (SOLUTION.replace(READ, f"{READ}        while True:\n            pass\n"), "endless loop"),
+        (SOLUTION.replace(READ, f"{READ}        while True:\n            pass\n"), "infinite loop"),
         (SOLUTION.replace(READ, f"{READ}        hog = [0] * 500_000_000\n"), "MemoryError"),
         (
             SOLUTION.replace(READ, f"{READ}        open('{RESULTS}', 'w')\n"),

@@ -12,7 +12,7 @@ from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.plan.describe import describe
 from replication.plan.load import SCENARIO_FOLDERS, find_scenario, list_scenarios, load_scenario
-from replication.plan.metrics import metric_label
+from replication.plan.metrics import find_metric
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
@@ -96,7 +96,7 @@ def test_each_scenario_is_valid_and_expects_only_known_checks_and_metrics(name: 
 def test_every_expected_metric_has_a_label(name: str) -> None:
     expected = tomllib.loads(find_scenario(name).read_text())["expect"]
     measures = [table["measure"] for table in expected if "measure" in table]
-    assert not [metric for metric in measures if metric_label(metric) == metric]
+    assert not [metric for metric in measures if find_metric(metric) is None]
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -124,7 +124,7 @@ def test_a_side_that_acknowledged_nothing_is_reported() -> None:
     [
         ("It took {write-outage}.", "is outside brackets"),
         ("[It took {write-outag}].", "did you mean 'write-outage'?"),
-        ("[It took {write-outage}.", "brackets do not match"),
+        ("[It took {write-outage}.", "brackets in the template do not match"),
     ],
 )
 def test_an_invalid_template_is_rejected_before_the_run(template: str, problem: str) -> None:

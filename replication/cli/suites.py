@@ -1,0 +1,192 @@
+"""Suites on the command line: ``compare`` and ``simulate`` with a suite or several scenarios."""
+
+import csv
+import json
+import shlex
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, NoReturn
+
+import click
+from rich.console import Console
+from rich.progress import BarColumn, Progress, TextColumn
+
+from replication.analysis.findings import Verdict
+from replication.analysis.metrics.lookup import metrics_row
+from replication.cli.exit_codes import exit_code
+from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
+from replication.plan.metrics import METRICS
+from replication.protocol import Family
+from replication.report import run_directory
+from replication.report.documents.render import to_html, to_markdown
+from replication.suite import terminal
+from replication.suite.cases import Request, plan_cases
+from replication.suite.compose import compose
+from replication.suite.execute import SuiteProgress, execute
+from replication.suite.load import DEFAULT_SUITE, find_suite, load_suite, suite_of_scenarios
+from replication.suite.results import FILE, Results, StoredCase, results_to_json
+from replication.suite.schema import SEEDS_MAX
+
+NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the simulator."
+
+
+def run_suite(command: str, families: Sequence[Family], options: dict[str, Any]) -> NoReturn:
+    """Run the suite or the scenarios that ``options`` names, write the report, print it, exit."""
+    from replication.cli.compare import warn_of_unused_settings
+
+    names = options["scenarios"] or (DEFAULT_SUITE,)
+    path = find_suite(names[0]) if len(names) == 1 else None
+    suite = load_suite(path) if path else suite_of_scenarios(names, options["control"])
+    request = _request(command, families, options)
+    cases = plan_cases(suite, request)
+    results = Results(
+        suite,
+        request.command,
+        {
+            case.id: StoredCase(case.family, case.system, case.label, case.generic, case.unavailable)
+            for case in cases
+        },
+    )
+    if command != "simulate" and not request.real:
+        results.warnings.append(NOT_LINUX_WARNING)
+    paths = {override.partition("=")[0] for override in request.overrides}
+    warn_of_unused_settings([case.scenario for case in cases if case.scenario], only=paths)
+    run_directory.require_disk_space(options["runs"])
+    first_seed = request.seeds[0] if request.seeds else 1
+    name = path.stem if path else "scenarios"
+    folder = run_directory.create(options["runs"], name, first_seed, time.time_ns())
+    printer = terminal.SectionPrinter(Console(quiet=options["output"] != TEXT), results)
+    errors: list[str] = []
+    interrupted = False
+    try:
+        with _progress_bar(printer, options["quiet"]) as on_progress:
+            errors = execute(results, cases, request, folder, options.get("workers"), on_progress)
+    except KeyboardInterrupt:
+        interrupted = True
+        results.warnings.append("The suite was interrupted, so this report is incomplete.")
+        for case_id, series in results.series.items():
+            results.set_unavailable(case_id, series.unavailable or "the suite was interrupted")
+    write_reports(folder, results)
+    print_results(results, folder, options["output"], printer, errors, interrupted)
+
+
+def _request(command: str, families: Sequence[Family], options: dict[str, Any]) -> Request:
+    """Return the user's choices; raise UsageError for options that only one scenario accepts."""
+    from replication.cli.compare import split_values
+
+    systems = {family.value: options[family] for family in Family if options[family]}
+    lists = [f"--{side} {name}" for side, name in systems.items() if "," in name]
+    lists += [f"--set {text}" for text in options["overrides"] if len(split_values(text)) > 1]
+    if lists:
+        raise click.UsageError(f"{lists[0]}: a list of values needs a single scenario, not a suite")
+    if isinstance(options.get("workers"), str):
+        raise click.UsageError("a suite runs on this machine; give --workers a number")
+    seeds, seed = options["seeds"], options["seed"]
+    if seeds is not None and seed is not None:
+        raise click.UsageError("--seed and --seeds are mutually exclusive")
+    if seeds is not None and (isinstance(seeds[0], str) or len(seeds) > SEEDS_MAX):
+        raise click.UsageError(f"a suite takes a range of at most {SEEDS_MAX} seeds, such as 1-5")
+    words = ["replication", command, *options["scenarios"]]
+    words += ["--side", families[0]] if len(families) == 1 else []
+    words += (word for side, name in systems.items() for word in (f"--{side}", name))
+    words += (word for override in options["overrides"] for word in ("--set", override))
+    words += ["--seeds", f"{seeds[0]}-{seeds[-1]}"] if seeds else []
+    words += ["--seed", str(seed)] if seed is not None else []
+    words += ["--control"] if options["control"] else []
+    return Request(
+        shlex.join(words),
+        real=command != "simulate" and sys.platform == "linux",
+        systems=systems,
+        overrides=options["overrides"],
+        seeds=list(seeds or ([] if seed is None else [seed])),
+        sides=families,
+    )
+
+
+@contextmanager
+def _progress_bar(printer: terminal.SectionPrinter, quiet: bool) -> Iterator[Any]:
+    """Yield a progress callback that prints finished sections, and shows the remaining time."""
+    console = Console(stderr=True, quiet=quiet)
+    columns = BarColumn(20), TextColumn("{task.description}", markup=False)
+    bar = Progress(*columns, console=console, transient=True, disable=not console.is_terminal)
+    task = bar.add_task("starting")
+    started, last_activity = time.monotonic(), ""
+
+    def on_progress(progress: SuiteProgress) -> None:
+        nonlocal last_activity
+        elapsed_s = time.monotonic() - started
+        left_s = progress.seconds_left(elapsed_s)
+        text = (
+            f"{progress.done} of {progress.total} runs, about {5 * round(left_s / 5) or 5} s left: "
+            f"{progress.activity}"
+        )
+        bar.update(task, description=text, completed=elapsed_s, total=elapsed_s + left_s)
+        if printer.has_finished_sections(progress.pending):
+            bar.stop()  # the sections go to stdout, which the bar on stderr would overwrite
+            printer.print_finished_sections(progress.pending)
+            bar.start()
+        if not console.is_terminal and progress.pending and progress.activity != last_activity:
+            console.print(text, markup=False, highlight=False, soft_wrap=True)
+        last_activity = progress.activity
+
+    with bar:
+        yield on_progress
+
+
+def write_reports(folder: Path, results: Results) -> None:
+    """Write the results, and the report as HTML and as Markdown."""
+    document = compose(results)
+    verdict = json.dumps({"verdict": _verdict(results)}, indent=1)
+    run_directory.write_atomically(folder / FILE, results_to_json(results))
+    run_directory.write_atomically(folder / run_directory.FINDINGS, verdict + "\n")
+    run_directory.write_atomically(folder / "report.md", to_markdown(document))
+    run_directory.write_page(folder, to_html(document))
+
+
+def print_results(
+    results: Results,
+    folder: Path,
+    output: str,
+    printer: terminal.SectionPrinter | None = None,
+    errors: Sequence[str] = (),
+    interrupted: bool = False,
+) -> NoReturn:
+    """Print a suite's results in one of the output formats, and exit with their code."""
+    if output == JSON:
+        click.echo(json.dumps([*_rows(results)], indent=1))
+    elif output == CSV:
+        columns = ["experiment", "variant", "provenance", "control", "seed", "side", "system"]
+        columns += ["verdict", *(metric.name for metric in METRICS)]
+        writer = csv.DictWriter(sys.stdout, columns, lineterminator="\n")
+        writer.writeheader()
+        writer.writerows(_rows(results))
+    elif output == MARKDOWN:
+        sys.stdout.write(to_markdown(compose(results)))
+    else:
+        printer = printer or terminal.SectionPrinter(Console(), results)
+        printer.print_finished_sections(frozenset())
+        printer.print_conclusion(folder / run_directory.PAGE)
+    for error in errors:
+        click.echo(f"the run failed: {error}", err=True)
+    raise SystemExit(int(exit_code(_verdict(results), errors, interrupted)))
+
+
+def _rows(results: Results) -> Iterator[dict[str, Any]]:
+    """Yield every run with all its metrics."""
+    for case_id, series in results.series.items():
+        experiment, _, variant = case_id.partition(".")
+        for run in (*series.measured, *series.simulated, *series.controls):
+            identity = {"experiment": experiment, "variant": variant, "provenance": run.provenance}
+            yield {**identity, "control": run.side.control, **metrics_row(run.side)}
+
+
+def _verdict(results: Results) -> Verdict:
+    """Return the verdict on the systems' own guarantees; a textbook claim that fails is a result."""
+    if results.violations():
+        return Verdict.VIOLATED
+    runs = [run for series in results.series.values() for run in series.runs]
+    is_conclusive = runs and all(run.side.verdict is Verdict.VALID for run in runs)
+    return Verdict.VALID if is_conclusive else Verdict.UNKNOWN

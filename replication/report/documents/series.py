@@ -1,0 +1,120 @@
+"""The runs of one system in one experiment, and the value and spread of a metric over them.
+
+Headlines, tables and charts all take their numbers from ``Series.figure``, so they agree.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from replication.analysis.findings import SideFindings
+from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.report.documents.model import Span
+
+
+@dataclass(frozen=True, slots=True)
+class Run:
+    """One side of one run, with the link to its own report and the command that reproduces it."""
+
+    side: SideFindings
+    href: str
+    command: str
+
+    @property
+    def provenance(self) -> str:
+        """Whether the run was simulated or measured on real processes, as reports print it."""
+        if self.side.simulated:
+            return "simulated"
+        return "measured on a busy machine" if self.side.machine.too_busy else "measured"
+
+
+@dataclass(frozen=True, slots=True)
+class Sample:
+    """The value of a metric in one run."""
+
+    value: float
+    run: Run
+
+
+@dataclass(frozen=True, slots=True)
+class Figure:
+    """The value of a metric that a report shows, and the samples that give its spread."""
+
+    metric: str
+    median: Sample  # the lower median, so that the value is that of an actual run
+    spread: Sequence[Sample]  # in ascending order; simulated if there is one measured run
+
+    @property
+    def text(self) -> str:
+        """The formatted median."""
+        return format_metric(self.metric, self.median.value)
+
+    def number(self) -> Span:
+        """Return the median as a link to its run."""
+        return self._link(self.median, bold=True)
+
+    def provenance_and_spread(self) -> list[Span]:
+        """Return a note such as "measured; simulated 310 ms to 520 ms"."""
+        low, high = self.spread[0], self.spread[-1]
+        source, runs = self.median.run.provenance, len(self.spread)
+        if low.run.side.simulated != self.median.run.side.simulated:
+            source += "; simulated"
+        elif runs == 1:
+            return [Span(source, "note")]
+        if self._link(low).text == self._link(high).text:
+            same = self._link(low).text == self.text
+            if same and ";" not in source:
+                return [Span(f"{source}, same in {runs} runs", "note")]
+            return [Span(f"{source} ", "note"), self._link(low)]
+        return [Span(f"{source} ", "note"), self._link(low), Span(" to ", "note"), self._link(high)]
+
+    def _link(self, sample: Sample, bold: bool = False) -> Span:
+        run = sample.run
+        tooltip = f"{run.provenance}: {run.command}"
+        text = format_metric(self.metric, sample.value)
+        return Span(text, "strong" if bold else "note", run.href, tooltip)
+
+
+@dataclass(slots=True)
+class Series:
+    """All runs of one system with one configuration in one experiment."""
+
+    family: str  # "leader" or "leaderless"
+    system: str  # "Raft"
+    label: str = ""  # what distinguishes this configuration: "sloppy quorum"
+    measured: list[Run] = field(default_factory=list)
+    simulated: list[Run] = field(default_factory=list)
+    controls: list[Run] = field(default_factory=list)  # the same experiment without its faults
+    unavailable: str = ""  # why the system has no runs
+
+    @property
+    def name(self) -> str:
+        """The system and its label: "Dynamo, sloppy quorum"."""
+        return f"{self.system}, {self.label}" if self.label else self.system
+
+    @property
+    def runs(self) -> list[Run]:
+        """The runs that reports take their values from: the measured ones, if there are any."""
+        return self.measured or self.simulated
+
+    def figure(self, metric: str) -> Figure | None:
+        """Return the median and spread of a metric; None if no run has the metric."""
+        samples = _samples(self.runs, metric)
+        if not samples:
+            return None
+        spread = samples if len(samples) > 1 else _samples(self.simulated, metric) or samples
+        return Figure(metric, samples[(len(samples) - 1) // 2], spread)
+
+    def control_figure(self, metric: str) -> Figure | None:
+        """Return a metric of the control runs; None if there is none with that metric."""
+        return Series(self.family, self.system, simulated=self.controls).figure(metric)
+
+    def typical_run(self, metric: str) -> Run:
+        """Return the run that has the median of ``metric``, or else the first run."""
+        figure = self.figure(metric)
+        return self.runs[0] if figure is None else figure.median.run
+
+
+def _samples(runs: Sequence[Run], metric: str) -> list[Sample]:
+    values = ((metric_value(run.side, metric), run) for run in runs)
+    samples = [Sample(value, run) for value, run in values if value is not None]
+    return sorted(samples, key=lambda sample: sample.value)

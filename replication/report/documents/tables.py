@@ -1,0 +1,70 @@
+"""Tables of metrics. Every number links to its run and says whether it was measured."""
+
+from collections.abc import Sequence
+
+from replication.plan.metrics import find_metric
+from replication.report.documents.model import Cell, Line, Span, Table, text_cell
+from replication.report.documents.series import Series
+
+LabelledMetric = tuple[str, str]  # the label to print, and the name or path of the metric
+
+
+def metric_label(metric: str) -> str:
+    """Return the catalogue's label of a metric, capitalised, or its path if it has none."""
+    known = find_metric(metric)
+    return metric if known is None else known.label[0].upper() + known.label[1:]
+
+
+def value_line(series: Series, metric: str, *, with_control: bool = False) -> Line:
+    """Return a metric's value with its provenance and spread, or the reason that it has none."""
+    if not series.runs:
+        return [Span(f"not run: {series.unavailable}", "note")]
+    figure = series.figure(metric)
+    if figure is None:
+        return [Span(_missing_reason(series, metric), "note")]
+    notes = figure.provenance_and_spread()
+    control = series.control_figure(metric) if with_control else None
+    if control is not None:
+        number = control.number()
+        source = control.median.run.provenance
+        said = "" if source == figure.median.run.provenance else f", {source}"
+        notes += [
+            Span(f"; without the fault{said}: ", "note"),
+            Span(number.text, "note", number.href, number.tooltip),
+        ]
+    return [figure.number(), Span(" (", "note"), *notes, Span(")", "note")]
+
+
+def _missing_reason(series: Series, metric: str) -> str:
+    known = find_metric(metric)
+    is_database = bool(series.runs[0].side.conditions)
+    return "not observable" if known and known.builtin_only and is_database else "does not apply"
+
+
+def series_cell(series: Series) -> Cell:
+    """Return the name of a series, with its configuration on a second line."""
+    configuration = series.runs[0].side.configuration if series.runs else ""
+    return [[Span(series.name)], *([[Span(configuration, "note")]] if configuration else [])]
+
+
+def series_by_row(all_series: Sequence[Series], metrics: Sequence[LabelledMetric]) -> Table:
+    """Return a table with a row for each series and a column for each metric."""
+    rows = []
+    for series in all_series:
+        values: list[Cell] = [[value_line(series, metric)] for _, metric in metrics]
+        if not series.runs:
+            values[1:] = [[] for _ in values[1:]]  # one cell is enough to give the reason
+        rows.append([series_cell(series), *values])
+    return Table(["System", *(label for label, _ in metrics)], rows)
+
+
+def series_by_column(all_series: Sequence[Series], metrics: Sequence[LabelledMetric]) -> Table:
+    """Return a table with a column for each series that ran, and a row for each metric it has."""
+    ran = [series for series in all_series if series.runs]
+    rows: list[list[Cell]] = [
+        [text_cell(label), *([value_line(series, metric, with_control=True)] for series in ran)]
+        for label, metric in metrics
+        if any(series.figure(metric) for series in ran)
+    ]
+    settings = [text_cell(series.runs[0].side.configuration, "note") for series in ran]
+    return Table(["", *(series.name for series in ran)], [[text_cell("Settings"), *settings], *rows])

@@ -1,0 +1,15 @@
+"""Suites: several scenarios, run on both sides and assembled into one report.
+
+    suite file ──schema──▶ Suite ──cases──▶ Case ──execute──▶ Results ──compose──▶ Document
+
+    schema      the tables of a suite file
+    references  the syntax of a reference to a result, and of a condition on results
+    load        finds, reads and validates suite files; builds a suite from a list of scenarios
+    cases       what to run for each variant of each experiment, or why it cannot run
+    execute     runs the cases, in the simulator and on real processes
+    results     the runs of a suite, their file, and the evaluation of claims
+    compose     the report: conclusion, overview table and one section for each topic
+    terminal    the same results as text, printed as they finish
+
+``docs/suites.md`` describes the file format.
+"""

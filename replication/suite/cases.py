@@ -1,0 +1,125 @@
+"""Decides how each variant of each experiment runs with the chosen systems, or why it cannot."""
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from replication.api import load_scenario
+from replication.backends.registry import load_backend
+from replication.batch.sweeps import CONTROL_OVERRIDE
+from replication.engines.install.preflight import check_prerequisites
+from replication.errors import ConfigError
+from replication.plan.plan import Plan
+from replication.plan.scenario import Scenario
+from replication.protocol import Family
+from replication.simulation.execute import require_simulatable
+from replication.suite.schema import ExperimentTable, Suite, VariantTable
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """The user's choices for one execution of a suite."""
+
+    command: str  # the command line, for the report
+    real: bool  # ``compare``: use real processes where the suite asks for them
+    systems: Mapping[str, str]  # side -> the system given with ``--leader`` or ``--leaderless``
+    overrides: Sequence[str] = ()
+    seeds: Sequence[int] = ()  # for all runs; by default the suite's, and one for real processes
+    sides: Sequence[str] = tuple(Family)
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    """One variant of an experiment, for the chosen system."""
+
+    id: str  # "experiment.variant"
+    family: Family
+    system: str  # the system's title
+    label: str
+    scenario: Scenario | None = None
+    control: Scenario | None = None
+    simulate: bool = False
+    measure: bool = False
+    generic: bool = False  # it runs without the variant's settings, which this system lacks
+    unavailable: str = ""  # why it is neither simulated nor measured
+
+
+def plan_cases(suite: Suite, request: Request) -> list[Case]:
+    """Return a case for every variant, in the order of the file.
+
+    Raises ConfigError if a system or an override is invalid for every experiment.
+    """
+    cases: list[Case] = []
+    errors: dict[str, ConfigError] = {}
+    for experiment in suite.experiment:
+        for variant in experiment.variants:
+            case = Case(f"{experiment.name}.{variant.name}", Family(variant.side), "", variant.label)
+            try:
+                cases.append(_plan_case(case, experiment, variant, request))
+            except ConfigError as error:
+                errors[case.id] = error
+                cases.append(replace(case, unavailable=_reason(error)))
+    for family in request.sides:
+        of_side = [case for case in cases if case.family == family]
+        if of_side and all(case.id in errors for case in of_side):
+            raise errors[of_side[0].id]
+    if not any(case.simulate or case.measure for case in cases):
+        raise ConfigError([f"no experiment can run: {cases[0].unavailable}"])
+    titles = {case.family: case.system for case in cases if case.system}
+    return [replace(c, system=c.system or titles.get(c.family, c.family.title())) for c in cases]
+
+
+def _plan_case(
+    case: Case, experiment: ExperimentTable, variant: VariantTable, request: Request
+) -> Case:
+    family = case.family
+    if family not in request.sides:
+        return replace(case, unavailable="--side excludes this side")
+    chosen = [f"cluster.{family}={request.systems[family]}"] if family in request.systems else []
+    source = variant.scenario or experiment.scenario
+    common = [*experiment.set, *chosen, *request.overrides]
+    scenario = load_scenario(source, [*common, *variant.set], [family])
+    backend = load_backend(scenario.plan.backends[family].path)
+    case = replace(case, system=backend.title)
+    if variant.requires and backend.name != variant.requires:
+        # The first variant of a side runs with the system's own defaults; the others cannot run.
+        if variant is not next(v for v in experiment.variants if v.side == variant.side):
+            return replace(case, unavailable=f"this setting exists only in {variant.requires}")
+        portable = [s for s in variant.set if not s.startswith(f"{family}.{variant.requires}.")]
+        scenario = load_scenario(source, [*common, *portable], [family])
+        case = replace(case, label="", generic=True)
+    if family not in scenario.plan.families:
+        return replace(case, unavailable=f"the scenario {source} has no {family} side")
+    control = None
+    if experiment.control and scenario.plan.faults:
+        control = load_scenario(source, [*scenario.overrides, CONTROL_OVERRIDE], [family])
+    case = replace(case, scenario=scenario, control=control)
+    return _choose_execution(case, scenario.plan, experiment, variant, request)
+
+
+def _choose_execution(
+    case: Case, plan: Plan, experiment: ExperimentTable, variant: VariantTable, request: Request
+) -> Case:
+    """Decide whether a case is simulated, measured on real processes, both or neither."""
+    no_simulation = _refusal(require_simulatable, plan, case.family)
+    wanted = experiment.real if variant.real is None else variant.real
+    if experiment.simulated_only or not request.real or not (wanted or no_simulation):
+        if no_simulation and request.real:
+            no_simulation = f"only the simulator can run this experiment, and {no_simulation}"
+        return replace(case, simulate=not no_simulation, unavailable=no_simulation)
+    no_processes = _refusal(check_prerequisites, plan, case.family)
+    unavailable = no_processes if no_simulation else ""
+    return replace(case, simulate=not no_simulation, measure=not no_processes, unavailable=unavailable)
+
+
+def _refusal(check: Callable[[Plan, Sequence[Family]], None], plan: Plan, family: Family) -> str:
+    try:
+        check(plan, [family])
+    except ConfigError as error:
+        return _reason(error)
+    return ""
+
+
+def _reason(error: ConfigError) -> str:
+    """Return the first problem of an error, without the scenario's name in front."""
+    return re.sub(r"^\S+: ", "", error.problems[0], count=1)

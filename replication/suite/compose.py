@@ -1,0 +1,240 @@
+"""Assembles the report of a suite: conclusion, overview table, and one section for each topic."""
+
+import re
+from collections.abc import Iterator, Sequence
+
+from replication.report.documents import charts, timelines
+from replication.report.documents.conflicts import conflict_blocks, key_history_blocks
+from replication.report.documents.failover import failover_blocks
+from replication.report.documents.model import (
+    Block,
+    Bullets,
+    Cell,
+    Chart,
+    Document,
+    Heading,
+    Line,
+    Paragraph,
+    Span,
+    Table,
+    text_cell,
+)
+from replication.report.documents.series import Series
+from replication.report.documents.tables import (
+    metric_label,
+    series_by_row,
+    series_cell,
+    value_line,
+)
+from replication.suite.references import Reference, parse_condition, parse_text, references_in
+from replication.suite.results import Results
+from replication.suite.schema import SIDES, ChartTable, ClaimTable, ResultTable, SectionTable
+
+_PROVENANCE = (
+    'A number labelled "measured" comes from real processes on one machine, and "simulated" from '
+    "the deterministic simulator. A range gives the lowest and highest of several runs, and the "
+    "number before it is the median or the one measured run. Every number links to its run. "
+    "Reproduce: "
+)
+
+
+def compose(results: Results) -> Document:
+    """Return the whole report."""
+    suite = results.suite
+    blocks: list[Block] = [*_warnings(results)]
+    if introduction := fill_text(suite.introduction, results):
+        blocks.append(Paragraph(introduction))
+    if conclusions := [*conclusion_lines(results)]:
+        blocks.append(Bullets(conclusions))
+    if (overview := overview_table(results)).rows:
+        blocks.append(overview)
+    blocks.append(Paragraph([Span(_PROVENANCE), Span(results.command, "code")], "small"))
+    for section in suite.section:
+        blocks += section_blocks(section, results)
+    blocks += [Heading("Runs"), _runs_table(results)]
+    return Document(suite.title, blocks)
+
+
+def _warnings(results: Results) -> Iterator[Block]:
+    for warning in dict.fromkeys(results.warnings):
+        yield Paragraph([Span(warning)], "warning")
+    for series, run in results.violations():
+        text = f"{series.name} violated one of its own guarantees: "
+        yield Paragraph([Span(text), Span(f"seed {run.side.seed}", "", run.href)], "warning")
+
+
+def fill_text(text: str, results: Results) -> Line | None:
+    """Return a text with its references replaced by linked numbers.
+
+    Return None if the text is empty, or refers to a result that does not exist or that was
+    obtained without its variant's settings: the text would then describe something else.
+    """
+    line: list[Span] = []
+    sources: set[str] = set()
+    for kind, part in parse_text(text):
+        if isinstance(part, Reference):
+            figure = results.figure(part)
+            if figure is None or results.cases[part.case_id].generic:
+                return None
+            line.append(figure.number())
+            sources.add(figure.median.run.provenance)
+        else:
+            line.append(Span(results.system(part) if kind == "system" else part))
+    if sources:
+        line.append(Span(f" ({' and '.join(sorted(sources))})", "note"))
+    return line if text.strip() else None
+
+
+def conclusion_lines(results: Results) -> Iterator[Line]:
+    """Yield each conclusion whose conditions hold in every run, or else its neutral wording."""
+    for conclusion in results.suite.conclusion:
+        outcomes = results.evaluate(conclusion.when)
+        line = fill_text(conclusion.text, results) if outcomes is not None and all(outcomes) else None
+        if line := line or fill_text(conclusion.otherwise, results):
+            yield [Span(conclusion.topic, "strong"), Span(": " if conclusion.topic else ""), *line]
+
+
+def overview_table(results: Results) -> Table:
+    """Return the table with a row for each section that has claims."""
+    rows = [overview_row(section, results) for section in results.suite.section if section.claim]
+    kinds = {"leader": "Leader-based", "leaderless": "Leaderless"}
+    return Table(["", *(f"{kinds[side]}: {results.system(side)}" for side in SIDES)], rows)
+
+
+def overview_row(section: SectionTable, results: Results) -> list[Cell]:
+    """Return a section's title, and for each side its claims, their outcome and its results."""
+    row: list[Cell] = [[[Span(section.title, "", f"#{_anchor(section.title)}")]]]
+    shown = [result for result in section.result if result.overview]
+    for side in SIDES:
+        claims = [_claim_line(claim, results) for claim in section.claim if claim.side == side]
+        lines = [
+            [Span(f"{_result_label(result, series)}: "), *value_line(series, result.metric)]
+            for result in shown
+            for series in results.select(result.of)
+            if series.family == side
+        ]
+        row.append([*claims, *lines])
+    return row
+
+
+def _result_label(result: ResultTable, series: Series) -> str:
+    label = result.label or metric_label(result.metric)
+    return f"{label}, {series.label}" if series.label else label
+
+
+def _claim_line(claim: ClaimTable, results: Results) -> Line:
+    if not claim.holds:
+        return [Span(claim.text), Span(" (from documentation, not tested)", "note")]
+    outcomes = results.evaluate(claim.holds)
+    if outcomes is None:
+        verdict = Span("Not tested.", "unclear")
+    elif all(outcomes):
+        verdict = Span("Held.", "held")
+    elif any(outcomes):
+        verdict = Span(f"Held in only {sum(outcomes)} of {len(outcomes)} runs.", "unclear")
+    else:
+        verdict = Span("Did not hold.", "failed")
+    return [Span("Claim: ", "note"), Span(f"{claim.text} "), verdict]
+
+
+def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
+    """Yield one section: its text, generated content, charts, further results and notes."""
+    yield Heading(section.title, anchor=_anchor(section.title))
+    yield from _paragraphs(section.text, results)
+    yield from _generated_blocks(section, results.select(section.of))
+    yield from filter(None, (_chart(chart, results.select(chart.of)) for chart in section.chart))
+    if section.result:
+        yield _results_table(section.result, results)
+    yield from _paragraphs(section.note, results)
+
+
+def _paragraphs(texts: Sequence[str], results: Results) -> Iterator[Block]:
+    return (Paragraph(line) for text in texts if (line := fill_text(text, results)))
+
+
+def _generated_blocks(section: SectionTable, all_series: Sequence[Series]) -> Iterator[Block]:
+    match section.report:
+        case "failover":
+            yield from failover_blocks(all_series)
+        case "conflicts":
+            yield from conflict_blocks(all_series)
+        case "key":
+            blocks = [block for series in all_series for block in key_history_blocks(series)]
+            yield from blocks or [Paragraph([Span("No run had a conflict to follow.")])]
+        case "table":
+            columns = [
+                (metric_label(metric) if heading == metric else heading, metric)
+                for heading, metric in section.columns.items()
+            ]
+            yield series_by_row(all_series, columns)
+
+
+def _chart(chart: ChartTable, all_series: Sequence[Series]) -> Chart | None:
+    title = chart.title or (metric_label(chart.metric) if chart.metric else "")
+    match chart.kind:
+        case "bars":
+            return charts.bar_chart(title, [(s.name, s, chart.metric) for s in all_series])
+        case "nodes":
+            return charts.nodes_chart(title, all_series, chart.metric)
+        case "read-latency" | "write-latency":
+            return charts.latency_chart(title, all_series, chart.kind.partition("-")[0])
+        case "writes":
+            return timelines.writes_chart(title, all_series, chart.metric or "write-outage")
+        case "conflicts":
+            return timelines.conflicts_chart(title, all_series)
+        case "availability":
+            return charts.availability_chart(title, all_series)
+        case "products":
+            return charts.products_chart(title, all_series)
+
+
+def _results_table(wanted: Sequence[ResultTable], results: Results) -> Table:
+    """Return a row for each result and a column for each side, with the control runs' values."""
+    rows = []
+    for result in wanted:
+        row = [text_cell(result.label or metric_label(result.metric))]
+        for side in SIDES:
+            row.append(
+                [
+                    [
+                        Span(f"{series.label}: " if series.label else ""),
+                        *value_line(series, result.metric, with_control=True),
+                    ]
+                    for series in results.select(result.of)
+                    if series.family == side
+                ]
+            )
+        rows.append(row)
+    return Table(["", *map(results.system, SIDES)], rows)
+
+
+def _runs_table(results: Results) -> Table:
+    """Return every run with a link to its report, and the command of each case's first run."""
+    rows: list[list[Cell]] = []
+    for case_id, series in results.series.items():
+        runs = [(run, "") for run in (*series.measured, *series.simulated)]
+        runs += [(run, ", control") for run in series.controls]
+        links = [
+            [Span(f"{run.provenance}, seed {run.side.seed}{role}", "note", run.href, run.command)]
+            for run, role in runs
+        ]
+        command = runs[0][0].command if runs else ""
+        detail = text_cell(command, "code") if runs else text_cell(series.unavailable, "note")
+        rows.append([text_cell(case_id), series_cell(series), links, detail])
+    columns = ["Experiment", "System", "Reports", "Command of the first run"]
+    return Table(columns, rows, summary="Every run, and the command that reproduces it")
+
+
+def cases_of_section(section: SectionTable, results: Results) -> set[str]:
+    """Return the ids of the cases whose results a section shows or tests."""
+    selectors = [*section.of, *(name for part in (*section.result, *section.chart) for name in part.of)]
+    references = [
+        *(r for text in (*section.text, *section.note) for r in references_in(text)),
+        *(r for claim in section.claim for c in claim.holds for r in parse_condition(c).references),
+    ]
+    return {*results.suite.case_ids(selectors), *(reference.case_id for reference in references)}
+
+
+def _anchor(title: str) -> str:
+    """Return a heading's anchor as GitHub makes it, so that links work in Markdown too."""
+    return re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")

@@ -1,0 +1,193 @@
+"""Runs the cases of a suite: first the simulations on all cores, then real processes one by one.
+
+Every run has one side. The leaderless runs of an experiment come last, so that their faults can
+target the same nodes as in its first leader-based run of that seed.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from itertools import groupby
+from pathlib import Path
+
+from replication import api
+from replication.analysis.findings import RunFindings
+from replication.batch import sweeps
+from replication.batch.workers import open_workers, submit_in_order
+from replication.errors import ReplicationError
+from replication.protocol import Family
+from replication.suite.cases import Case, Request
+from replication.suite.results import RUNS, Results, Role
+
+BUSY_WARNING = (
+    "This machine was too busy for valid measurements, so the cells labelled "
+    '"simulated" come from the simulator.'
+)
+_REAL_OVERHEAD_S = 3.0  # of a run on real processes: startup, final reads and analysis
+_SIMULATION_S = 0.6  # a first estimate of one simulated run's share of the elapsed time
+
+
+@dataclass(frozen=True, slots=True)
+class _Job:
+    """The runs of one experiment with one seed."""
+
+    cases: Sequence[Case]
+    seed: int
+    real: bool
+    control: bool = False
+
+    @property
+    def role(self) -> Role:
+        return "controls" if self.control else "measured" if self.real else "simulated"
+
+
+@dataclass(frozen=True, slots=True)
+class SuiteProgress:
+    """The state of a suite's execution after a run has finished."""
+
+    activity: str  # what runs next
+    done: int  # number of finished runs
+    total: int
+    simulations_left: int
+    real_seconds_left: float
+    pending: frozenset[str]  # the ids of the cases that still wait for a run
+
+    def seconds_left(self, elapsed_s: float) -> float:
+        """Estimate the remaining time, given the time since the first run began."""
+        per_simulation_s = elapsed_s / self.done if self.done > 8 else _SIMULATION_S
+        return self.simulations_left * per_simulation_s + self.real_seconds_left
+
+
+def execute(
+    results: Results,
+    cases: Sequence[Case],
+    request: Request,
+    folder: Path,
+    workers: int | None,
+    on_progress: Callable[[SuiteProgress], None],
+) -> list[str]:
+    """Run all cases, add their runs to ``results``, and return the errors of runs that failed.
+
+    If the machine is too busy for a valid measurement, the remaining cases that have a simulation
+    are not measured. After KeyboardInterrupt, ``results`` has the runs that had finished.
+    """
+    jobs = list(_jobs(cases, request, results.suite.seeds))
+    tracker = _Tracker(jobs, on_progress)
+    errors: list[str] = []
+
+    def record(job: _Job, case: Case, outcome: RunFindings | str) -> None:
+        if isinstance(outcome, str):
+            errors.append(f"{case.id}: {outcome}")
+            results.warnings.append(f"A run of {case.system} failed: {outcome}")
+            results.set_unavailable(case.id, f"the run failed: {outcome}")
+        elif job.real and case.simulate and outcome.sides[case.family].machine.too_busy:
+            results.warnings.append(BUSY_WARNING)
+            tracker.skip_measurements()
+        else:
+            results.add_run(case.id, job.role, Path(outcome.folder or "").name, outcome)
+        tracker.finish(job, case)
+
+    simulations = [job for job in jobs if not job.real]
+    with open_workers(workers, len(simulations)) as pool:
+        work = partial(_simulate_job, runs=folder / RUNS)
+        for job, outcomes in submit_in_order(pool, work, simulations):
+            for case, outcome in zip(job.cases, outcomes.result(), strict=True):
+                record(job, case, outcome)
+    for job in jobs:
+        if job.real:
+            wanted = (case for case in job.cases if tracker.is_waiting(job, case))
+            for case, outcome in _run_cases(job, wanted, folder / RUNS):
+                record(job, case, outcome)
+    return errors
+
+
+def _jobs(cases: Sequence[Case], request: Request, seed_count: int) -> Iterator[_Job]:
+    """Yield all simulations in the order of the experiments, then all runs on real processes."""
+    for real in (False, True):
+        seeds = request.seeds or range(1, 2 if real else seed_count + 1)
+        for _, group in groupby(cases, lambda case: case.id.partition(".")[0]):
+            chosen = [case for case in group if (case.measure if real else case.simulate)]
+            chosen.sort(key=lambda case: case.family is Family.LEADERLESS)
+            yield from (_Job(chosen, seed, real) for seed in seeds if chosen)
+            # A control run is simulated if possible: real processes take several times as long.
+            controls = [case for case in chosen if case.control and case.simulate != real]
+            yield from (_Job(controls, seeds[0], real, control=True) for _ in controls[:1])
+
+
+def _simulate_job(job: _Job, runs: Path) -> list[RunFindings | str]:
+    return [outcome for _, outcome in _run_cases(job, iter(job.cases), runs)]
+
+
+def _run_cases(
+    job: _Job, cases: Iterator[Case], runs: Path
+) -> Iterator[tuple[Case, RunFindings | str]]:
+    """Yield each case with its findings, or with the error message if its run failed."""
+    affected_nodes: sweeps.FaultTargets = {}
+    for case in cases:
+        scenario = case.control if job.control else case.scenario
+        assert scenario is not None, "only cases with a scenario are in a job"
+        sides = (case.family,)
+        verb = "run" if job.real else "simulate"
+        command = sweeps.format_reproduce_command(verb, scenario, sides, str(job.seed))
+        planned = sweeps.PlannedRun(scenario, job.seed, sides, command, 0)
+        try:
+            planned = sweeps.pin_fault_targets(api.load_scenario, planned, affected_nodes)
+            findings = _run(planned, runs, job.real)
+        except ReplicationError as error:
+            yield case, str(error)
+            continue
+        side = findings.sides[case.family]
+        if side.interrupted:
+            raise KeyboardInterrupt
+        if case.family is Family.LEADER and not affected_nodes:
+            affected_nodes = {fault.number: fault.nodes for fault in side.faults}
+        yield case, f"{side.problems[0]} ({findings.again})" if side.problems else findings
+
+
+def _run(planned: sweeps.PlannedRun, runs: Path, real: bool) -> RunFindings:
+    scenario, seed, command = planned.scenario, planned.seed, planned.reproduce_command
+    if real:
+        return api.run(scenario, planned.families, seed, runs, again=command)
+    request = api.SimulationRequest(scenario, seed, planned.families, command, trace=False)
+    [findings] = api.simulate_each([request], runs)
+    return findings
+
+
+class _Tracker:
+    """Keeps the list of runs that have not finished, and reports progress."""
+
+    def __init__(self, jobs: Sequence[_Job], on_progress: Callable[[SuiteProgress], None]) -> None:
+        self._waiting = [(job, case) for job in jobs for case in job.cases]
+        self._done = 0
+        self._on_progress = on_progress
+        self._report()
+
+    def is_waiting(self, job: _Job, case: Case) -> bool:
+        """Return whether this run has neither finished nor been skipped."""
+        return any(job is other and case is waiting for other, waiting in self._waiting)
+
+    def skip_measurements(self) -> None:
+        """Drop the runs on real processes of all cases that have a simulation."""
+        self._waiting = [(j, case) for j, case in self._waiting if not (j.real and case.simulate)]
+
+    def finish(self, job: _Job, case: Case) -> None:
+        """Count one run as finished."""
+        self._waiting = [(j, c) for j, c in self._waiting if not (j is job and c is case)]
+        self._done += 1
+        self._report()
+
+    def _report(self) -> None:
+        activity = "writing the report"
+        for job, case in self._waiting[:1]:
+            name = case.id.partition(".")[0]
+            activity = f"measuring {name} on {case.system}" if job.real else f"simulating {name}"
+        real_s = sum(
+            case.scenario.plan.timing.duration_ns / 1e9 + _REAL_OVERHEAD_S
+            for job, case in self._waiting
+            if job.real and case.scenario
+        )
+        left = Counter(job.real for job, _ in self._waiting)
+        pending = frozenset(case.id for _, case in self._waiting)
+        total = self._done + len(self._waiting)
+        self._on_progress(SuiteProgress(activity, self._done, total, left[False], real_s, pending))

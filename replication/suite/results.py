@@ -1,0 +1,151 @@
+"""The runs of a suite, their file ``suite.json``, and the evaluation of conditions on them."""
+
+import json
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+from typing import Literal
+
+from replication.analysis.findings import RunFindings, Verdict
+from replication.analysis.metrics.lookup import metric_value
+from replication.errors import ConfigError, check_format
+from replication.report import run_directory
+from replication.report.documents.series import Figure, Run, Series
+from replication.suite.references import Reference, parse_condition
+from replication.suite.schema import Suite
+
+FILE = "suite.json"
+FORMAT = 1
+RUNS = "runs"  # the subfolder that holds the individual runs
+Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
+
+
+@dataclass(slots=True)
+class StoredCase:
+    """One variant of an experiment, and the folder names of its runs by role."""
+
+    family: str
+    system: str
+    label: str
+    generic: bool  # it ran without the variant's settings, which this system lacks
+    unavailable: str
+    runs: dict[Role, list[str]] = field(default_factory=dict)
+
+
+@dataclass(slots=True)
+class Results:
+    """A suite and the runs that have finished so far."""
+
+    suite: Suite
+    command: str
+    cases: dict[str, StoredCase]
+    warnings: list[str] = field(default_factory=list)
+    series: dict[str, Series] = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.series = {
+            case_id: Series(case.family, case.system, case.label, unavailable=case.unavailable)
+            for case_id, case in self.cases.items()
+        }
+
+    def add_run(self, case_id: str, role: Role, folder_name: str, findings: RunFindings) -> None:
+        """Add a finished run of one side."""
+        [side] = findings.sides.values()
+        self.cases[case_id].runs.setdefault(role, []).append(folder_name)
+        run = Run(side, f"{RUNS}/{folder_name}/{run_directory.PAGE}", findings.again)
+        getattr(self.series[case_id], role).append(run)
+
+    def set_unavailable(self, case_id: str, reason: str) -> None:
+        """Record why a case has no result, in case none of its runs finishes."""
+        self.cases[case_id].unavailable = self.series[case_id].unavailable = reason
+
+    def select(self, selectors: list[str]) -> list[Series]:
+        """Return the series that experiment names or case ids select."""
+        return [self.series[case_id] for case_id in self.suite.case_ids(selectors)]
+
+    def system(self, side: str) -> str:
+        """Return the title of the system on one side."""
+        titles = (series.system for series in self.series.values() if series.family == side)
+        return next(titles, side.title())
+
+    def figure(self, reference: Reference) -> Figure | None:
+        """Return the value and spread that a reference denotes; None if no run has it."""
+        series = self.series[reference.case_id]
+        return (series.control_figure if reference.control else series.figure)(reference.metric)
+
+    def violations(self) -> list[tuple[Series, Run]]:
+        """Return the runs in which a system violated one of its own guarantees."""
+        return [
+            (series, run)
+            for series in self.series.values()
+            for run in (*series.measured, *series.simulated, *series.controls)
+            if run.side.verdict is Verdict.VIOLATED
+        ]
+
+    def evaluate(self, conditions: Sequence[str]) -> list[bool] | None:
+        """Return whether all conditions hold, once for each round of runs; None if untestable.
+
+        A round is the runs of one seed, either simulated or measured. A case without a run of that
+        kind takes part with a run of the other kind.
+        """
+        parsed = [parse_condition(condition) for condition in conditions]
+        references = [reference for condition in parsed for reference in condition.references]
+        if not all(map(self.figure, references)):
+            return None
+        involved = [self.series[reference.case_id] for reference in references]
+        rounds = [
+            (measured, index)
+            for measured in (True, False)
+            for index in range(
+                max((len(s.measured if measured else s.simulated) for s in involved), default=0)
+            )
+        ]
+
+        def value(reference: Reference, measured: bool, index: int) -> float | None:
+            series = self.series[reference.case_id]
+            runs = series.runs if measured else series.simulated or series.measured
+            runs = series.controls if reference.control else runs
+            return metric_value(runs[index % len(runs)].side, reference.metric)
+
+        def holds(measured: bool, index: int) -> bool:
+            for condition in parsed:
+                values = [value(reference, measured, index) for reference in condition.references]
+                known = [number for number in values if number is not None]
+                if len(known) < len(values) or not condition.is_met(*known):
+                    return False
+            return True
+
+        return [holds(*each_round) for each_round in rounds]
+
+
+def results_to_json(results: Results) -> str:
+    """Return the content of ``suite.json``."""
+    record = {
+        "format": FORMAT,
+        "command": results.command,
+        "warnings": results.warnings,
+        "cases": {case_id: asdict(case) for case_id, case in results.cases.items()},
+        "suite": results.suite.model_dump(exclude_defaults=True),
+    }
+    return json.dumps(record, indent=1) + "\n"
+
+
+def read_results(folder: Path) -> Results:
+    """Return the results stored in a suite's folder; raise ConfigError if they are unreadable."""
+    path = folder / FILE
+    try:
+        record = json.loads(path.read_text(encoding="utf-8"))
+        check_format(str(path), record.get("format"), FORMAT)
+        stored = {case_id: StoredCase(**case) for case_id, case in record["cases"].items()}
+        names = {case_id: case.runs for case_id, case in stored.items()}
+        for case in stored.values():
+            case.runs = {}
+        suite = Suite.model_validate(record["suite"])
+        results = Results(suite, record["command"], stored, record["warnings"])
+    except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
+        raise ConfigError([f"{path} cannot be read: {error}"]) from None
+    for case_id, by_role in names.items():
+        for role, folder_names in by_role.items():
+            for name in folder_names:
+                results.add_run(case_id, role, name, run_directory.read_findings(folder / RUNS / name))
+    return results

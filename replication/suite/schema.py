@@ -1,0 +1,115 @@
+"""The tables of a suite file."""
+
+from typing import Annotated, Literal
+
+from pydantic import Field
+
+from replication.plan.schema import Section
+
+Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
+Side = Literal["leader", "leaderless"]
+SIDES: tuple[Side, ...] = ("leader", "leaderless")
+SEEDS_MAX = 20
+
+
+class VariantTable(Section):
+    """``[[experiment.variant]]``: one side of an experiment with particular settings."""
+
+    name: Name = ""
+    side: Side = "leader"
+    label: str = ""  # printed after the system's name
+    scenario: str = ""  # replaces the experiment's scenario
+    set: list[str] = []  # applied last, after the user's ``--set``
+    requires: str = ""  # the only system that has the settings of this variant
+    real: bool | None = None  # replaces the experiment's ``real``
+
+
+class ExperimentTable(Section):
+    """``[[experiment]]``: a scenario, and the variants that run it."""
+
+    name: Name = ""
+    scenario: str = ""
+    set: list[str] = []  # applied before the user's ``--set``
+    real: bool = True  # ``compare`` also runs it on real processes, if the system has a simulation
+    simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
+    control: bool = False  # it also runs once without its faults
+    variant: list[VariantTable] = []
+
+    @property
+    def variants(self) -> list[VariantTable]:
+        """The listed variants; by default one for each side, named after the side."""
+        return self.variant or [VariantTable(name=side, side=side) for side in SIDES]
+
+
+class ClaimTable(Section):
+    """``[[section.claim]]``: a statement about one side, and the conditions that test it."""
+
+    side: Side = "leader"
+    text: str = ""
+    holds: list[str] = []  # if empty, the claim is not tested by runs
+
+
+class ResultTable(Section):
+    """``[[section.result]]``: one metric of some variants."""
+
+    of: list[str] = []
+    metric: str = ""
+    label: str = ""
+    overview: bool = True  # it also appears in the overview table
+
+
+class ChartTable(Section):
+    """``[[section.chart]]``: a chart of some variants."""
+
+    kind: Literal[
+        "bars", "nodes", "read-latency", "write-latency", "writes", "conflicts", "availability",
+        "products",
+    ] = "bars"  # fmt: skip
+    title: str = ""
+    of: list[str] = []
+    metric: str = ""
+
+
+class SectionTable(Section):
+    """``[[section]]``: one topic of the report. With claims it is also a row of the overview."""
+
+    title: str = ""
+    text: list[str] = []  # paragraphs before the results
+    report: Literal["", "failover", "conflicts", "key", "table"] = ""  # generated content
+    of: list[str] = []  # the variants in the generated content
+    columns: dict[str, str] = {}  # for a table: heading -> metric
+    note: list[str] = []  # paragraphs after the results
+    claim: list[ClaimTable] = []
+    result: list[ResultTable] = []
+    chart: list[ChartTable] = []
+
+
+class ConclusionTable(Section):
+    """``[[conclusion]]``: a statement at the top of the report, printed only if it is true."""
+
+    topic: str = ""
+    text: str = ""
+    when: list[str] = []
+    otherwise: str = ""  # printed instead if a condition fails in any run
+
+
+class Suite(Section):
+    """A whole suite file."""
+
+    suite: Literal[1] = 1  # the format; this key tells a suite from a scenario
+    title: str = ""
+    introduction: str = ""
+    seeds: int = Field(default=3, ge=1, le=SEEDS_MAX)
+    experiment: list[ExperimentTable] = []
+    conclusion: list[ConclusionTable] = []
+    section: list[SectionTable] = []
+
+    def case_ids(self, selectors: list[str]) -> list[str]:
+        """Return the ids ("experiment.variant") that experiment names or ids select."""
+        known = [f"{e.name}.{variant.name}" for e in self.experiment for variant in e.variants]
+        return [
+            case_id
+            for selector in selectors
+            for case_id in known
+            if selector in (case_id, case_id.partition(".")[0])
+        ]

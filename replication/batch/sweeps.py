@@ -225,7 +225,7 @@ def run_sweep(
             if (run_choice.families == (Family.LEADERLESS,)) is last
         ]
         wanted = [
-            _pin_fault_targets(load, run_choice, victims.get(run_choice.seed, {}))
+            pin_fault_targets(load, run_choice, victims.get(run_choice.seed, {}))
             for run_choice in wave
         ]
         for choice, findings in zip(wave, run(wanted), strict=False):
@@ -237,7 +237,7 @@ def run_sweep(
                 raise KeyboardInterrupt
 
 
-def _pin_fault_targets(
+def pin_fault_targets(
     load: ScenarioLoader, planned_run: PlannedRun, affected_nodes: FaultTargets
 ) -> PlannedRun:
     """Return the run ``planned_run`` with its faults aimed at the nodes in ``affected_nodes``.

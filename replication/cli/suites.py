@@ -46,7 +46,9 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
         suite,
         request.command,
         {
-            case.id: StoredCase(case.family, case.system, case.label, case.generic, case.unavailable)
+            case.id: StoredCase(
+                case.family, case.system, case.label, case.generic, case.unavailable
+            )
             for case in cases
         },
     )

@@ -102,7 +102,7 @@ def render_markdown(summary: Summary, whole: bool = True) -> str:
     reasons for the verdicts.
     """
     return _markdown_template("report.md").render(
-        summary=summary, whole=whole, rows_max=ROWS_MAX, code=_code_span
+        summary=summary, whole=whole, rows_max=ROWS_MAX, code=code_span
     )
 
 
@@ -125,21 +125,21 @@ def short_markdown(
 ) -> str:
     """Return the terminal summary of one or more runs as Markdown, for sharing."""
     return _markdown_template("short.md").render(
-        question=question, answers=answers, table=table, notes=notes, again=command, code=_code_span
+        question=question, answers=answers, table=table, notes=notes, again=command, code=code_span
     )
 
 
 @cache
 def _markdown_template(name: str) -> Template:
-    return template_environment().overlay(finalize=_escape_markdown).get_template(name)
+    return template_environment().overlay(finalize=escape_markdown).get_template(name)
 
 
-def _escape_markdown(value: Any) -> Markup:
+def escape_markdown(value: Any) -> Markup:
     """Escape all characters that Markdown or GitHub could interpret as markup or mentions."""
     return value if isinstance(value, Markup) else Markup(str(value).translate(_ESCAPES))
 
 
-def _code_span(text: str) -> Markup:
+def code_span(text: str) -> Markup:
     """Return ``text`` as a Markdown code span, safe even if it has backticks (CommonMark §6.1)."""
     fence = "`"
     while fence in text:

@@ -218,11 +218,11 @@ def write_reports(folder: Path, run: RunFindings) -> Path:
     from replication.report import junit, page, results_db
     from replication.report.summary import summarize
 
-    _write_atomically(folder / FINDINGS, findings_to_json(run))
+    write_atomically(folder / FINDINGS, findings_to_json(run))
     summary = summarize(run)
     written = write_page(folder, page.render_html_report(summary, read_trace(folder)))
-    _write_atomically(folder / "report.md", page.render_markdown(summary))
-    _write_atomically(folder / "junit.xml", junit.junit_xml(summary))
+    write_atomically(folder / "report.md", page.render_markdown(summary))
+    write_atomically(folder / "junit.xml", junit.junit_xml(summary))
     try:
         results_db.import_run(folder.parent / DATABASE, folder.name, run)
     except (ConfigError, sqlite3.Error) as error:  # a failed import must not fail the run
@@ -232,7 +232,7 @@ def write_reports(folder: Path, run: RunFindings) -> Path:
 
 def write_trace(folder: Path, trace: Trace) -> None:
     """Save a failure trace in a run's directory, to be shown at the top of its HTML report."""
-    _write_atomically(
+    write_atomically(
         folder / TRACE, msgspec.json.format(msgspec.json.encode(trace), indent=1).decode()
     )
 
@@ -263,13 +263,13 @@ def write_comparison(runs: Path, compared_runs: Sequence[RunFindings]) -> Path:
         "verdict": str(worst_verdict(run.verdict for run in split_controls(compared_runs)[0])),
         RUNS: names,
     }
-    _write_atomically(folder / FINDINGS, json.dumps(record, indent=2) + "\n")
+    write_atomically(folder / FINDINGS, json.dumps(record, indent=2) + "\n")
     return write_page(folder, render_comparison_page(compared_runs))
 
 
 def write_page(folder: Path, text: str) -> Path:
     page = folder / PAGE
-    _write_atomically(page, text)
+    write_atomically(page, text)
     return page
 
 
@@ -300,7 +300,7 @@ def find_single_run(runs: Path, name: str) -> Path:
     return folder
 
 
-def _write_atomically(path: Path, text: str) -> None:
+def write_atomically(path: Path, text: str) -> None:
     """Replace ``path`` atomically, so that neither a reader nor a crash sees a partial file."""
     temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:

@@ -53,7 +53,9 @@ def plan_cases(suite: Suite, request: Request) -> list[Case]:
     errors: dict[str, ConfigError] = {}
     for experiment in suite.experiment:
         for variant in experiment.variants:
-            case = Case(f"{experiment.name}.{variant.name}", Family(variant.side), "", variant.label)
+            case = Case(
+                f"{experiment.name}.{variant.name}", Family(variant.side), "", variant.label
+            )
             try:
                 cases.append(_plan_case(case, experiment, variant, request))
             except ConfigError as error:
@@ -109,7 +111,9 @@ def _choose_execution(
         return replace(case, simulate=not no_simulation, unavailable=no_simulation)
     no_processes = _refusal(check_prerequisites, plan, case.family)
     unavailable = no_processes if no_simulation else ""
-    return replace(case, simulate=not no_simulation, measure=not no_processes, unavailable=unavailable)
+    return replace(
+        case, simulate=not no_simulation, measure=not no_processes, unavailable=unavailable
+    )
 
 
 def _refusal(check: Callable[[Plan, Sequence[Family]], None], plan: Plan, family: Family) -> str:

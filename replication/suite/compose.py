@@ -89,7 +89,9 @@ def conclusion_lines(results: Results) -> Iterator[Line]:
     """Yield each conclusion whose conditions hold in every run, or else its neutral wording."""
     for conclusion in results.suite.conclusion:
         outcomes = results.evaluate(conclusion.when)
-        line = fill_text(conclusion.text, results) if outcomes is not None and all(outcomes) else None
+        line = (
+            fill_text(conclusion.text, results) if outcomes is not None and all(outcomes) else None
+        )
         if line := line or fill_text(conclusion.otherwise, results):
             yield [Span(conclusion.topic, "strong"), Span(": " if conclusion.topic else ""), *line]
 
@@ -227,7 +229,10 @@ def _runs_table(results: Results) -> Table:
 
 def cases_of_section(section: SectionTable, results: Results) -> set[str]:
     """Return the ids of the cases whose results a section shows or tests."""
-    selectors = [*section.of, *(name for part in (*section.result, *section.chart) for name in part.of)]
+    selectors = [
+        *section.of,
+        *(name for part in (*section.result, *section.chart) for name in part.of),
+    ]
     references = [
         *(r for text in (*section.text, *section.note) for r in references_in(text)),
         *(r for claim in section.claim for c in claim.holds for r in parse_condition(c).references),

@@ -147,5 +147,7 @@ def read_results(folder: Path) -> Results:
     for case_id, by_role in names.items():
         for role, folder_names in by_role.items():
             for name in folder_names:
-                results.add_run(case_id, role, name, run_directory.read_findings(folder / RUNS / name))
+                results.add_run(
+                    case_id, role, name, run_directory.read_findings(folder / RUNS / name)
+                )
     return results

@@ -36,7 +36,9 @@ def bar_chart(title: str, rows: Sequence[BarRow]) -> Chart | None:
     ]
     known = find_metric(present[0][2])
     is_percentage = known is not None and known.unit is Unit.SHARE
-    data = [[text_cell(label), [value_line(series, metric)]] for label, series, metric, _ in present]
+    data = [
+        [text_cell(label), [value_line(series, metric)]] for label, series, metric, _ in present
+    ]
     caption = f"Bars: {describe_provenance([row[1] for row in present])}."
     if spreads := {figure.spread[0].run.provenance for *_, figure in present if figure.spread[1:]}:
         caption += f" Dots: the individual {' and '.join(sorted(spreads))} runs."
@@ -109,7 +111,8 @@ def nodes_chart(title: str, all_series: Sequence[Series], metric: str) -> Chart 
         LinearScale(sizes[0] - 0.5, sizes[-1] + 0.5, 0, 100), [(n, f"{n:g}") for n in sizes]
     )
     y = plot.linear_axis(
-        1.1 * max(value for _, value in points), lambda value: format_metric(metric, value) if value else "0"
+        1.1 * max(value for _, value in points),
+        lambda value: format_metric(metric, value) if value else "0",
     )
     styles = _line_styles([family for family, _ in lines])
     marks, labels = [], []
@@ -118,7 +121,9 @@ def nodes_chart(title: str, all_series: Sequence[Series], metric: str) -> Chart 
         for nodes, value in line:
             is_highest = value == max(other for size, other in points if size == nodes)
             place = css if is_highest else f"{css} below"
-            labels.append(plot.point_label(x, y, (nodes, value), format_metric(metric, value), place))
+            labels.append(
+                plot.point_label(x, y, (nodes, value), format_metric(metric, value), place)
+            )
     legend = plot.draw_legend(zip(styles, (system for _, system in lines), strict=True))
     html = legend + plot.draw_plot(x, y, marks, x_title="nodes", labels=labels)
     caption = f"Medians, {describe_provenance(all_series)}."
@@ -153,7 +158,9 @@ def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart 
         curve = [(values[rank], 100 * (rank + 1) / len(values)) for rank in ranks]
         marks.append(plot.polyline(x, y, curve, css))
         median = series.figure(f"{kind}-p50")
-        middle = median.text if median else format_duration_ns(values[len(values) // 2] * MILLISECOND_NS)
+        middle = (
+            median.text if median else format_duration_ns(values[len(values) // 2] * MILLISECOND_NS)
+        )
         names.append(f"{series.name}: median {middle}")
     html = plot.draw_legend(zip(styles, names, strict=True)) + plot.draw_plot(
         x, y, marks, x_title=f"{kind} latency (logarithmic)"

@@ -46,7 +46,9 @@ def failover_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
     if any(series.runs[0].side.client_groups for series in all_series if series.runs):
         title = "Writes acknowledged during the fault, by the location of the client"
         yield from filter(None, [charts.availability_chart(title, all_series)])
-    yield from filter(None, [timelines.writes_chart("Writes over time", all_series, "write-outage")])
+    yield from filter(
+        None, [timelines.writes_chart("Writes over time", all_series, "write-outage")]
+    )
     yield series_by_column(all_series, _CLIENT_METRICS)
 
 
@@ -54,7 +56,9 @@ def timeout_note(series: Series) -> Iterator[Block]:
     """Yield a paragraph on the setting that determined the downtime, if the run identifies it."""
     for failover in series.typical_run("write-outage").side.failovers[:1]:
         if (predicted := failover.prediction) is not None:
-            low, high = map(format_duration_ns, (predicted.timeout_min_ns, predicted.timeout_max_ns))
+            low, high = map(
+                format_duration_ns, (predicted.timeout_min_ns, predicted.timeout_max_ns)
+            )
             text = (
                 f"{series.name} waits for its election timeout of {low} to {high} before it "
                 "replaces a leader. A shorter timeout shortens the downtime, and makes unnecessary "

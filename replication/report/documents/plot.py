@@ -82,9 +82,9 @@ def polyline(x: Axis, y: Axis, points: Iterable[tuple[float, float]], css: str) 
 
 def point_label(x: Axis, y: Axis, point: tuple[float, float], text: str, css: str) -> Markup:
     """Return a dot at ``point`` with ``text`` next to it."""
-    return Markup('<span class="point {}" style="left:{:.1f}%;bottom:{:.1f}%"><b>{}</b></span>').format(
-        css, x.scale.at(point[0]), y.scale.at(point[1]), text
-    )
+    return Markup(
+        '<span class="point {}" style="left:{:.1f}%;bottom:{:.1f}%"><b>{}</b></span>'
+    ).format(css, x.scale.at(point[0]), y.scale.at(point[1]), text)
 
 
 def draw_plot(

@@ -40,7 +40,9 @@ def had_failover(side: SideFindings) -> bool:
 def had_conflict(side: SideFindings) -> bool:
     """Return whether concurrent writes became siblings or replaced each other."""
     conflicts = side.conflicts
-    return bool(conflicts.sibling_sets or conflicts.lww_discarded_count or conflicts.lost_update_count)
+    return bool(
+        conflicts.sibling_sets or conflicts.lww_discarded_count or conflicts.lost_update_count
+    )
 
 
 def _introduction(run: RunFindings) -> Iterator[Block]:
@@ -48,7 +50,11 @@ def _introduction(run: RunFindings) -> Iterator[Block]:
     source = "Simulated" if first.simulated else "Measured on real processes"
     yield Paragraph([Span(f"{source}, one run. Reproduce: "), Span(run.again, "code")], "small")
     if any(side.machine.too_busy for side in run.sides.values()):
-        yield Paragraph([Span("The machine was too busy, so the timings are not valid.")], "warning")
+        yield Paragraph(
+            [Span("The machine was too busy, so the timings are not valid.")], "warning"
+        )
     yield Paragraph([Span(run.answer)])
     if first.faults:
-        yield Paragraph([Span(f"Faults: {'; '.join(fault.words for fault in first.faults)}.")], "small")
+        yield Paragraph(
+            [Span(f"Faults: {'; '.join(fault.words for fault in first.faults)}.")], "small"
+        )

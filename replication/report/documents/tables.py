@@ -67,4 +67,6 @@ def series_by_column(all_series: Sequence[Series], metrics: Sequence[LabelledMet
         if any(series.figure(metric) for series in ran)
     ]
     settings = [text_cell(series.runs[0].side.configuration, "note") for series in ran]
-    return Table(["", *(series.name for series in ran)], [[text_cell("Settings"), *settings], *rows])
+    return Table(
+        ["", *(series.name for series in ran)], [[text_cell("Settings"), *settings], *rows]
+    )

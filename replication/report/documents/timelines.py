@@ -78,7 +78,10 @@ def _stacked_chart(
     bar_s = per_bar * _BUCKET_NS / SECOND_NS
     stacks = [
         [
-            {css: sum(layer[i] for i in range(first, first + per_bar)) for css, layer in panel.items()}
+            {
+                css: sum(layer[i] for i in range(first, first + per_bar))
+                for css, layer in panel.items()
+            }
             for first in range(0, buckets, per_bar)
         ]
         for panel in layers
@@ -96,7 +99,9 @@ def _stacked_chart(
             for css, count in stack.items():
                 if count:
                     left = index * bar_s
-                    marks.append(plot.area(x, y, left, left + 0.9 * bar_s, bottom, bottom + count, css))
+                    marks.append(
+                        plot.area(x, y, left, left + 0.9 * bar_s, bottom, bottom + count, css)
+                    )
                 bottom += count
         lost = panel["loss"].total()
         heading = f"{series.name}: {lost or 'none'} lost ({run.provenance}, seed {run.side.seed})"

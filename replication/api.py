@@ -155,6 +155,7 @@ class SimulationRequest:
     families: Sequence[str] = tuple(Family)
     reproduce_command: str | None = None
     load_only: bool = False  # stop after the workload: no final reads, so no loss is detected
+    trace: bool = True  # if it is the only run and fails, replay it to add a trace to its report
 
 
 def simulate_each(
@@ -187,7 +188,8 @@ def simulate_each(
             if runs is not None:
                 folder = make_folder(plan, header, runs)
                 _save_run(folder, histories, findings)
-                if len(jobs) == 1:  # in a batch, retracing would triple the cost of each run
+                # In a batch, retracing would triple the cost of each run.
+                if len(jobs) == 1 and requests[0].trace:
                     add_trace_to_report(folder, findings)
             yield findings
 

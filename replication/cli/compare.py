@@ -41,7 +41,7 @@ from replication.protocol import Family
 from replication.runner.execute import Progress, Stage
 
 run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
-    click.argument("scenario"),
+    click.argument("scenarios", nargs=-1, metavar="[SUITE | SCENARIO...]"),
     click.option(
         "--leader", metavar="NAME", help="The leader-based system; separate several with commas."
     ),
@@ -75,13 +75,18 @@ run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
 @click.command("compare")
 @run_options
 def compare_command(**options: Any) -> None:
-    """Run SCENARIO on a leader-based and a leaderless cluster.
+    """Compare a leader-based and a leaderless cluster on real processes.
 
-    SCENARIO is a name (see `replication scenarios`) or a file. Both sides get the same operations
-    and the same faults. Each run has a folder in runs/, with its report and history.
+    Without an argument, it runs the whole comparison and writes one report. SUITE is `failover`,
+    `conflicts` or a suite file. SCENARIO is a name (see `replication scenarios`) or a file; several
+    scenarios also give one report. Both sides get the same operations and the same faults. The
+    reports and histories are written to runs/.
 
     \b
+    $ replication compare
+    $ replication compare failover --leader etcd
     $ replication compare leader-crash
+    $ replication compare leader-crash split-writers
     $ replication compare leader-partition --control
     $ replication compare split-writers --set w=1,2,3 --seeds 1-5
     $ replication compare real-crash --leader etcd,raft
@@ -110,7 +115,20 @@ def run_command(side: str | None, **options: Any) -> None:
     _run_on_processes("run", (Family(side) if side else named[0],), options)
 
 
+def run_if_suite(command: str, families: Sequence[Family], options: dict[str, Any]) -> None:
+    """Run a suite and exit, unless the command line names exactly one scenario."""
+    from replication.plan.load import find_suite
+
+    names = options["scenarios"]
+    if len(names) != 1 or find_suite(names[0]):
+        from replication.cli.suites import run_suite
+
+        run_suite(command, families, options)
+
+
 def _run_on_processes(command: str, families: Sequence[Family], options: dict[str, Any]) -> None:
+    run_if_suite(command, families, options)
+
     from replication import api
     from replication.engines.install.preflight import check_prerequisites, describe_resource_needs
 
@@ -207,7 +225,9 @@ def plan_requested_runs(
     if seed is not None:
         seeds = [seed]
     _check_run_count(prod(map(len, values.values())) * len(seeds or [0]))
-    variants = sweeps.expand_variants(api.load_scenario, options["scenario"], (), values, families)
+    variants = sweeps.expand_variants(
+        api.load_scenario, options["scenarios"][0], (), values, families
+    )
     runs = sweeps.plan_runs(command, families, variants, seeds)
     if options.get("control"):
         controls = sweeps.plan_control_runs(api.load_scenario, runs)

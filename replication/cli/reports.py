@@ -3,6 +3,7 @@
 import json
 from dataclasses import asdict
 from pathlib import Path
+from typing import NoReturn
 
 import click
 
@@ -68,6 +69,7 @@ def report_command(
     from replication.cli.compare import print_findings
     from replication.report.page import render_overview_svg
     from replication.report.run_directory import (
+        SUITE_FILE,
         find_run,
         find_single_run,
         read_all_findings,
@@ -75,13 +77,34 @@ def report_command(
     )
     from replication.report.summary import summarize
 
+    folder = find_run(runs, run)
+    if (folder / SUITE_FILE).is_file():
+        _report_suite(folder, output, fresh, svg)
     if fresh:
         from replication import api
 
         findings = [api.analyse(find_single_run(runs, run))]
     else:
-        findings = read_all_findings(find_run(runs, run))
+        findings = read_all_findings(folder)
     if svg is not None:
         one = read_findings(find_single_run(runs, run))
         svg.write_text(render_overview_svg(summarize(one)), encoding="utf-8")
     print_findings(findings, output, full)
+
+
+def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None) -> NoReturn:
+    """Print a suite's results again and exit; with ``fresh``, first analyse all its runs again."""
+    from replication import api
+    from replication.cli.suites import print_results, write_reports
+    from replication.suite.results import RUNS, read_results
+
+    if svg is not None:
+        raise click.UsageError(f"--svg needs a single run, such as one in {folder / RUNS}")
+    results = read_results(folder)
+    if fresh:
+        for case in results.cases.values():
+            for name in (name for names in case.runs.values() for name in names):
+                api.analyse(folder / RUNS / name)
+        results = read_results(folder)
+        write_reports(folder, results)
+    print_results(results, folder, output)

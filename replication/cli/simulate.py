@@ -10,7 +10,13 @@ import click
 
 from replication.analysis.findings import RunFindings
 from replication.batch.sweeps import PlannedRun
-from replication.cli.compare import RUNS_MAX, plan_requested_runs, run_and_report, run_options
+from replication.cli.compare import (
+    RUNS_MAX,
+    plan_requested_runs,
+    run_and_report,
+    run_if_suite,
+    run_options,
+)
 from replication.cli.options import WorkersType, combine_options, workers_option
 from replication.protocol import Family
 
@@ -37,9 +43,11 @@ fuzz_options = combine_options(  # hidden options of ``fuzz``, accepted for comp
 @click.option("--jobs", type=WorkersType(), hidden=True)  # alias of --workers, for compatibility
 @fuzz_options
 def simulate_command(side: str | None, **options: Any) -> None:
-    """Run SCENARIO in a deterministic simulation.
+    """Run a suite or scenarios in a deterministic simulation.
 
-    It runs in virtual time, takes seconds and gives the same report as a real run. Nodes, clients
+    The arguments are those of `replication compare`: without any, it runs the whole comparison.
+
+    A scenario runs in virtual time, takes seconds and gives the same report as a real run. Nodes, clients
     and faults are the same; network, disks and clocks are simulated. Equal seeds give equal
     histories, byte for byte.
 
@@ -47,6 +55,8 @@ def simulate_command(side: str | None, **options: Any) -> None:
     unless --medians or --control is given.
 
     \b
+    $ replication simulate
+    $ replication simulate failover
     $ replication simulate leader-crash --seed 7
     $ replication simulate leader-crash --set w=1,2,3 --seeds 1-5
     """
@@ -60,6 +70,10 @@ def simulate_command(side: str | None, **options: Any) -> None:
         raise click.UsageError(
             f"{misplaced[0]} is for fuzzing and cannot be used with {repeats[0]}"
         )
+    if not misplaced:
+        run_if_suite("simulate", families, options)
+    elif len(options["scenarios"]) != 1:
+        raise click.UsageError(f"{misplaced[0]} is for fuzzing, which needs exactly one scenario")
     if options["medians"] and options["seeds"] is None:
         raise click.UsageError("--medians needs --seeds A-B")
     if (
@@ -74,7 +88,7 @@ def simulate_command(side: str | None, **options: Any) -> None:
             "is the command for that. For medians of the scenario itself, add --medians.",
             err=True,
         )
-        run_fuzzer(options["seeds"], families, options)
+        run_fuzzer(options["seeds"], families, {**options, "scenario": options["scenarios"][0]})
 
     from replication import api
     from replication.maelstrom.simulate import check_plan_supported, uses_external_program

@@ -18,6 +18,7 @@ from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import metrics_row
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
+from replication.plan.load import find_suite
 from replication.plan.metrics import METRICS
 from replication.protocol import Family
 from replication.report import run_directory
@@ -26,8 +27,8 @@ from replication.suite import terminal
 from replication.suite.cases import Request, plan_cases
 from replication.suite.compose import compose
 from replication.suite.execute import SuiteProgress, execute
-from replication.suite.load import DEFAULT_SUITE, find_suite, load_suite, suite_of_scenarios
-from replication.suite.results import FILE, Results, StoredCase, results_to_json
+from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
+from replication.suite.results import Results, StoredCase, results_to_json
 from replication.suite.schema import SEEDS_MAX
 
 NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the simulator."
@@ -54,8 +55,10 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
     )
     if command != "simulate" and not request.real:
         results.warnings.append(NOT_LINUX_WARNING)
-    paths = {override.partition("=")[0] for override in request.overrides}
-    warn_of_unused_settings([case.scenario for case in cases if case.scenario], only=paths)
+    if request.overrides:
+        warn_of_unused_settings(
+            [case.scenario for case in cases if case.scenario and not case.fixed_system]
+        )
     run_directory.require_disk_space(options["runs"])
     first_seed = request.seeds[0] if request.seeds else 1
     name = path.stem if path else "scenarios"
@@ -142,7 +145,7 @@ def write_reports(folder: Path, results: Results) -> None:
     """Write the results, and the report as HTML and as Markdown."""
     document = compose(results)
     verdict = json.dumps({"verdict": _verdict(results)}, indent=1)
-    run_directory.write_atomically(folder / FILE, results_to_json(results))
+    run_directory.write_atomically(folder / run_directory.SUITE_FILE, results_to_json(results))
     run_directory.write_atomically(folder / run_directory.FINDINGS, verdict + "\n")
     run_directory.write_atomically(folder / "report.md", to_markdown(document))
     run_directory.write_page(folder, to_html(document))

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, replace
+from functools import cache
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -160,6 +161,7 @@ def _set_at_path(tables: dict[str, Any], path: list[str | int], value: Any) -> N
             current = current[part]
 
 
+_SUITE_COMMANDS = "`replication compare` and `replication simulate` run suites"
 _PACKAGE_FOLDER = Path(__file__).resolve().parents[1]
 # A wheel has the scenarios in the package, a checkout next to it.
 SCENARIO_FOLDERS = (_PACKAGE_FOLDER / "scenarios", _PACKAGE_FOLDER.parent / "scenarios")
@@ -218,9 +220,11 @@ def find_scenario(name_or_path: str | Path) -> Path:
     name = str(name_or_path).removesuffix(".toml")
     if name in shipped:
         return shipped[name]
+    if name in shipped_suites():
+        raise ConfigError([f"{name} is a suite, expected a scenario; {_SUITE_COMMANDS}"])
     if path.is_dir():
         raise ConfigError([f"{path} is a folder, expected a scenario file or a name"])
-    meant = closest_name(path.stem, shipped)
+    meant = closest_name(path.stem, [*shipped, *shipped_suites()])
     hint = f"did you mean {meant}? Available" if meant else "available"
     raise ConfigError(
         [f'no scenario or file "{name_or_path}"; {hint}: {", ".join(sorted(shipped))}']
@@ -247,6 +251,8 @@ def load_scenario(
         name, _, variant = name.rpartition(":")
     path = find_scenario(name)
     tables = read_toml(path)
+    if "suite" in tables:
+        raise ConfigError([f"{path.name} is a suite, expected a scenario; {_SUITE_COMMANDS}"])
 
     def read(variant: str) -> Scenario:
         raw = tables if not variant else _apply_variant(tables, variant, path.name)
@@ -436,5 +442,30 @@ def read_plan(path: Path) -> Plan:
 
 
 def _shipped_scenarios() -> dict[str, Path]:
+    suites = shipped_suites()
+    return {name: path for name, path in _shipped_files().items() if name not in suites}
+
+
+def find_suite(name_or_path: str) -> Path | None:
+    """Return the file of a suite; None if the argument names a scenario or nothing."""
+    path = Path(name_or_path)
+    if path.is_file():
+        with suppress(ConfigError):  # reported when the file is read as a scenario
+            return path if "suite" in read_toml(path) else None
+        return None
+    return shipped_suites().get(name_or_path.removesuffix(".toml"))
+
+
+def shipped_suites() -> dict[str, Path]:
+    """Return the files of this package's suites by name. A suite has the top-level key ``suite``."""
+    return {name: path for name, path in _shipped_files().items() if _is_shipped_suite(path)}
+
+
+@cache
+def _is_shipped_suite(path: Path) -> bool:
+    return "\nsuite = " in path.read_text(encoding="utf-8")
+
+
+def _shipped_files() -> dict[str, Path]:
     folder = next((path for path in SCENARIO_FOLDERS if path.is_dir()), None)
-    return {} if folder is None else {path.stem: path for path in folder.glob("*.toml")}
+    return {} if folder is None else {path.stem: path for path in sorted(folder.glob("*.toml"))}

@@ -36,6 +36,7 @@ DATABASE = "results.db"
 FINDINGS = "findings.json"
 UNFINISHED = "unfinished"
 PAGE = "report.html"
+SUITE_FILE = "suite.json"  # only in the folder of a suite, whose runs are in its subfolder "runs"
 TRACE = "trace.json"
 RUNS = "runs"
 _TIME_FORMAT = "%Y%m%dT%H%M%SZ"
@@ -216,12 +217,17 @@ def write_reports(folder: Path, run: RunFindings) -> Path:
     """
     # Lazy import: listing and finding runs must not wait for templates and a database toolkit.
     from replication.report import junit, page, results_db
+    from replication.report.documents.render import to_html, to_markdown
+    from replication.report.documents.single_run import reports_of_run
     from replication.report.summary import summarize
 
     write_atomically(folder / FINDINGS, findings_to_json(run))
     summary = summarize(run)
     written = write_page(folder, page.render_html_report(summary, read_trace(folder)))
     write_atomically(folder / "report.md", page.render_markdown(summary))
+    for stem, document in reports_of_run(run, PAGE):
+        write_atomically(folder / f"{stem}.html", to_html(document))
+        write_atomically(folder / f"{stem}.md", to_markdown(document))
     write_atomically(folder / "junit.xml", junit.junit_xml(summary))
     try:
         results_db.import_run(folder.parent / DATABASE, folder.name, run)
@@ -292,6 +298,8 @@ def find_single_run(runs: Path, name: str) -> Path:
     ConfigError that lists them.
     """
     folder = find_run(runs, name)
+    if (folder / SUITE_FILE).is_file():
+        raise ConfigError([f"{name!r} is a suite; choose one of its runs in {folder / RUNS}"])
     several = _compared_run_names(folder)
     if several:
         raise ConfigError(

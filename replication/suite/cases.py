@@ -41,6 +41,7 @@ class Case:
     simulate: bool = False
     measure: bool = False
     generic: bool = False  # it runs without the variant's settings, which this system lacks
+    fixed_system: bool = False  # the variant names its own system, whichever the user chose
     unavailable: str = ""  # why it is neither simulated nor measured
 
 
@@ -56,18 +57,20 @@ def plan_cases(suite: Suite, request: Request) -> list[Case]:
             case = Case(
                 f"{experiment.name}.{variant.name}", Family(variant.side), "", variant.label
             )
+            fixed = any(entry.startswith(f"cluster.{variant.side}=") for entry in variant.set)
+            case = replace(case, fixed_system=fixed)
             try:
                 cases.append(_plan_case(case, experiment, variant, request))
             except ConfigError as error:
                 errors[case.id] = error
                 cases.append(replace(case, unavailable=_reason(error)))
     for family in request.sides:
-        of_side = [case for case in cases if case.family == family]
+        of_side = [case for case in cases if case.family == family and not case.fixed_system]
         if of_side and all(case.id in errors for case in of_side):
             raise errors[of_side[0].id]
     if not any(case.simulate or case.measure for case in cases):
         raise ConfigError([f"no experiment can run: {cases[0].unavailable}"])
-    titles = {case.family: case.system for case in cases if case.system}
+    titles = {case.family: case.system for case in cases if case.system and not case.fixed_system}
     return [replace(c, system=c.system or titles.get(c.family, c.family.title())) for c in cases]
 
 

@@ -110,7 +110,10 @@ def overview_row(section: SectionTable, results: Results) -> list[Cell]:
     for side in SIDES:
         claims = [_claim_line(claim, results) for claim in section.claim if claim.side == side]
         lines = [
-            [Span(f"{_result_label(result, series)}: "), *value_line(series, result.metric)]
+            [
+                Span(f"{_result_label(result, series, results)}: "),
+                *value_line(series, result.metric),
+            ]
             for result in shown
             for series in results.select(result.of)
             if series.family == side
@@ -119,9 +122,14 @@ def overview_row(section: SectionTable, results: Results) -> list[Cell]:
     return row
 
 
-def _result_label(result: ResultTable, series: Series) -> str:
+def _result_label(result: ResultTable, series: Series, results: Results) -> str:
     label = result.label or metric_label(result.metric)
-    return f"{label}, {series.label}" if series.label else label
+    return ", ".join(filter(None, [label, _qualifier(series, results)]))
+
+
+def _qualifier(series: Series, results: Results) -> str:
+    """Return what distinguishes a series within its side's column."""
+    return series.label if series.system == results.system(series.family) else series.name
 
 
 def _claim_line(claim: ClaimTable, results: Results) -> Line:
@@ -199,7 +207,7 @@ def _results_table(wanted: Sequence[ResultTable], results: Results) -> Table:
             row.append(
                 [
                     [
-                        Span(f"{series.label}: " if series.label else ""),
+                        Span(f"{name}: " if (name := _qualifier(series, results)) else ""),
                         *value_line(series, result.metric, with_control=True),
                     ]
                     for series in results.select(result.of)

@@ -2,14 +2,13 @@
 
 import re
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from replication.analysis.metrics.lookup import measure_problem
 from replication.api import load_scenario
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
-from replication.plan.load import shipped_suites
+from replication.plan.load import find_suite
 from replication.plan.problems import Problems, did_you_mean
 from replication.plan.scenario import Scenario
 from replication.plan.validation import read_table
@@ -24,16 +23,6 @@ from replication.suite.schema import (
 
 DEFAULT_SUITE = "comparison"
 VARIANTS_MAX = 100  # in all experiments of a suite together
-
-
-def find_suite(name_or_path: str) -> Path | None:
-    """Return the file of a suite; None if the argument names a scenario or nothing."""
-    path = Path(name_or_path)
-    if path.is_file():
-        with suppress(ConfigError):  # reported when the file is read as a scenario
-            return path if "suite" in read_toml(path) else None
-        return None
-    return shipped_suites().get(name_or_path.removesuffix(".toml"))
 
 
 def load_suite(path: Path) -> Suite:

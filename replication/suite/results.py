@@ -14,7 +14,6 @@ from replication.report.documents.series import Figure, Run, Series
 from replication.suite.references import Reference, parse_condition
 from replication.suite.schema import Suite
 
-FILE = "suite.json"
 FORMAT = 1
 RUNS = "runs"  # the subfolder that holds the individual runs
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
@@ -132,7 +131,7 @@ def results_to_json(results: Results) -> str:
 
 def read_results(folder: Path) -> Results:
     """Return the results stored in a suite's folder; raise ConfigError if they are unreadable."""
-    path = folder / FILE
+    path = folder / run_directory.SUITE_FILE
     try:
         record = json.loads(path.read_text(encoding="utf-8"))
         check_format(str(path), record.get("format"), FORMAT)

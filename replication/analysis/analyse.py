@@ -52,7 +52,7 @@ from replication.analysis.metrics.leadership import (
 from replication.analysis.metrics.lookup import format_metric, is_lower_bound, metric_value
 from replication.analysis.metrics.replication_lag import replication_lag
 from replication.analysis.metrics.staleness import analyse_pbs, staleness
-from replication.analysis.metrics.traffic import bytes_between_regions
+from replication.analysis.metrics.traffic import bytes_between_regions, messages_per_s
 from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.records.data import ConflictReport, Staleness
 from replication.analysis.verdicts import low_success_reason, versions_identify_writes
@@ -143,6 +143,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         throughput_per_s=throughput_per_s(view),
         operations={outcome.value: load[outcome] for outcome in Outcome},
         messages_per_operation=_ratio_or_none(history.links.messages, sent),
+        messages_per_s=messages_per_s(view),
         bytes_per_operation=_ratio_or_none(history.links.bytes, sent),
         region_bytes_per_operation=_ratio_or_none(bytes_between_regions(view), sent),
         cpu_us_per_operation=_ratio_or_none(sum(cpu_s) * 1e6, sent),

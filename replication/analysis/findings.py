@@ -160,6 +160,7 @@ class SideFindings:
     throughput_per_s: float = 0.0  # acknowledged operations per second, excluding warm-up
     operations: dict[str, int] = field(default_factory=dict)  # load-phase operations by outcome
     messages_per_operation: float | None = None  # messages between nodes per operation sent
+    messages_per_s: float | None = None  # messages between nodes per second of the run
     bytes_per_operation: float | None = None  # bytes between nodes per operation sent
     region_bytes_per_operation: float | None = None  # cross-region bytes per operation sent
     cpu_us_per_operation: float | None = None  # CPU microseconds of all nodes per operation sent

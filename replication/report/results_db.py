@@ -44,6 +44,9 @@ _CHART_FIELDS = {
     "buckets",
     "watched",
     "open_sets",
+    "losses_over_time",
+    "siblings_over_time",
+    "example",
 }
 # "check" and "index" are SQL keywords: every query would have to quote them.
 _RENAMED = {"family": "side", "check": "check_name", "index": "log_index"}

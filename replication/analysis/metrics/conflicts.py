@@ -28,6 +28,8 @@ from replication.analysis.metrics.background import repair_counters
 from replication.analysis.metrics.diagrams import space_time_diagram
 from replication.analysis.metrics.losses import lost_updates, lost_writes, lww_discarded
 from replication.analysis.metrics.staleness import stale_reads
+from replication.analysis.metrics.timelines import count_over_time
+from replication.analysis.metrics.windows import conflicting_writes
 from replication.analysis.records.data import (
     ConcurrentPair,
     Conflict,
@@ -55,6 +57,7 @@ def build_conflict_report(view: View) -> ConflictReport:
     set_endings = list(sibling_resolutions(view))
     worst = _conflicting_keys(view, vanished_writes, appeared)
     updates = len(view.cached(lost_updates)) if conflicts.is_read_modify_write(view) else None
+    gone = [*view.cached(lost_writes), *view.cached(lost_updates), *view.cached(lww_discarded)]
     return ConflictReport(
         concurrent_writes=sum(
             len(of_key.overlapping) for of_key in view.cached(concurrent_pairs_by_key).values()
@@ -103,6 +106,8 @@ def build_conflict_report(view: View) -> ConflictReport:
         ],
         worst_keys=worst,
         open_sets=_open_sibling_sets_over_time(view, [span for _, _, span in set_endings]),
+        losses_over_time=count_over_time(view, gone),
+        siblings_over_time=count_over_time(view, view.cached(conflicting_writes)),
         repairs=repair_counters(view),
         space_time=next(
             (

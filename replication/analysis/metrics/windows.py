@@ -121,13 +121,17 @@ def _merge_intervals(intervals: Iterable[Interval]) -> list[Interval]:
     return merged
 
 
-def _conflicting_writes(view: View) -> Iterator[Operation]:
-    """Yield the writes that became a sibling of an earlier write to the same key.
+def conflicting_writes(view: View) -> list[Operation]:
+    """Return the writes that became a sibling of an earlier write to the same key.
 
     A conflict counts when it is written, since replicas may only detect it after a partition heals.
     """
-    for episode in view.cached(find_sibling_sets).kept_as_siblings:
-        yield from sorted(view.source_writes(episode.versions.values()), key=by_invocation)[1:]
+    writes = {
+        write.index: write
+        for episode in view.cached(find_sibling_sets).kept_as_siblings
+        for write in sorted(view.source_writes(episode.versions.values()), key=by_invocation)[1:]
+    }
+    return list(writes.values())
 
 
 class _FaultWindowMetricsCalculator:
@@ -145,7 +149,7 @@ class _FaultWindowMetricsCalculator:
         self._conflicting: Mask | None = None
         if view.cached(versions_identify_writes):
             self._stale = self._mask(read for read, _ in view.cached(stale_reads))
-            self._conflicting = self._mask(_conflicting_writes(view))
+            self._conflicting = self._mask(view.cached(conflicting_writes))
 
     def windows(
         self,

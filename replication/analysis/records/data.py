@@ -81,6 +81,26 @@ class ConflictingKey:
 
 
 @dataclass(slots=True)
+class KeyEvent:
+    """One step in the history of a key: a read, a write, or the start or end of a fault."""
+
+    at_ns: int  # time of the step, in ns since the run began
+    description: str
+    values: list[str] = field(default_factory=list)  # values that were read or written
+    versions: list[str] = field(default_factory=list)  # version of each of the values
+
+
+@dataclass(slots=True)
+class KeyHistory:
+    """One key, followed from two concurrent writes to the resolution of their conflict."""
+
+    key: str
+    outcome: str  # how the conflict ended and what was lost, in one or two sentences
+    version_kind: str  # heading for the versions: "Version vector" or "Timestamp"
+    events: list[KeyEvent] = field(default_factory=list)  # in time order
+
+
+@dataclass(slots=True)
 class ConflictReport:
     concurrent_writes: int = 0  # acknowledged writes that overlapped another client's write
     sibling_sets: int = 0  # number of times that a key got siblings
@@ -107,6 +127,10 @@ class ConflictReport:
     open_sets: list[tuple[int, int]] = field(default_factory=list)  # (time, open sibling sets)
     repairs: dict[str, int] = field(default_factory=dict)  # repair counters, summed over all nodes
     space_time: SpaceTimeDiagram | None = None  # space-time diagram of the most affected key
+    # The next two hold (start of a 100 ms bucket, writes that completed in it), if there are any.
+    losses_over_time: list[tuple[int, int]] = field(default_factory=list)  # all three kinds of loss
+    siblings_over_time: list[tuple[int, int]] = field(default_factory=list)  # writes made siblings
+    example: KeyHistory | None = None  # a typical conflict; None: the run has none to show
 
 
 @dataclass(slots=True)

@@ -4,7 +4,7 @@ import pytest
 
 from replication import api
 from replication.analysis.analyse import analyse
-from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report import windows
 from replication.report.summary import summarize
 from tests.support.histories import FAIL, OK, Script
@@ -98,3 +98,17 @@ def test_conflicts_come_from_the_partition_when_clients_read_before_they_write()
     assert (
         metric_value(side, "fault-conflicts") > 10 > 3 >= metric_value(side, "baseline-conflicts")
     )
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "text"),
+    [
+        ("redirected", 310e6, "310 ms"),
+        ("failovers.*.steps.clients_redirected.after_fault_ns", 310e6, "310 ms"),
+        ("after-conflicts", 1200.0, "1,200"),
+        ("windows.after.conflicts", 1200.0, "1,200"),
+        ("windows.during_minority_side.writes.ok_share", 0.5, "50 %"),
+    ],
+)
+def test_metrics_of_fault_windows_are_formatted_in_their_unit(name, value, text):
+    assert format_metric(name, value).split() == text.split()

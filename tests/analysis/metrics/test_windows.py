@@ -107,7 +107,7 @@ def test_conflicts_come_from_the_partition_when_clients_read_before_they_write()
         ("failovers.*.steps.clients_redirected.after_fault_ns", 310e6, "310 ms"),
         ("after-conflicts", 1200.0, "1,200"),
         ("windows.after.conflicts", 1200.0, "1,200"),
-        ("windows.during_minority_side.writes.ok_share", 0.5, "50 %"),
+        ("windows.during_minority_side.writes.ok_share", 0.5, "50.0 %"),
     ],
 )
 def test_metrics_of_fault_windows_are_formatted_in_their_unit(name, value, text):

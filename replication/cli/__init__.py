@@ -31,10 +31,8 @@ class CommandEntry(NamedTuple):
 # when one of its commands is called: `--help` and `kv get` must not wait for the analysis code.
 GROUPS = {
     "Compare systems": (
-        CommandEntry(
-            "compare", "compare", "Run a scenario on a leader-based and a leaderless cluster."
-        ),
-        CommandEntry("simulate", "simulate", "Run a scenario in a deterministic simulation."),
+        CommandEntry("compare", "compare", "Compare a leader-based and a leaderless cluster."),
+        CommandEntry("simulate", "simulate", "Run the comparison in a deterministic simulation."),
         CommandEntry("run", "compare", "Run a scenario like compare, but on one side only."),
         CommandEntry("live", "live", "Watch both clusters in slow motion, and inject faults."),
         CommandEntry("decide", "decide", "Recommend leader-based or leaderless replication."),

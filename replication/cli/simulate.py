@@ -47,8 +47,8 @@ def simulate_command(side: str | None, **options: Any) -> None:
 
     The arguments are those of `replication compare`: without any, it runs the whole comparison.
 
-    A scenario runs in virtual time, takes seconds and gives the same report as a real run. Nodes, clients
-    and faults are the same; network, disks and clocks are simulated. Equal seeds give equal
+    A scenario runs in virtual time, takes seconds and gives the same report as a real run. Nodes,
+    clients and faults are the same; network, disks and clocks are simulated. Equal seeds give equal
     histories, byte for byte.
 
     If SCENARIO has a table [swarm], --seeds generates random scenarios, as `replication fuzz` does,

@@ -189,7 +189,7 @@ def _rows(results: Results) -> Iterator[dict[str, Any]]:
 
 
 def _verdict(results: Results) -> Verdict:
-    """Return the verdict on the systems' own guarantees; a textbook claim that fails is a result."""
+    """Return the verdict on the systems' own guarantees; a claim that fails is a result."""
     if results.violations():
         return Verdict.VIOLATED
     runs = [run for series in results.series.values() for run in series.runs]

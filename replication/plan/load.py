@@ -457,7 +457,7 @@ def find_suite(name_or_path: str) -> Path | None:
 
 
 def shipped_suites() -> dict[str, Path]:
-    """Return the files of this package's suites by name. A suite has the top-level key ``suite``."""
+    """Return the files of this package's suites by name; they have the key ``suite``."""
     return {name: path for name, path in _shipped_files().items() if _is_shipped_suite(path)}
 
 

@@ -19,7 +19,7 @@ class VariantTable(Section):
     side: Side = "leader"
     label: str = ""  # printed after the system's name
     scenario: str = ""  # replaces the experiment's scenario
-    set: list[str] = []  # applied last, after the user's ``--set``
+    set: list[str] = Field(default_factory=list)  # applied last, after the user's ``--set``
     requires: str = ""  # the only system that has the settings of this variant
     real: bool | None = None  # replaces the experiment's ``real``
 
@@ -29,11 +29,11 @@ class ExperimentTable(Section):
 
     name: Name = ""
     scenario: str = ""
-    set: list[str] = []  # applied before the user's ``--set``
+    set: list[str] = Field(default_factory=list)  # applied before the user's ``--set``
     real: bool = True  # ``compare`` also runs it on real processes, if the system has a simulation
     simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
     control: bool = False  # it also runs once without its faults
-    variant: list[VariantTable] = []
+    variant: list[VariantTable] = Field(default_factory=list)
 
     @property
     def variants(self) -> list[VariantTable]:
@@ -46,13 +46,13 @@ class ClaimTable(Section):
 
     side: Side = "leader"
     text: str = ""
-    holds: list[str] = []  # if empty, the claim is not tested by runs
+    holds: list[str] = Field(default_factory=list)  # if empty, the claim is not tested by runs
 
 
 class ResultTable(Section):
     """``[[section.result]]``: one metric of some variants."""
 
-    of: list[str] = []
+    of: list[str] = Field(default_factory=list)
     metric: str = ""
     label: str = ""
     overview: bool = True  # it also appears in the overview table
@@ -66,7 +66,7 @@ class ChartTable(Section):
         "products",
     ] = "bars"  # fmt: skip
     title: str = ""
-    of: list[str] = []
+    of: list[str] = Field(default_factory=list)
     metric: str = ""
 
 
@@ -74,14 +74,14 @@ class SectionTable(Section):
     """``[[section]]``: one topic of the report. With claims it is also a row of the overview."""
 
     title: str = ""
-    text: list[str] = []  # paragraphs before the results
+    text: list[str] = Field(default_factory=list)  # paragraphs before the results
     report: Literal["", "failover", "conflicts", "key", "table"] = ""  # generated content
-    of: list[str] = []  # the variants in the generated content
-    columns: dict[str, str] = {}  # for a table: heading -> metric
-    note: list[str] = []  # paragraphs after the results
-    claim: list[ClaimTable] = []
-    result: list[ResultTable] = []
-    chart: list[ChartTable] = []
+    of: list[str] = Field(default_factory=list)  # the variants in the generated content
+    columns: dict[str, str] = Field(default_factory=dict)  # for a table: heading -> metric
+    note: list[str] = Field(default_factory=list)  # paragraphs after the results
+    claim: list[ClaimTable] = Field(default_factory=list)
+    result: list[ResultTable] = Field(default_factory=list)
+    chart: list[ChartTable] = Field(default_factory=list)
 
 
 class ConclusionTable(Section):
@@ -89,7 +89,7 @@ class ConclusionTable(Section):
 
     topic: str = ""
     text: str = ""
-    when: list[str] = []
+    when: list[str] = Field(default_factory=list)
     otherwise: str = ""  # printed instead if a condition fails in any run
 
 
@@ -100,9 +100,9 @@ class Suite(Section):
     title: str = ""
     introduction: str = ""
     seeds: int = Field(default=3, ge=1, le=SEEDS_MAX)
-    experiment: list[ExperimentTable] = []
-    conclusion: list[ConclusionTable] = []
-    section: list[SectionTable] = []
+    experiment: list[ExperimentTable] = Field(default_factory=list)
+    conclusion: list[ConclusionTable] = Field(default_factory=list)
+    section: list[SectionTable] = Field(default_factory=list)
 
     def case_ids(self, selectors: list[str]) -> list[str]:
         """Return the ids ("experiment.variant") that experiment names or ids select."""

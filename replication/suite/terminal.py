@@ -1,4 +1,4 @@
-"""Prints the results of a suite in a terminal: each section when it finishes, then the conclusion."""
+"""Prints the results of a suite in a terminal: each section as it finishes, then conclusions."""
 
 from collections.abc import Iterator, Set
 from pathlib import Path
@@ -55,7 +55,7 @@ class SectionPrinter:
             self._console.print(Text(escape_unprintable(text)), soft_wrap=True)
 
     def _summary(self, section: SectionTable) -> Iterator[tuple[int, Line]]:
-        """Yield the indented lines of a section's overview row, or else of its first list or table."""
+        """Yield the indented lines of a section's overview row, first list or first table."""
         if section.claim:
             for side, cell in zip(SIDES, overview_row(section, self._results)[1:], strict=True):
                 yield 2, [Span(self._results.system(side))]

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from replication.analysis.metrics.lookup import format_metric, path_segment
 from replication.analysis.records.windows import DURING, window_name
-from replication.backends.models import models
+from replication.backends.models import load_models
 from replication.plan.metrics import Unit, find_metric
 from replication.report.documents import plot
 from replication.report.documents.model import Cell, Chart, Span, Table, text_cell
@@ -71,7 +71,7 @@ def availability_chart(title: str, all_series: Sequence[Series]) -> Chart | None
 
 
 def products_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
-    """Return the write downtime of each series next to the documented failover times of products."""
+    """Return the write downtime of each series next to the failover times of products."""
     own = bar_chart(title, [(series.name, series, "write-outage") for series in all_series])
     if own is None:
         return None
@@ -81,7 +81,7 @@ def products_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
         if (figure := series.figure("write-outage"))
     ]
     rows = list(own.data.rows)
-    documented = [(model.outage, model) for model in models().values() if model.outage]
+    documented = [(model.outage, model) for model in load_models().values() if model.outage]
     for (shortest_s, longest_s), model in sorted(documented, key=lambda entry: entry[0][1]):
         text = f"{shortest_s:g} to {longest_s:g} s" if shortest_s else f"up to {longest_s:g} s"
         bars.append(plot.Bar(model.system, "documented", longest_s * SECOND_NS, text))

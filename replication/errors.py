@@ -128,22 +128,26 @@ class NotLeader(OperationError):
 
     ``leader`` is the leader that the node knows of. It may be out of date, and is empty if the node
     knows none. If key ranges have separate leaders, ``first_key`` is the first key of that leader's
-    range.
+    range. ``address`` is the leader's host:port for clients, or empty if the node does not know it.
     """
 
     definite = True
     grpc_status = "FAILED_PRECONDITION"
     retry_after_ms = 20
 
-    def __init__(self, leader: str, term: int, first_key: str = "") -> None:
+    def __init__(self, leader: str, term: int, first_key: str = "", address: str = "") -> None:
         hint = f"try {leader}" if leader else "no leader is known"
         metadata = {"leader": leader, "term": term}
         if first_key:
             metadata["first_key"] = first_key
+        if address:
+            metadata["address"] = address
+            hint += f" at {address}"
         super().__init__(f"not the leader of term {term}; {hint}", metadata)
         self.leader = leader
         self.term = term
         self.first_key = first_key
+        self.address = address
 
 
 class QuorumUnreachable(OperationError):

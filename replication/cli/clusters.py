@@ -129,7 +129,11 @@ def up_command(
     """
     from replication.cluster.launcher import ClusterSpec
     from replication.plan.model import BackendChoice
-    from replication.service.detached import describe_corrupt_node, start_protocol_cluster
+    from replication.service.detached import (
+        describe_corrupt_node,
+        query_statuses,
+        start_protocol_cluster,
+    )
 
     definition = load_backend(backend)
     name = name or definition.name.replace(":", "-")
@@ -166,9 +170,11 @@ def up_command(
     )
     running = f"{len(state.pids)} of " if len(state.pids) < nodes else ""
     click.echo(f"{name} is up: {running}{nodes} nodes. {promises.sentence}")
+    statuses = query_statuses(state) if definition.family is Family.LEADER else {}
     for node, address in state.endpoints.items():
         if node in state.pids:
-            click.echo(f"{node:4} {address}  pid {state.pids[node]}")
+            leads = node in statuses and statuses[node].status.role == event_pb2.ROLE_LEADER
+            click.echo(f"{node:4} {address}  pid {state.pids[node]}{'  leader' if leads else ''}")
         else:
             click.echo(describe_corrupt_node(state, node), err=True)
 

@@ -196,6 +196,7 @@ class Cluster:
             seed=spec.seed,
             probes=spec.probes,
             progress=spec.progress,
+            client_addresses=self.endpoints,
         )
         path = folder / CONFIG_FILE
         path.touch(mode=0o600)  # it holds the secret

@@ -127,6 +127,7 @@ class NodeConfig:
     spares: list[str] = field(default_factory=list)  # nodes that are not initial members
     probes: bool = False  # send probes that measure message latency
     progress: bool = False  # record replication progress in PROGRESS_FILE
+    client_addresses: Mapping[str, str] = field(default_factory=dict)  # by node, for redirects
 
     @property
     def members(self) -> tuple[str, ...]:

@@ -11,12 +11,13 @@ import asyncio
 import json
 import logging
 import os
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Protocol
 
 from google.protobuf.message import Message
 
-from replication.errors import OperationError, Overloaded
+from replication.errors import NotLeader, OperationError, Overloaded
 from replication.host.clock import NodeClock
 from replication.host.effects import DiskThread, EffectExecutor
 from replication.host.links import Link
@@ -107,13 +108,18 @@ class HostNode:
         *,
         sync_writes: bool,
         progress: ProgressLog | None = None,
+        client_addresses: Mapping[NodeId, str] | None = None,
     ) -> None:
-        """Wrap a core that has not been started yet. Requires a running event loop."""
+        """Wrap a core that has not been started yet. Requires a running event loop.
+
+        ``client_addresses`` has the host:port of each node, which is added to NotLeader errors.
+        """
         self.core = core  # read-only for other classes
         self.store = store
         self.links = links
         self._events = events
         self._progress = progress
+        self._client_addresses = client_addresses or {}
         self.clock = NodeClock()
         self._loop = asyncio.get_running_loop()
         self._messages: list[tuple[NodeId, Message]] = []
@@ -367,7 +373,10 @@ class HostNode:
         waiting = self._sinks.pop(effect.request_id, None)
         assert waiting is not None, f"request {effect.request_id} was answered twice"
         sink, token = waiting
-        sink.complete(token, effect.result)
+        result = effect.result
+        if isinstance(result, NotLeader) and (address := self._client_addresses.get(result.leader)):
+            result = NotLeader(result.leader, result.term, result.first_key, address)
+        sink.complete(token, result)
         if self._stopping and not self._sinks and not self._drained.done():
             self._drained.set_result(None)
 

@@ -97,6 +97,7 @@ class HostProcess:
             self._events,
             sync_writes=synced,
             progress=self._progress,
+            client_addresses=config.client_addresses,
         )
         if backend.hosted:
             hosted: HostedCore = core  # type: ignore[assignment]

@@ -51,6 +51,7 @@ from replication.protocol import (
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.values.counters_and_sets import visible_versions
 from replication.values.versions import Siblings, decode, encode, without_value
+from replication.values.write_ids import is_retry_of, reused_write_id_error
 
 ORIGIN: Final = b"origin"
 BUFFERED_RECORDS_MAX: Final = (
@@ -270,6 +271,10 @@ class AsyncCore:
             except OperationError as error:
                 return error
         last, position = self._deduplicator.last_write(body.write_id)
+        if body.write_id.sequence <= last:
+            original = self.keys.siblings_of(body.key).find_write(body.write_id)
+            if original is not None and not is_retry_of(original, body):
+                return reused_write_id_error(body.write_id)
         if body.write_id.sequence < last:
             return Indefinite("SUPERSEDED", "this client's later write was already applied")
         if body.write_id.sequence == last:

@@ -26,6 +26,7 @@ from replication.values.versions import (
     sibling_change_events,
     version_dropped_event,
 )
+from replication.values.write_ids import require_retry_of
 
 WriteRequest: TypeAlias = (
     storage_pb2.PutRequest | storage_pb2.DeleteRequest | storage_pb2.CompareAndSetRequest
@@ -123,7 +124,9 @@ class KeyStore:
         if isinstance(body, storage_pb2.PutRequest) and body.update:
             return self._prepare_crdt_update(stored, body, context)
         version = stored.find_write(body.write_id)
-        if version is None:
+        if version is not None:
+            require_retry_of(version, body)
+        else:
             if self._versioning.count_surviving_siblings(stored, context) >= SIBLINGS_MAX:
                 raise InvalidRequest(
                     f"the key has {len(stored.versions)} siblings: read it, and write with the "
@@ -145,7 +148,9 @@ class KeyStore:
         if body.update == merged.REMOVE and not stored.vector.includes(context):
             raise Overloaded("this leader has not yet seen the element to remove: try again")
         version = merged.find_applied_update(stored, body, self.origin)
-        if version is None:
+        if version is not None:
+            require_retry_of(version, body)
+        else:
             version = self._new_version(
                 body, merged.updated_value(stored, body, self.origin), stored, context
             )

@@ -12,6 +12,9 @@ outcome:
     a lower sequence     changes nothing. The outcome of the original is forgotten, so the answer
                          is indefinite. A client with one write in flight never sees this.
 
+A request that reuses a sequence for a different key or value changes nothing either, and is refused
+if the stored versions prove the reuse. Snapshots hold no extra data for this check.
+
 Sessions expire, or memory would grow with every client that ever wrote. A session ends when its
 last write is older than ``session_timeout``, by the cluster's time that every entry carries, or
 when there are more than ``sessions_max`` and it is the oldest. The log alone decides both, so all
@@ -22,7 +25,7 @@ than any client's retries.
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from leader.raft.log import Index, Term
@@ -38,6 +41,7 @@ from leader.v1 import raft_pb2
 from replication.errors import Indefinite, OperationError
 from replication.protocol import NodeId, StorageResponse
 from replication.v1 import storage_pb2
+from replication.values.write_ids import reused_write_id_error
 
 WriteResponse: TypeAlias = (
     storage_pb2.PutResponse
@@ -60,7 +64,9 @@ class Outcome:
     conflict: bool = False  # a key did not hold what was expected
     conflict_key: str = ""  # which
     superseded: bool = False  # a later write of the client was applied first
-    refusal: OperationError | None = None  # why another kind of state machine did nothing
+    refusal: OperationError | None = None  # why the write was refused, without any effect
+    # The first key written. A snapshot restores it only if the key still holds that version.
+    written_key: str = field(default="", compare=False)
 
 
 # The last write of one client: its sequence, its outcome, and when, by the cluster's time.
@@ -79,6 +85,7 @@ class StateMachine:
         self._timeout_ms = settings.session_timeout_ns // 1_000_000
         self._sessions_max = settings.sessions_max
         self._expiry_due_ms = self._timeout_ms  # no session expires before
+        self._restored_keys: dict[tuple[str, int], str] = {}  # by write id, during a restore
 
     def __len__(self) -> int:
         return len(self._versions)
@@ -169,8 +176,11 @@ class StateMachine:
     def _load_chunk(self, chunk: raft_pb2.SnapshotChunk) -> None:
         for item in chunk.keys:
             self._versions[item.key] = item.version
+            write_id = item.version.write_id
+            self._restored_keys[write_id.client_id, write_id.sequence] = item.key
         for session in chunk.sessions:
             outcome = Outcome(session.term, session.index, session.conflict, session.conflict_key)
+            outcome.written_key = self._restored_keys.get((session.client_id, session.sequence), "")
             last = (session.sequence, outcome, session.cluster_time_ms)
             self._sessions[session.client_id] = last
 
@@ -179,6 +189,7 @@ class StateMachine:
         self.applied_index = snapshot.index
         self.time_ms = snapshot.cluster_time_ms
         self._expiry_due_ms = 0
+        self._restored_keys.clear()
 
     def _apply_once(self, outcome: Outcome, command: Command) -> Outcome:
         write_id = command.write_id
@@ -189,6 +200,9 @@ class StateMachine:
             if session is None:
                 if len(sessions) >= self._sessions_max:
                     sessions.popitem(last=False)
+            elif sequence <= session[0] and self._reuses_write_id(command, session):
+                outcome.refusal = reused_write_id_error(write_id)
+                return outcome
             elif sequence == session[0]:
                 return session[1]
             elif sequence < session[0]:
@@ -203,7 +217,35 @@ class StateMachine:
             return outcome
         for changed, version in versions_written_by(command):
             self._versions[changed] = version
+            outcome.written_key = outcome.written_key or changed
         return outcome
+
+    def _reuses_write_id(self, command: Command, session: Session) -> bool:
+        """Return whether ``command`` provably differs from the earlier write with its write id.
+
+        ``session`` is the client's session, whose sequence is at least that of ``command``.
+        """
+        writes = versions_written_by(command)
+        last_sequence, last_outcome, _ = session
+        was_applied = command.write_id.sequence == last_sequence and not last_outcome.conflict
+        for key, version in writes:
+            stored = self._versions.get(key)
+            if stored is None:
+                if was_applied:
+                    return True  # The original wrote other keys: even a delete leaves a version.
+            elif stored.write_id == version.write_id and (
+                stored.value != version.value or stored.tombstone != version.tombstone
+            ):
+                return True
+        if not (was_applied and writes):
+            return False
+        first_key = writes[0][0]
+        holders = [
+            key
+            for key in (first_key, last_outcome.written_key)
+            if key in self._versions and self._versions[key].write_id == command.write_id
+        ]
+        return bool(holders) and first_key not in holders
 
     def _expire_sessions(self) -> None:
         # The due time is only a lower bound (a session may have been used since), so a node that

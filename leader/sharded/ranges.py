@@ -186,6 +186,7 @@ class RangeMachine(StateMachine):
         for key, version in versions_written_by(command):
             if key in keys:
                 self._versions[key] = version
+        outcome.written_key = command.writes[0].key
         self.transactions.decided[transaction_id_of(step)] = step
         return outcome
 

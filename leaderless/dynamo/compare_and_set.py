@@ -47,6 +47,7 @@ from replication.protocol import Instant, NodeId
 from replication.v1 import event_pb2, storage_pb2
 from replication.values.counters_and_sets import visible_versions
 from replication.values.versions import Siblings, Version, decode, encode, encode_context
+from replication.values.write_ids import is_retry_of, reused_write_id_error
 
 BACKOFF_MIN_NS: Final = 5_000_000
 BACKOFF_MAX_NS: Final = 160_000_000
@@ -344,11 +345,14 @@ class PaxosProposer:
         """Check a compare-and-set's condition against the stored versions in ``siblings``.
 
         Returns None if the condition holds and the new value should be proposed. Otherwise returns
-        the result for the client: a conflict, an unknown outcome, or success if an earlier attempt
-        has already applied the write.
+        the result for the client: a conflict, a reused write id, an unknown outcome, or success if
+        an earlier attempt has already applied the write.
         """
         if siblings.versions and not chosen.ballot.round:
             self._report_mixed_writes(body.key)
+        original = siblings.find_write(body.write_id)
+        if original is not None and not is_retry_of(original, body):
+            return reused_write_id_error(body.write_id)
         last = _last_applied_sequence(chosen.applied, body.write_id.client_id)
         if last == body.write_id.sequence:
             return storage_pb2.CompareAndSetResponse()

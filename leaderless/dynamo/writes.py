@@ -27,6 +27,7 @@ from replication.values.versions import (
     encode,
     encode_context,
 )
+from replication.values.write_ids import require_retry_of
 
 
 def build_store_request(
@@ -148,6 +149,8 @@ class WriteCoordinator:
         version of the first attempt. If that version was replaced, or reached only other replicas,
         the retry is a separate write with a second dot. The first attempt's version stays as its
         sibling, and readers are shown one of the two.
+
+        Raises InvalidRequest if the stored version with this write id has a different value.
         """
         node = self._node
         context = decode_context(body.key, body.context)
@@ -158,6 +161,7 @@ class WriteCoordinator:
             return self._accept_update(now, body, stored, context, size)
         version = stored.find_write(body.write_id) if stored.versions else None
         if version is not None:
+            require_retry_of(version, body)
             node.counters["writes_recognised"] += 1
         else:
             self._enforce_sibling_limit(body.key, stored, context)
@@ -181,6 +185,7 @@ class WriteCoordinator:
         counters_and_sets.validate_update(body)
         version = counters_and_sets.find_applied_update(stored, body, node.actor)
         if version is not None:
+            require_retry_of(version, body)
             node.counters["writes_recognised"] += 1
         else:
             if size > VALUE_BYTES_MAX and body.update == counters_and_sets.ADD:

@@ -27,7 +27,7 @@ def test_beyond_the_limit_the_session_that_wrote_longest_ago_ends() -> None:
     settings = RaftSettings(sessions_max=2)
     machine = machine_after(settings, (0, "a", 1), (1, "b", 1), (2, "a", 2), (3, "c", 1))
     assert machine.sessions == 2
-    retried = machine.apply(5, raft_pb2.Entry(term=1, put=put("a", b"late", "a", 2)))
+    retried = machine.apply(5, raft_pb2.Entry(term=1, put=put("a", b"3", "a", 2)))
     assert retried.index == 3, "a is known still: it was b that ended"
 
 

@@ -26,7 +26,8 @@ from replication.analysis.checks.lineage import (
 )
 from replication.analysis.metrics.background import repair_counters
 from replication.analysis.metrics.diagrams import space_time_diagram
-from replication.analysis.metrics.losses import lost_updates, lost_writes, lww_discarded
+from replication.analysis.metrics.key_history import key_history
+from replication.analysis.metrics.losses import all_losses, lost_updates, lost_writes, lww_discarded
 from replication.analysis.metrics.staleness import stale_reads
 from replication.analysis.metrics.timelines import count_over_time
 from replication.analysis.metrics.windows import conflicting_writes
@@ -57,7 +58,6 @@ def build_conflict_report(view: View) -> ConflictReport:
     set_endings = list(sibling_resolutions(view))
     worst = _conflicting_keys(view, vanished_writes, appeared)
     updates = len(view.cached(lost_updates)) if conflicts.is_read_modify_write(view) else None
-    gone = [*view.cached(lost_writes), *view.cached(lost_updates), *view.cached(lww_discarded)]
     return ConflictReport(
         concurrent_writes=sum(
             len(of_key.overlapping) for of_key in view.cached(concurrent_pairs_by_key).values()
@@ -106,8 +106,9 @@ def build_conflict_report(view: View) -> ConflictReport:
         ],
         worst_keys=worst,
         open_sets=_open_sibling_sets_over_time(view, [span for _, _, span in set_endings]),
-        losses_over_time=count_over_time(view, gone),
+        losses_over_time=count_over_time(view, view.cached(all_losses)),
         siblings_over_time=count_over_time(view, view.cached(conflicting_writes)),
+        example=key_history(view),
         repairs=repair_counters(view),
         space_time=next(
             (

@@ -36,6 +36,12 @@ def lww_discarded(view: View) -> list[Operation]:
     return view.cached(_classify_lost_writes).discarded
 
 
+def all_losses(view: View) -> list[Operation]:
+    """Return the acknowledged writes that are gone, of all three kinds."""
+    losses = view.cached(_classify_lost_writes)
+    return sorted([*losses.lost, *losses.overwritten, *losses.discarded], key=by_completion)
+
+
 @dataclass(frozen=True, slots=True)
 class _Losses:
     lost: list[Operation]
@@ -92,7 +98,7 @@ def _lost_to_higher_timestamp(view: View, write: Operation) -> bool:
     winner_ns = max(filter(None, stamps), default=None)
     if winner_ns is None:
         return False
-    own_ns = view.cached(_lww_timestamps_by_write_id).get(write.write_id)
+    own_ns = view.cached(lww_timestamps_by_write_id).get(write.write_id)
     if own_ns is not None:
         return own_ns <= winner_ns
     # The write was never observed: its timestamp is the wall time, unless a clock was wrong.
@@ -104,7 +110,7 @@ def _lost_to_higher_timestamp(view: View, write: Operation) -> bool:
     return skewed or (wall_start_ns > 0 and winner_ns >= wall_start_ns + write.invoke_ns)
 
 
-def _lww_timestamps_by_write_id(view: View) -> dict[str | None, int]:
+def lww_timestamps_by_write_id(view: View) -> dict[str | None, int]:
     """Return the last-write-wins timestamp of each write id, as reported by reads and nodes.
 
     Writes that were applied more than once are omitted, because they have several timestamps.

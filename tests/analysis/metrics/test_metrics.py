@@ -173,6 +173,14 @@ def test_concurrent_writes_make_no_read_stale() -> None:
 # Costs.
 
 
+def test_the_message_rate_covers_the_time_in_which_messages_were_counted() -> None:
+    script = Script(load_ms=1_000, links=LinkTotals(messages=600))  # settles for 2 s
+    script.event(-500, "n1", "node_started")
+    script.sample(2_500, 1)
+    assert analyse(script.history).messages_per_s == 150
+    assert analyse(Script().history).messages_per_s is None
+
+
 def test_totals_are_divided_by_the_operations_sent() -> None:
     script = Script(links=LinkTotals(messages=60, bytes=600), node_cpu_seconds={"n1": 0.5})
     add_steady_writes(script, (0, 100))

@@ -31,6 +31,7 @@ from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
 from replication.suite.results import Results, StoredCase, results_to_json
 from replication.suite.schema import SEEDS_MAX
 
+HAS_REAL_PROCESSES = sys.platform == "linux"
 NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the simulator."
 
 
@@ -103,7 +104,7 @@ def _request(command: str, families: Sequence[Family], options: dict[str, Any]) 
     words += ["--control"] if options["control"] else []
     return Request(
         shlex.join(words),
-        real=command != "simulate" and sys.platform == "linux",
+        real=command != "simulate" and HAS_REAL_PROCESSES,
         systems=systems,
         overrides=options["overrides"],
         seeds=list(seeds or ([] if seed is None else [seed])),
@@ -193,5 +194,5 @@ def _verdict(results: Results) -> Verdict:
     if results.violations():
         return Verdict.VIOLATED
     runs = [run for series in results.series.values() for run in series.runs]
-    is_conclusive = runs and all(run.side.verdict is Verdict.VALID for run in runs)
+    is_conclusive = runs and not any(run.side.inconclusive_reason for run in runs)
     return Verdict.VALID if is_conclusive else Verdict.UNKNOWN

@@ -83,16 +83,18 @@ def _plan_case(
     chosen = [f"cluster.{family}={request.systems[family]}"] if family in request.systems else []
     source = variant.scenario or experiment.scenario
     common = [*experiment.set, *chosen, *request.overrides]
-    scenario = load_scenario(source, [*common, *variant.set], [family])
+    specific = f"{family}.{variant.requires}."
+    portable = [entry for entry in variant.set if not entry.startswith(specific)]
+    scenario = load_scenario(source, [*common, *portable], [family])
     backend = load_backend(scenario.plan.backends[family].path)
     case = replace(case, system=backend.title)
     if variant.requires and backend.name != variant.requires:
         # The first variant of a side runs with the system's own defaults; the others cannot run.
         if variant is not next(v for v in experiment.variants if v.side == variant.side):
             return replace(case, unavailable=f"this setting exists only in {variant.requires}")
-        portable = [s for s in variant.set if not s.startswith(f"{family}.{variant.requires}.")]
-        scenario = load_scenario(source, [*common, *portable], [family])
         case = replace(case, label="", generic=True)
+    elif portable != variant.set:
+        scenario = load_scenario(source, [*common, *variant.set], [family])
     if family not in scenario.plan.families:
         return replace(case, unavailable=f"the scenario {source} has no {family} side")
     control = None

@@ -78,8 +78,11 @@ def fill_text(text: str, results: Results) -> Line | None:
                 return None
             line.append(figure.number())
             sources.add(figure.median.run.provenance)
+        elif kind == "system":
+            line.append(Span(results.system(part)))
         else:
-            line.append(Span(results.system(part) if kind == "system" else part))
+            pieces = enumerate(part.split("`"))
+            line += (Span(piece, "code" if index % 2 else "") for index, piece in pieces)
     if sources:
         line.append(Span(f" ({' and '.join(sorted(sources))})", "note"))
     return line if text.strip() else None
@@ -239,7 +242,8 @@ def cases_of_section(section: SectionTable, results: Results) -> set[str]:
     """Return the ids of the cases whose results a section shows or tests."""
     selectors = [
         *section.of,
-        *(name for part in (*section.result, *section.chart) for name in part.of),
+        *(name for result in section.result for name in result.of),
+        *(name for chart in section.chart for name in chart.of),
     ]
     references = [
         *(r for text in (*section.text, *section.note) for r in references_in(text)),

@@ -8,7 +8,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
-from itertools import groupby
 from pathlib import Path
 
 from replication import api
@@ -19,6 +18,7 @@ from replication.errors import ReplicationError
 from replication.protocol import Family
 from replication.suite.cases import Case, Request
 from replication.suite.results import RUNS, Results, Role
+from replication.suite.schema import Suite
 
 BUSY_WARNING = (
     "This machine was too busy for valid measurements, so the cells labelled "
@@ -72,7 +72,7 @@ def execute(
     If the machine is too busy for a valid measurement, the remaining cases that have a simulation
     are not measured. After KeyboardInterrupt, ``results`` has the runs that had finished.
     """
-    jobs = list(_jobs(cases, request, results.suite.seeds))
+    jobs = list(_jobs(cases, request, results.suite))
     tracker = _Tracker(jobs, on_progress)
     errors: list[str] = []
 
@@ -102,12 +102,14 @@ def execute(
     return errors
 
 
-def _jobs(cases: Sequence[Case], request: Request, seed_count: int) -> Iterator[_Job]:
+def _jobs(cases: Sequence[Case], request: Request, suite: Suite) -> Iterator[_Job]:
     """Yield all simulations in the order of the experiments, then all runs on real processes."""
     for real in (False, True):
-        seeds = request.seeds or range(1, 2 if real else seed_count + 1)
-        for _, group in groupby(cases, lambda case: case.id.partition(".")[0]):
-            chosen = [case for case in group if (case.measure if real else case.simulate)]
+        for experiment in suite.experiment:
+            seed_count = 1 if real else experiment.seeds or suite.seeds
+            seeds = request.seeds or range(1, seed_count + 1)
+            ids = suite.case_ids([experiment.name])
+            chosen = [c for c in cases if c.id in ids and (c.measure if real else c.simulate)]
             chosen.sort(key=lambda case: case.family is Family.LEADERLESS)
             yield from (_Job(chosen, seed, real) for seed in seeds if chosen)
             # A control run is simulated if possible: real processes take several times as long.

@@ -32,6 +32,7 @@ class ExperimentTable(Section):
     set: list[str] = Field(default_factory=list)  # applied before the user's ``--set``
     real: bool = True  # ``compare`` also runs it on real processes, if the system has a simulation
     simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
+    seeds: int | None = Field(default=None, ge=1, le=SEEDS_MAX)  # replaces the suite's ``seeds``
     control: bool = False  # it also runs once without its faults
     variant: list[VariantTable] = Field(default_factory=list)
 

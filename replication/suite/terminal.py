@@ -1,13 +1,12 @@
 """Prints the results of a suite in a terminal: each section as it finishes, then conclusions."""
 
-from collections.abc import Iterator, Set
+from collections.abc import Iterator, Sequence, Set
 from pathlib import Path
 
 from rich.console import Console
-from rich.padding import Padding
 from rich.text import Text
 
-from replication.report.documents.model import Bullets, Line, Span, Table
+from replication.report.documents.model import Bullets, Cell, Line, Span, Table
 from replication.report.formats import escape_unprintable
 from replication.suite.compose import (
     cases_of_section,
@@ -66,12 +65,25 @@ class SectionPrinter:
                 yield from ((2, line) for line in block.lines)
                 return
             if isinstance(block, Table):
-                for name, *cells in block.rows:
-                    yield 2, name[0]
-                    for column, cell in zip(block.columns[1:], cells, strict=True):
-                        yield from ((4, [Span(f"{column}: "), *line]) for line in cell)
+                yield from ((2, _row_line(block.columns, row)) for row in block.rows)
                 return
 
     def _print(self, line: Line, indent: int = 0) -> None:
+        """Print a line, wrapped to the terminal's width; continuation lines are indented more."""
         parts = ((escape_unprintable(span.text), _STYLES.get(span.style, "")) for span in line)
-        self._console.print(Padding(Text.assemble(*parts), (0, 0, 0, indent), expand=False))
+        hanging = indent + 2 if indent else 0
+        wrapped = Text.assemble(*parts).wrap(self._console, max(self._console.width - hanging, 20))
+        for number, text in enumerate(wrapped):
+            text.rstrip()
+            self._console.print(Text(" " * (hanging if number else indent)) + text, soft_wrap=True)
+
+
+def _row_line(columns: Sequence[str], row: Sequence[Cell]) -> Line:
+    """Return a table row as one line, with each cell's value but not its spread."""
+    name, *cells = row
+    line = [*name[0], Span(": ")]
+    values = [(column, cell[0]) for column, cell in zip(columns[1:], cells, strict=True) if cell]
+    for number, (column, spans) in enumerate(values):
+        line += [Span(f"{'; ' if number else ''}{column[:1].lower()}{column[1:]} "), spans[0]]
+    sources = {spans[0].tooltip.partition(":")[0] for _, spans in values if spans[0].href}
+    return [*line, *(Span(f" ({source})", "note") for source in sources)]

@@ -89,7 +89,7 @@ def products_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
         cell: Cell = [[Span(text), Span(f" ({source})", "note", tooltip=model.source)]]
         rows.append([text_cell(model.system), cell])
     caption = (
-        f"Coloured bars: {describe_provenance(all_series)}. Grey bars: leader-based products with "
+        f"Coloured bars: {describe_provenance(all_series)}. Grey bars: products with "
         "their default settings, from their documentation or derived from their documented "
         "timeouts; they were not run."
     )

@@ -25,7 +25,8 @@ def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> C
 
     def layers(side: SideFindings) -> Layers:
         lost = _by_bucket(side, side.conflicts.losses_over_time)
-        buckets = list(enumerate(side.availability["writes"].buckets))
+        warmup_buckets = (side.measure_start_ns - side.load_start_ns) // _BUCKET_NS
+        buckets = list(enumerate(side.availability["writes"].buckets, warmup_buckets))
         acknowledged = Counter({index: ok for index, (ok, _, _) in buckets})
         unserved = Counter({index: failed + unknown for index, (_, failed, unknown) in buckets})
         return {"loss": lost, "kept": acknowledged - lost, "unserved": unserved}
@@ -35,7 +36,8 @@ def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> C
         "loss": "acknowledged, then lost",
         "unserved": "refused or timed out",
     }
-    return _stacked_chart(title, all_series, typical_by, layers, meanings, "Writes completed")
+    counted = "Writes (in the warm-up, only lost ones)"
+    return _stacked_chart(title, all_series, typical_by, layers, meanings, counted)
 
 
 def conflicts_chart(title: str, all_series: Sequence[Series]) -> Chart | None:

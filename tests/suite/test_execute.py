@@ -1,0 +1,79 @@
+"""Running a suite on real processes: labels, a busy machine, other platforms and Ctrl-C.
+
+``api.run`` is replaced by a simulation whose findings are marked as measured.
+"""
+
+import pytest
+
+from replication import api
+from replication.cli import suites
+from replication.suite.execute import BUSY_WARNING
+from replication.suite.results import read_results
+from tests.support.harness.small_suite import invoke
+
+
+def compare(suite_file, monkeypatch, change=lambda side: None):
+    """Return the command's result, and the systems that were started as real processes."""
+    started = []
+
+    def run(scenario, families, seed, runs, again):
+        findings = api.simulate(scenario, seed, runs, again, families)
+        [side] = findings.sides.values()
+        side.simulated = False
+        change(side)
+        started.append(side.title)
+        return findings
+
+    monkeypatch.setattr(api, "run", run)
+    monkeypatch.setattr("replication.batch.workers.cpu_count", lambda: 1)
+    suite_file.write_text(suite_file.read_text().replace("seeds = 2", "seeds = 1"))
+    return invoke("compare", suite_file, "--out", suite_file.parent / "runs"), started
+
+
+def test_a_measured_value_is_labelled_and_has_the_simulated_one_next_to_it(suite_file, monkeypatch):
+    result, started = compare(suite_file, monkeypatch)
+    assert (result.exit_code, started) == (0, ["Raft", "Dynamo"])
+    assert "(measured; simulated " in result.stdout
+    assert "s left: measuring crash on Raft" in result.stderr
+
+
+def test_a_busy_machine_gives_simulated_results_and_one_line(suite_file, monkeypatch):
+    def overload(side):
+        monkeypatch.setattr(type(side.machine), "too_busy", property(lambda m: m is side.machine))
+
+    result, started = compare(suite_file, monkeypatch, overload)
+    assert (result.exit_code, started) == (0, ["Raft"])
+    assert result.stdout.count(BUSY_WARNING) == 1
+    assert "(measured" not in result.stdout
+
+
+def test_without_linux_everything_is_simulated(suite_file, monkeypatch):
+    monkeypatch.setattr(suites, "HAS_REAL_PROCESSES", False)
+    result, started = compare(suite_file, monkeypatch)
+    assert (result.exit_code, started) == (0, [])
+    assert suites.NOT_LINUX_WARNING in result.stdout
+
+
+def test_ctrl_c_keeps_the_finished_runs_in_a_report(suite_file, monkeypatch):
+    result, _ = compare(suite_file, monkeypatch, lambda side: setattr(side, "interrupted", True))
+    assert result.exit_code == 130
+    folder = suite_file.parent / "runs" / "latest"
+    assert "this report is incomplete" in (folder / "report.html").read_text()
+    series = read_results(folder).series["crash.leader"]
+    assert (len(series.simulated), series.measured) == (1, [])
+
+
+@pytest.mark.long
+def test_several_scenarios_give_one_report(suite_file):
+    runs = suite_file.parent / "runs"
+    other = suite_file.parent / "other.toml"
+    crash = suite_file.parent / "crash.toml"
+    other.write_text(
+        crash.read_text().replace("a crash cost", "a pause cost").replace("kill", "pause")
+    )
+    result = invoke("simulate", crash, other, "--out", runs, "--workers", 1)
+    assert result.exit_code == 0, result.output
+    headings = [
+        line for line in (runs / "latest/report.md").read_text().splitlines() if "## " in line
+    ]
+    assert headings == ["## What does a crash cost?", "## What does a pause cost?", "## Runs"]

@@ -13,6 +13,7 @@ from typing import Any, Protocol, TypeAlias, runtime_checkable
 from replication.errors import Conflict
 from replication.history import NodeEvent, Operation, OperationKind, Outcome
 from replication.live.accounts import EXPECTED_TOTAL, BalanceTracker
+from replication.live.carts import CartTracker
 from replication.live.losses import LossDetector
 from replication.protocol import NodeId
 from replication.v1 import control_pb2, event_pb2
@@ -71,8 +72,14 @@ class FactEmitter:
     State that has not changed since it was last emitted is skipped.
     """
 
-    def __init__(self, losses: LossDetector, money: BalanceTracker | None = None) -> None:
-        """Create an emitter. If ``money`` is given, it labels values with account balances."""
+    def __init__(
+        self,
+        losses: LossDetector,
+        money: BalanceTracker | None = None,
+        carts: CartTracker | None = None,
+    ) -> None:
+        """Create an emitter that labels values with colours, or as ``money`` or ``carts`` do."""
+        self._carts = carts
         self.pending: list[Fact] = []
         self._money = money
         self.zero_ns = 0  # start of the load on the observer's clock
@@ -159,13 +166,9 @@ class FactEmitter:
             if self._stored.get((node, entry.key)) != (ids, is_fallback):
                 self._stored[node, entry.key] = (ids, is_fallback)
                 versions = zip(ids, entry.versions, strict=True)
-                values = [
-                    self._value_label(write_id)
-                    for write_id, version in versions
-                    if not version.tombstone
-                ]
+                live = [write_id for write_id, version in versions if not version.tombstone]
                 self._emit_values(
-                    time_ns, node, entry.key, values, bool(ids) and not values, is_fallback
+                    time_ns, node, entry.key, live, bool(ids) and not live, is_fallback
                 )
         for other, key in [*self._stored]:
             if other == node and key not in ids_by_key:
@@ -202,18 +205,21 @@ class FactEmitter:
         time_ns: int,
         node: NodeId,
         key: str,
-        values: list[str],
+        write_ids: list[str],
         deleted: bool,
         is_fallback: bool,
     ) -> None:
+        """Emit what a replica stores for ``key``; ``write_ids`` identify its siblings."""
+        carts = self._carts.record_contents(node, key, write_ids) if self._carts else {}
         self.emit(
             "holds",
             time_ns,
             n=node,
             key=key_label(key),
-            values=values,
+            values=[self._value_label(write_id) for write_id in write_ids],
             deleted=deleted,
             guest=is_fallback,
+            **carts,
         )
 
     def emit_losses(self, time_ns: int) -> None:
@@ -232,6 +238,8 @@ class FactEmitter:
         discarded = self._losses.is_discarded_by_last_write_wins(write)
         fate = "last-write-wins discarded it" if discarded else "it is lost"
         description = f"had its write of {value} acknowledged, but {fate}"
+        if self._carts is not None:
+            description = f"added {value} to the cart and got an ok, but {fate}"
         self.emit(
             "event",
             time_ns,
@@ -261,13 +269,20 @@ class FactEmitter:
             description = replace_ids_with_display_labels(
                 phrases.describe_event(event), self._value_label
             )
+            if kind == "version_dropped" and self._carts is not None:
+                loser, winner = (
+                    self._value_label(fields[role]["write_id"]) for role in ("dropped", "winner")
+                )
+                description = f"discards the cart with {loser}: the one with {winner} is newer"
             self.emit("event", event.time_ns, n=event.node, kind=kind, key=key, words=description)
 
     def _value_label(self, write_id: str) -> str:
         """Return the label that the live page shows for the value of a write.
 
-        The label is the written balance in a bank workload, and otherwise a colour name.
+        The label is the added item of a cart, the written balance of an account, or a colour name.
         """
+        if self._carts is not None:
+            return self._carts.item_added_by(write_id)
         return (self._money and self._money.balances.get(write_id)) or colour_name_of_write(
             write_id
         )
@@ -308,13 +323,17 @@ class FactEmitter:
         new = (
             "" if missed.kind is OperationKind.DELETE else self._value_label(missed.write_id or "")
         )
+        captions = describe_stale_read(phrases.join_names(old), new)
+        if self._carts is not None:
+            brief = f"reads a cart without {new}"
+            captions |= {"words": f"{brief}, which had been acknowledged", "brief": brief}
         self.emit(
             "event",
             operation.complete_ns,
             n=strip_client_prefix(operation.client),
             kind="stale_read",
             key=key_label(operation.key),
-            **describe_stale_read(phrases.join_names(old), new),
+            **captions,
         )
 
 

@@ -11,6 +11,7 @@ from google.protobuf.message import Message
 from replication.errors import OperationError
 from replication.history import NodeEvent
 from replication.live.accounts import BalanceTracker, NamedAccountsWorkload
+from replication.live.carts import CartTracker, is_cart_plan
 from replication.live.losses import LossDetector
 from replication.live.observations import (
     INACTIVE_ROLES,
@@ -76,8 +77,12 @@ class SimulatedClusterObserver:
         self._execution = Execution(plan, family, self.cluster, earlier, None)
         updates = getattr(plan.workload, "update", None) is not None
         self._money = BalanceTracker() if isinstance(plan.workload, NamedAccountsWorkload) else None
+        # A replay of a failed run keeps its own workload, whose sets are not carts.
+        self._carts = CartTracker() if is_cart_plan(plan) and inspector is None else None
         self._facts = FactEmitter(
-            LossDetector(self._execution.history.promises, updates=updates), self._money
+            LossDetector(self._execution.history.promises, updates=updates),
+            self._money,
+            self._carts,
         )
         self._injections: dict[int, Any] = {}  # injection tasks of the user's faults, by number
         self._has_many_leaders = (
@@ -212,6 +217,8 @@ class SimulatedClusterObserver:
         assert not isinstance(body, control_pb2.CommandRequest), "clients send no admin commands"
         if self._money is not None:
             self._money.record_request(body)
+        if self._carts is not None:
+            self._carts.record_request(body)
         kind = "read" if isinstance(body, storage_pb2.GetRequest) else "write"
         key = key_label(request_keys(body)[0])
         self._facts.emit(

@@ -6,6 +6,7 @@ from typing import Any, TypeAlias
 
 from replication.history import OperationKind
 from replication.live.accounts import NamedAccountsWorkload
+from replication.live.carts import is_cart_plan
 from replication.live.observations import Fact
 from replication.live.side import Inspector, SimulatedClusterObserver
 from replication.plan.faults import ALL_TARGETS
@@ -39,6 +40,7 @@ LOAD_DURATION_NS = (
     10 * 3600 * 1_000_000_000
 )  # duration of the load: longer than any viewing session
 OPERATIONS_PER_S = 8.0
+CART_ITEMS_PER_S = 1.5  # few enough for a node to show each item that a partition affects
 MESSAGE_DELAY_NS = 500 * MILLISECOND_NS  # added to a message that the user delays
 CLOCK_OFFSET_NS = -2_000_000_000
 LOG = "log"  # the view that marks a lesson about logs
@@ -234,7 +236,21 @@ def adapt_for_viewing(plan: Plan) -> Plan:
         value_bytes=0,
         update=Update.REPLACE,
     )
-    if isinstance(plan.workload, TransferWorkload):
+    is_cart = is_cart_plan(plan)
+    if is_cart:  # two clients on opposite sides of the ring share one cart
+        homes = plan.nodes[0], plan.nodes[(len(plan.nodes) + 1) // 2 % len(plan.nodes)]
+        clients = tuple(
+            PlannedClient(f"c{number}", node, Route.FOLLOW) for number, node in enumerate(homes, 1)
+        )
+        workload = replace(
+            workload,
+            keys=KeySpace(1, KeyDistribution.OWN),
+            arrival=OpenArrival(CART_ITEMS_PER_S, Spacing.CONSTANT),
+            clients=len(clients),
+            update=Update.ADD,
+        )
+    is_bank = isinstance(plan.workload, TransferWorkload)
+    if is_bank:
         mix = ((OperationKind.GET, 0.25), (OperationKind.PUT, 0.75))
         workload = NamedAccountsWorkload(
             mix, workload.keys, workload.arrival, len(clients), value_bytes=0
@@ -243,7 +259,7 @@ def adapt_for_viewing(plan: Plan) -> Plan:
         plan,
         clients=clients,
         workload=workload,
-        update_kinds=plan.update_kinds if isinstance(workload, NamedAccountsWorkload) else {},
+        update_kinds=plan.update_kinds if is_bank or is_cart else {},
         updates_applied=(),
         levels={},
         replica_counts={},

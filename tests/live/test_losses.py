@@ -76,7 +76,7 @@ def test_a_deleted_item_that_returns_is_a_lost_delete() -> None:
 def test_last_write_wins_discards_the_conflicting_cart() -> None:
     facts = run_live(6500, scenario="shopping-cart")
     lost = events(facts["leaderless"], "write_lost")
-    assert {(fact["n"], fact["key"]) for fact in lost} == {("c1", "cart")}
+    assert {(fact["n"], fact["key"]) for fact in lost} == {("c2", "cart")}
     assert not events(facts["leader"], "write_lost")
     with_siblings = run_live(6500, scenario="shopping-cart", set=["leaderless.dynamo.versions=dvv"])
     assert not events(with_siblings["leaderless"], "write_lost")

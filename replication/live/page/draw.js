@@ -5,6 +5,7 @@ const SVG_NAMESPACE = "http://www.w3.org/2000/svg";
 const TOP = 74, BOTTOM = 92;             // margins from the centres of the top and bottom nodes
 export const TIMELINE_SPAN = 40e9;               // duration that the timeline shows, in ns
 const LOG_SLOTS = 5;                        // log entries shown per node
+const CART_COLUMNS = 4;                     // items per row of a cart
 const COLOURS = {blue: "#2466cc", gold: "#b98900", pink: "#d14c93", green: "#2f8a3e", red: "#c8332f", teal: "#12807b",
   grey: "#666e7a", lime: "#6f9400", plum: "#8e4585", navy: "#1f2f6b", mint: "#2b9c74"};
 const ROLES = {                        // fill colour, text colour, label
@@ -131,7 +132,8 @@ export class Ring {                    // draws one cluster
     const isWaiting = clients.some(client => waiting.has(client)), lostWrites = lost.filter(item => clients.includes(item.n));
     const values = role === "down" ? [] : stored?.deleted ? ["deleted"] : stored?.values ?? [];
     const log = side.log(node, t);
-    const renderKey = JSON.stringify([role, led, values, stored?.guest, isWaiting, lostWrites.length, leader, log?.t, lastIndex]);
+    const carts = values.length && stored.carts, dropped = carts ? side.droppedItems(node, key, t) : [];
+    const renderKey = JSON.stringify([role, led, values, dropped, stored?.guest, isWaiting, lostWrites.length, leader, log?.t, lastIndex]);
     const timeoutLeft = role === "follower" ? side.timeoutLeft(node, t) : 0;
     this.timers[node]?.setAttribute("stroke-dasharray", `${timeoutLeft} 1`);
     if (this.renderKeys[node] === renderKey) return;
@@ -151,8 +153,9 @@ export class Ring {                    // draws one cluster
       if (lastIndex && role !== "down") parts.push(drawLog(x, y + r * .45 + 6, log, lastIndex));
     }
     const width = values.length > 2 ? 76 : 96, left = x - width * values.length / 2;
-    if (values.length > 1) parts.push(svgElement("rect", {x: left - 7, y: y + r * .45, width: width * values.length + 14, height: 54, rx: 9, fill: "var(--paper)", stroke: "var(--bad)", "stroke-width": 5}));
-    values.forEach((value, i) => parts.push(
+    if (carts) parts.push(drawCarts(x, y + r * .45, carts, dropped, stored.guest));
+    else if (values.length > 1) parts.push(svgElement("rect", {x: left - 7, y: y + r * .45, width: width * values.length + 14, height: 54, rx: 9, fill: "var(--paper)", stroke: "var(--bad)", "stroke-width": 5}));
+    if (!carts) values.forEach((value, i) => parts.push(
       svgElement("rect", {x: left + i * width + 2, y: y + r * .45 + 6, width: width - 4, height: 42, rx: 6, fill: COLOURS[value] ?? "#555", stroke: "#fff", "stroke-width": 2, ...(stored.guest ? {"stroke-dasharray": "6 4"} : {})}),
       svgElement("text", {x: left + i * width + width / 2, y: y + r * .45 + 36, "text-anchor": "middle", "font-size": [28, 25, 22, 20][Math.max(0, Math.min(3, value.length - 4))], "font-weight": 600, style: "fill:#fff"}, value)));
     if (clients.length) {
@@ -160,7 +163,8 @@ export class Ring {                    // draws one cluster
       parts.push(svgElement("circle", {cx, cy: cy - 9, r: 9, fill: colour}), svgElement("path", {d: `M${cx - 16} ${cy + 20}q0 -20 16 -20t16 20z`, fill: colour}));
       if (isWaiting) parts.push(svgElement("text", {x: cx + 27 * Math.sign(cx - x), y: cy + 17, "text-anchor": "middle", "font-size": 36, "font-weight": 800, style: `fill:${colour}`}, "!"));
     }
-    group.setAttribute("aria-label", `${node}, ${label}${values.length ? `, ${key} is ${values.join(" and ")}` : ""}`);
+    const contents = carts ? carts.map(cart => cart.items.join(" ")) : values;
+    group.setAttribute("aria-label", `${node}, ${label}${values.length ? `, ${key} is ${contents.join(" and ")}` : ""}${dropped.length ? `, dropped ${dropped.join(" ")}` : ""}`);
     group.replaceChildren(...parts);
   }
 
@@ -188,6 +192,31 @@ function drawLog(x, y, log, lastIndex) {   // the same log indexes on every node
       svgElement("text", {x: left + width / 2, y: y + 29, "text-anchor": "middle", "font-size": 25, "font-weight": 700, style: `fill:${committed ? "#fff" : "var(--ink)"}`}, term));
   }
   return strip;
+}
+
+// A cart is two rows of items, of which the newest are shown. Two siblings get one row each, and so
+// do a cart and the items that it has just lost.
+function drawCarts(x, y, carts, dropped, isHint) {
+  const newest = ({size, items}, slots) => size > slots ? [`+${size - slots + 1}`, ...items.slice(1 - slots)] : items;
+  const whole = newest(carts[0], 2 * CART_COLUMNS), hasSiblings = carts.length > 1, hasLoss = !hasSiblings && dropped.length > 0;
+  const rows = hasSiblings ? carts.map(cart => newest(cart, CART_COLUMNS))
+    : hasLoss ? [carts[0], {size: dropped.length, items: dropped}].map(cart => newest(cart, CART_COLUMNS))
+    : [whole.slice(0, CART_COLUMNS), whole.slice(CART_COLUMNS)].filter(row => row.length);
+  const card = svgElement("g", {class: "cart"}), width = 54, height = 28, left = x - width * CART_COLUMNS / 2;
+  card.append(svgElement("rect", {x: left - 3, y, width: width * CART_COLUMNS + 6, height: height * rows.length + 6, rx: 6, fill: "var(--paper)",
+    stroke: hasSiblings || hasLoss ? "var(--bad)" : "var(--soft)", "stroke-width": hasSiblings ? 5 : 2, ...(isHint ? {"stroke-dasharray": "6 4"} : {})}));
+  rows.forEach((items, row) => items.forEach((item, column) => {
+    const isLost = hasLoss && row > 0, isCount = item.startsWith("+"), itemX = left + column * width, itemY = y + 3 + row * height;
+    if (!isCount && !isLost) card.append(svgElement("rect", {x: itemX + 1, y: itemY + 1, width: width - 2, height: height - 2, rx: 4, fill: itemColour(item)}));
+    card.append(svgElement("text", {x: itemX + width / 2, y: itemY + 20, "text-anchor": "middle", "font-size": 18, "font-weight": 600,
+      style: isLost ? "fill:var(--bad);text-decoration:line-through" : `fill:${isCount ? "var(--ink)" : "#fff"}`}, item));
+  }));
+  return card;
+}
+
+function itemColour(item) {              // the same on every node; red is reserved for lost items
+  const palette = ["blue", "gold", "green", "plum", "teal", "navy", "grey"];
+  return COLOURS[palette[[...item].reduce((sum, letter) => sum + letter.charCodeAt(0), 0) % palette.length]];
 }
 
 function drawReceipt(x, y, lostWrites) {
@@ -261,6 +290,7 @@ export function captions(events, key, t, speed) { // the most important recent e
   const fresh = recent.filter(event => event.t > t - duration / 6);
   const top = (fresh.length ? fresh : recent.slice(-8)).reduce((a, b) => !a || weight(b, key) >= weight(a, key) ? b : a, null);
   if (!top || weight(top, key) < 2) return [];
-  const older = recent.findLast(event => event.t < top.t && event.kind !== top.kind && weight(event, key) > 2);
+  const isOutdated = event => top.kind === "elected" && event.kind === "election_started"; // the election is over
+  const older = recent.findLast(event => event.t < top.t && event.kind !== top.kind && !isOutdated(event) && weight(event, key) > 2);
   return [top, ...(older ? [older] : [])].map(event => `${event.n} ${event.words}`.trim());
 }

@@ -19,6 +19,7 @@ const SYMBOLS = [
   [diamond("var(--good)"), "response: ok"], [diamond("var(--bad)"), "response: error"],
   [dot("var(--leader)"), "message with data"], [dot("var(--candidate)"), "vote request or reply"],
   [dot("var(--soft)", 4), "heartbeat or ack"], [dot("var(--bad)"), "lost message"],
+  [[svgElement("text", {x: 24, y: 27, "text-anchor": "middle", "font-size": 22, style: "fill:var(--bad);text-decoration:line-through"}, "tea")], "item dropped from a cart"],
   [bar("var(--bad)"), "timeline: client waits"], [bar("var(--fault)", {opacity: .5}), "timeline: fault"],
 ];
 

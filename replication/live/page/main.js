@@ -170,9 +170,9 @@ function draw(frameTime) {
     const since = Math.min(...waiting.map(([, from]) => from));
     const waited = unserved.length ? [] : side.longestWaits(now);
     const text = waiting.length ? `${waiting.length} of ${clients} wait: ${((now - since) / 1e9).toFixed(1)} s`
-      : unserved.length ? `${unserved.length} of ${clients} not served` : conflictCount > 1 ? `${conflictCount} versions of ${key}` : waited.length ? `${waited.length} of ${clients} waited ${(Math.max(...waited) / 1e9).toFixed(1)} s` : "Available";
+      : unserved.length ? `${unserved.length} of ${clients} not served` : conflictCount > 1 ? `${conflictCount} versions of ${key}` : waited.length ? `Longest wait: ${(Math.max(...waited) / 1e9).toFixed(1)} s` : "Available";
     if (state.textContent !== text) state.textContent = text;
-    state.className = `state${unserved.length * 2 > clients ? " bad" : unserved.length || conflictCount > 1 ? " warn" : ""}`;
+    state.className = `state${unserved.length * 2 > clients ? " bad" : unserved.length || conflictCount > 1 || waited.length ? " warn" : ""}`;
     const lines = captions(side.events, key, now, speed), box = section.querySelector(".captions");
     if (box.dataset.lines !== lines.join("|")) {
       box.dataset.lines = lines.join("|");
@@ -291,7 +291,7 @@ $("setup").querySelector("form").onsubmit = async event => {
 };
 
 // Draw a placeholder while the engine starts.
-drawLegend($("legend").lastElementChild);
+drawLegend($("legend").querySelector("div"));
 const toggleLegend = () => $("legend").hidden = !$("legend").hidden;
 $("legend-button").onclick = toggleLegend;
 function showLoading(text) { $("loading").textContent = text; $("loading").hidden = $("legend").hidden = !text; }

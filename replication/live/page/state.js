@@ -2,6 +2,7 @@
 export const MS = 1e6;
 export const WAIT_THRESHOLD = 150 * MS;      // a client that waits longer than this is shown as waiting
 const MESSAGE_RETENTION = 90e9;            // how far one can rewind and still see messages
+const DROPPED_ITEM_DURATION = 2e9;         // how long a dropped cart item stays visible, crossed out
 const FACT_RETENTION = 900e9;
 
 const ORDER = {ended: 0, fault: 1, healed: 1};
@@ -81,6 +82,10 @@ export class Side {
 
   role(node, t) { return last(this.nodes[node], t) ?? {role: "", term: 0, leader: ""}; }
   storedAt(node, key, t) { return last(this.stored[`${node}/${key}`], t); }
+  droppedItems(node, key, t) {             // cart items that the node has recently dropped and not regained
+    const stored = this.stored[`${node}/${key}`] ?? [], kept = last(stored, t)?.carts?.flatMap(cart => cart.items) ?? [];
+    return within(stored, t - DROPPED_ITEM_DURATION, t).flatMap(fact => fact.dropped ?? []).filter(item => !kept.includes(item));
+  }
   log(node, t) { return last(this.logs[node], t); }
   timeoutLeft(node, t) {                  // remaining fraction of the node's election timeout
     const timer = last(this.timers[node], t);

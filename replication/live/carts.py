@@ -1,0 +1,75 @@
+"""Shopping carts for the live page: the items in each stored version, and those that it lost."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from functools import reduce
+from operator import or_
+from typing import Any
+
+from replication.client.requests import split_elements
+from replication.plan.model import Update
+from replication.plan.plan import Plan
+from replication.protocol import NodeId, RequestBody
+from replication.v1 import storage_pb2
+
+ITEMS = (
+    "tea", "milk", "eggs", "rice", "jam", "figs", "soap", "oil", "nuts", "salt", "ham", "kiwi",
+    "corn", "tofu", "pie", "oats", "cod", "peas", "buns", "cola", "leek", "feta", "beef", "yam",
+)  # fmt: skip
+SHOWN_ITEMS_MAX = 8  # per cart; the page shows the newest
+
+
+def is_cart_plan(plan: Plan) -> bool:
+    """Return whether the clients of ``plan`` add elements to sets, which are shown as carts."""
+    return getattr(plan.workload, "update", None) is Update.ADD
+
+
+@dataclass(slots=True)
+class CartTracker:
+    """Tracks the items that each write puts in the cart, and the items on each replica.
+
+    Items are numbered in the order in which clients add them. A set of items is a bit mask, since
+    every version of a cart that grows for hours is kept.
+    """
+
+    _numbers: dict[str, int] = field(default_factory=dict)  # by element of the set
+    _written: dict[str, int] = field(default_factory=dict)  # items by write id
+    _stored: dict[tuple[NodeId, str], int] = field(default_factory=dict)  # items by node and key
+
+    def record_request(self, body: RequestBody) -> None:
+        """Record the items in a write request, before any node stores them."""
+        if isinstance(body, storage_pb2.PutRequest | storage_pb2.CompareAndSetRequest):
+            items = 0
+            for element in split_elements(body.value.decode()):
+                items |= 1 << self._numbers.setdefault(element, len(self._numbers))
+            self._written[f"{body.write_id.client_id}:{body.write_id.sequence}"] = items
+
+    def item_added_by(self, write_id: str) -> str:
+        """Return the name of the item that a write added: write "c1:17" adds element "c1-17"."""
+        number = self._numbers.get(write_id.replace(":", "-"))
+        return write_id if number is None else ITEMS[number % len(ITEMS)]
+
+    def record_contents(self, node: NodeId, key: str, write_ids: Sequence[str]) -> dict[str, Any]:
+        """Record the siblings that a replica now stores, and return fields of a "holds" fact.
+
+        ``carts`` has the size and the newest items of each sibling. ``dropped`` has the newest of
+        the items that the replica had before and that no sibling contains any more. A replica that
+        stores nothing has handed the cart to another node, which drops no item.
+        """
+        carts = [self._written.get(write_id, 0) for write_id in write_ids]
+        before, now = self._stored.get((node, key), 0), reduce(or_, carts, 0)
+        self._stored[node, key] = now
+        return {
+            "carts": [{"size": cart.bit_count(), "items": _newest_names(cart)} for cart in carts],
+            "dropped": _newest_names(before & ~now) if carts else [],
+        }
+
+
+def _newest_names(items: int) -> list[str]:
+    """Return the names of the newest items in the bit mask ``items``, oldest first."""
+    names: list[str] = []
+    while items and len(names) < SHOWN_ITEMS_MAX:
+        number = items.bit_length() - 1
+        names.insert(0, ITEMS[number % len(ITEMS)])
+        items ^= 1 << number
+    return names

@@ -5,6 +5,7 @@ from itertools import accumulate, islice
 from typing import Any
 
 from replication.analysis import phrases
+from replication.analysis.checks.last_write_wins import Discard, describe_discard, find_discard
 from replication.analysis.findings import Verdict, Witness
 from replication.analysis.linearizability.models import (
     build_search_steps,
@@ -13,6 +14,7 @@ from replication.analysis.linearizability.models import (
 )
 from replication.analysis.linearizability.search import Budget, search
 from replication.analysis.metrics.leadership import role_history
+from replication.analysis.metrics.losses import lost_updates, lww_discarded
 from replication.analysis.records.diagrams import FaultBand, WitnessBar, WitnessDiagram
 from replication.analysis.view import View, by_invocation
 from replication.history import Operation, OperationKind, Outcome
@@ -30,11 +32,51 @@ _LABEL_CHARACTERS_MAX = 24
 def explain(view: View, witness: Witness) -> None:
     """Add to ``witness`` the causes that the history shows, and a timeline diagram."""
     shown = [view.by_index[index] for index in witness.operations if index in view.by_index]
-    if shown:
-        # The operation that completes last exposes the violation.
-        last = max(shown, key=lambda op: (op.complete_ns or op.invoke_ns, op.index))
-        witness.causes = list(_describe_causes(view, shown, last))[:_CAUSES_MAX]
-        witness.picture = _build_diagram(view, shown, last)
+    if not shown:
+        return
+    # The operation that completes last exposes the violation.
+    last = max(shown, key=lambda op: (op.complete_ns or op.invoke_ns, op.index))
+    if discard := find_witness_discard(view, witness):
+        shown += [write for write in discard.writes if write.index not in witness.operations]
+        end_ns = max(write.complete_ns or write.invoke_ns for write in discard.writes)
+        causes = [*describe_discard(view, discard), *_describe_faults(view, discard.writes, end_ns)]
+    else:
+        causes = [*_describe_causes(view, shown, last)]
+    witness.causes = causes[:_CAUSES_MAX]
+    witness.picture = _build_diagram(view, shown, last)
+
+
+def find_witness_discard(view: View, witness: Witness) -> Discard | None:
+    """Return the last-write-wins conflict that caused the violation in ``witness``, if one did.
+
+    The witness must be about a write that last-write-wins discarded. It is then dated at the
+    acknowledgement of that write, or at a read that began after the conflict and missed the write.
+    """
+    lost = view.cached(_overwritten_writes)
+    shown = [view.by_index[index] for index in witness.operations if index in view.by_index]
+    writes = [op for op in shown if op.index in lost]
+    reads = [op for op in shown if op.kind is OperationKind.GET and op.invoke_ns == witness.at_ns]
+    for write in writes:
+        discard = find_discard(view, write)
+        if discard is not None and (
+            write.complete_ns == witness.at_ns
+            or any(_has_read_winner(read, discard) for read in reads)
+        ):
+            return discard
+    return None
+
+
+def _overwritten_writes(view: View) -> set[int]:
+    """Return the indexes of the acknowledged writes that a conflicting write replaced."""
+    return {write.index for write in (*view.cached(lww_discarded), *view.cached(lost_updates))}
+
+
+def _has_read_winner(read: Operation, discard: Discard) -> bool:
+    """Return whether ``read`` returned the winner of a conflict, or a version that outranks it."""
+    winner_ns = discard.winner_timestamp_ns
+    return winner_ns is not None and any(
+        (version.timestamp_ns or 0) >= winner_ns for version in read.seen
+    )
 
 
 def _describe_causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator[str]:
@@ -54,7 +96,14 @@ def _describe_causes(view: View, shown: Sequence[Operation], last: Operation) ->
     for write in shown:
         if write.kind.is_write and write is not last and write.write_id not in returned:
             yield from _describe_quorum_miss(view, write, last)
-    nodes = dict.fromkeys(node for op in (last, *shown) for node in (*op.replicas, op.node))
+    yield from _describe_faults(view, [last, *shown], end_ns)
+    yield from _describe_events(view, shown, start_ns)
+
+
+def _describe_faults(view: View, shown: Sequence[Operation], end_ns: int) -> Iterator[str]:
+    """Yield sentences on the faults that affected the nodes of ``shown`` up to ``end_ns``."""
+    start_ns = min(op.invoke_ns for op in shown)
+    nodes = dict.fromkeys(node for op in shown for node in (*op.replicas, op.node))
     for window in view.faults:
         if window.overlaps(start_ns, end_ns):
             effects = (
@@ -69,7 +118,6 @@ def _describe_causes(view: View, shown: Sequence[Operation], last: Operation) ->
             ]
             # The other side of a partition would only repeat the first sentence.
             yield from sentences[:1] if window.fault.sides else sentences
-    yield from _describe_events(view, shown, start_ns)
 
 
 def _describe_responding_node(view: View, last: Operation, node: str) -> Iterator[str]:

@@ -25,6 +25,7 @@ from replication.cli.options import (
 from replication.errors import ConfigError
 
 _WIDTH = 96
+_DATA_LOSS_CHECKS = ("conflicts", "durability", "elements")
 
 
 @click.command("check")
@@ -215,9 +216,10 @@ def explain_command(
 ) -> None:
     """Explain a violation, step by step and with its causes.
 
-    N selects the violation; the default is the first. Violated guarantees come first, then the
-    other anomalies in order of time. FILE is any history file that `check` accepts. A simulated run
-    is replayed, and the steps that led to the violation are added to the top of its report.
+    N selects the violation; the default is the first. Violated guarantees come first, then lost
+    writes, then the other anomalies, each in order of time. For a comparison of variants or seeds,
+    the first run with a violation is explained. FILE is any history file that `check` accepts. A
+    simulated run is replayed, and the steps that led to the violation are added to its report.
 
     \b
     $ replication explain
@@ -233,10 +235,11 @@ def explain_command(
         finding = sanitize(check_file(Path(target), model=model, initial=initial))
         explanations = [_explain_file_violation(finding, witness) for witness in finding.witnesses]
     else:
-        from replication.report.run_directory import find_single_run, read_findings
+        from replication.report.run_directory import read_findings
 
         reject_file_options(model, initial)
-        violations = _list_violations(sanitize(read_findings(find_single_run(runs, target))))
+        folder = _choose_run(runs, target)
+        violations = _list_violations(sanitize(read_findings(folder)))
         explanations = [_explain_run_violation(*violation) for violation in violations]
     if not explanations:
         click.echo("no violation was found")
@@ -247,29 +250,50 @@ def explain_command(
     for line in explanations[number - 1]:
         click.echo(line)
     if not is_history_source(target) and (
-        page := _write_traced_report(runs, target, violations[number - 1][3])
+        page := _write_traced_report(folder, violations[number - 1][3])
     ):
         click.echo(f"\nReport: {page}")
 
 
-def _write_traced_report(runs: Path, run: str, witness: Witness) -> Path | None:
+def _choose_run(runs: Path, name: str) -> Path:
+    """Return the directory of the run to explain, and say which it is if ``name`` has several.
+
+    Of several runs, the first with a violated guarantee is chosen, or else the first with any
+    violation.
+    """
+    from replication.report.run_directory import compared_run_names, find_run, read_findings
+
+    folder = find_run(runs, name)
+    members = [folder.parent / member for member in compared_run_names(folder)]
+    if not members:
+        return folder
+
+    def priority(member: Path) -> tuple[bool, bool]:
+        findings = [finding for _, _, finding, _ in _list_violations(read_findings(member))]
+        return any(finding.promised for finding in findings), bool(findings)
+
+    chosen = max(members, key=priority)
+    click.echo(f"run {chosen.name}, one of {len(members)} in this comparison")
+    return chosen
+
+
+def _write_traced_report(folder: Path, witness: Witness) -> Path | None:
     """Add a trace of the violation to a run's HTML report, and return the report's path.
 
     The trace shows the steps that led to the violation. Returns None if the run cannot be traced,
     for example because it was not simulated.
     """
-    from replication.report.run_directory import find_single_run, read_findings
+    from replication.report.run_directory import read_findings
     from replication.trace.rerun import add_trace_to_report
 
-    folder = find_single_run(runs, run)
     return add_trace_to_report(folder, read_findings(folder), witness)
 
 
 def _list_violations(findings: RunFindings) -> list[tuple[str, SideFindings, Finding, Witness]]:
     """Return all violations of a run as (side name, side findings, check result, witness).
 
-    Violations of guarantees come first, and each group is sorted by time. A violation that several
-    checks found in the same operations is returned once.
+    Violations of guarantees come first, then lost writes, and each group is sorted by time. A
+    violation that several checks found in the same operations is returned once.
     """
     violations = [
         (name, side, finding, witness)
@@ -277,7 +301,7 @@ def _list_violations(findings: RunFindings) -> list[tuple[str, SideFindings, Fin
         for finding in side.findings.values()
         for witness in finding.witnesses
     ]
-    violations.sort(key=lambda violation: (not violation[2].promised, violation[3].at_ns or 0))
+    violations.sort(key=lambda violation: (_severity_rank(violation[2]), violation[3].at_ns or 0))
     seen: set[tuple[str, tuple[int, ...]]] = set()
     unique = []
     for violation in violations:
@@ -286,6 +310,11 @@ def _list_violations(findings: RunFindings) -> list[tuple[str, SideFindings, Fin
             seen.add(proof)
             unique.append(violation)
     return unique
+
+
+def _severity_rank(finding: Finding) -> int:
+    """Return 0 for a violated guarantee, 1 for other data loss, and 2 for any other anomaly."""
+    return 0 if finding.promised else 1 if finding.check in _DATA_LOSS_CHECKS else 2
 
 
 def _explain_run_violation(

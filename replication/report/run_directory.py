@@ -281,12 +281,12 @@ def write_page(folder: Path, text: str) -> Path:
 
 def read_all_findings(folder: Path) -> list[RunFindings]:
     """Return the findings of the run in ``folder``, or of all its runs if it is a comparison."""
-    return [read_findings(folder.parent / name) for name in _compared_run_names(folder)] or [
+    return [read_findings(folder.parent / name) for name in compared_run_names(folder)] or [
         read_findings(folder)
     ]
 
 
-def _compared_run_names(folder: Path) -> list[str]:
+def compared_run_names(folder: Path) -> list[str]:
     """Return the names of the runs that a directory compares; empty for a single run."""
     return [str(name) for name in _read_raw_findings(folder).get(RUNS, ())]
 
@@ -300,7 +300,7 @@ def find_single_run(runs: Path, name: str) -> Path:
     folder = find_run(runs, name)
     if (folder / SUITE_FILE).is_file():
         raise ConfigError([f"{name!r} is a suite; choose one of its runs in {folder / RUNS}"])
-    several = _compared_run_names(folder)
+    several = compared_run_names(folder)
     if several:
         raise ConfigError(
             [f"{name!r} is a comparison of several runs; choose one of {', '.join(several)}"]

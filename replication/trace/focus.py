@@ -8,11 +8,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from replication.analysis import phrases
+from replication.analysis.checks.last_write_wins import Discard
+from replication.analysis.explain import find_witness_discard
 from replication.analysis.findings import SideFindings, Witness
 from replication.analysis.objects.calls import first_sentence
+from replication.analysis.view import View
 from replication.errors import Indefinite, NotLeader, QuorumTimeout
 from replication.history import History, NodeEvent, Operation, Outcome, Phase
-from replication.trace.selection import ContextEvent, TraceFocus
+from replication.trace.selection import Conflict, ContextEvent, TraceFocus
 
 CONTEXT_EVENTS_MAX = 6
 SPREAD_NS = 20_000_000  # how long to trace a write's messages after it completes
@@ -64,6 +67,8 @@ def focus_on_witness(history: History, witness: Witness) -> TraceFocus:
     plain = TraceFocus(headline, witness.words, witness.causes[:2], until_ns, witness.key)
     if not witness.operations:
         return _focus_on_divergence(history, plain)
+    if discard := find_witness_discard(View(history), witness):
+        return _focus_on_discard(history, discard, replace(plain, causes=[*witness.causes]))
     proof = witness_operations(history, witness)
     if len(proof) > 1 and proof[-1].kind.is_write:
         return _focus_on_lost_update(history, proof[0], plain)
@@ -162,6 +167,20 @@ def _focus_on_lost_update(history: History, write: Operation, base: TraceFocus) 
         operations=of_key,
         versions={missed: "missed"},
         version_dropped=True,
+    )
+
+
+def _focus_on_discard(history: History, discard: Discard, base: TraceFocus) -> TraceFocus:
+    """Select what to trace for a write that last-write-wins discarded."""
+    lost, loser, winner = (
+        write.write_id or "" for write in (discard.lost, discard.loser, discard.winner)
+    )
+    event = discard.event
+    return replace(
+        _focus_on_lost_update(history, discard.lost, base),
+        headline=f"⟦{lost}⟧ was lost: last-write-wins kept ⟦{winner}⟧ instead",
+        versions={lost: "missed", loser: "missed", winner: "found"},
+        conflict=Conflict(loser, winner, None if event is None else (event.time_ns, event.node)),
     )
 
 

@@ -8,7 +8,13 @@ from replication.history.steps import Arrow, Message, Row, Step, Trace
 from replication.protocol import StorageRequest, is_read, request_keys
 from replication.simulation.printing import state_changes, truncate_text
 from replication.simulation.recording import Recorder, StepInspection
-from replication.trace.selection import ContextEvent, StepSelection, TraceFocus, select_steps
+from replication.trace.selection import (
+    ContextEvent,
+    StepSelection,
+    TraceFocus,
+    VersionDrop,
+    select_steps,
+)
 from replication.v1 import storage_pb2
 
 RecordedRun = Callable[[Recorder], bool]
@@ -78,13 +84,9 @@ class _TraceBuilder:
             for item in focus.context_events
             if item.at_ns and (item.at_ns, item.node) not in leads
         ]
-        if self.selection.dropped is not None:
-            lost, kept = self.selection.dropped
-            [requested] = focus.versions
-            if lost != requested:
-                focus.causes = [f"⟦{lost}⟧ was based on {requested}.", *focus.causes]
-            focus.versions = {lost: "missed", kept: "found"}
-            focus.headline = f"⟦{lost}⟧ was lost: the concurrent write ⟦{kept}⟧ overwrote it"
+        drop = self.selection.drop
+        if drop is not None:
+            self._describe_drop(drop)
             news = []
         timeline: list[Step | ContextEvent] = sorted(
             [*self.selection.steps, *news],
@@ -99,9 +101,10 @@ class _TraceBuilder:
                 self.row_of_step[item.number] = len(rows)
                 rows.append(self._build_row(item, len(rows)))
         self._add_undelivered_arrows()
-        if self.selection.dropped is not None:
-            rows[-1].label = f"drops ⟦{self.selection.dropped[0]}⟧"
-            rows[-1].words += f", and {rows[-1].label}"
+        if drop is not None and drop.step.number in self.row_of_step:
+            row = rows[self.row_of_step[drop.step.number]]
+            row.label = f"drops ⟦{drop.lost}⟧"
+            row.words += f"; {row.node} keeps ⟦{drop.kept}⟧ and {row.label}"
         wrong = {
             index: arrow
             for index, arrow in enumerate(self.arrows)
@@ -128,6 +131,19 @@ class _TraceBuilder:
             note=f"{len(rows)} of {self.steps:,} steps.",
             down=[item.node for item in focus.context_events if not item.at_ns],
         )  # fmt: skip
+
+    def _describe_drop(self, drop: VersionDrop) -> None:
+        """Add the versions of ``drop`` to the focus, and say how they relate to the lost write."""
+        focus = self.focus
+        lost = next(iter(focus.versions))
+        if focus.conflict is None:
+            focus.headline = f"⟦{lost}⟧ was lost: the concurrent write ⟦{drop.kept}⟧ overwrote it"
+        if drop.lost not in focus.versions:
+            focus.causes = [f"⟦{drop.lost}⟧ was based on ⟦{lost}⟧.", *focus.causes]
+        if focus.conflict is not None and drop.kept not in focus.versions:
+            later = f"{drop.step.node} received ⟦{drop.kept}⟧, whose timestamp is higher still."
+            focus.causes = [*focus.causes, later]
+        focus.versions = {**focus.versions, drop.lost: "missed", drop.kept: "found"}
 
     def _build_row(self, step: Step, row_index: int) -> Row:
         """Return the diagram row for a step, and record the arrows that start or end in it."""
@@ -255,7 +271,7 @@ class _TraceBuilder:
         missed = next(
             (version for version, kind in self.focus.versions.items() if kind == "missed"), None
         )
-        if len(operations) < 2 or missed is None:
+        if len(operations) < 2 or missed is None or self.focus.version_dropped:
             return []
         write, read = operations[-2], operations[-1]
         wrote, answered = (

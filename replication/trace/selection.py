@@ -34,6 +34,15 @@ class ContextEvent:
     kind: Literal["", "isolated", "elected"] = ""  # set if the effect outlasts the event
 
 
+@dataclass(frozen=True, slots=True)
+class Conflict:
+    """Two versions of a key, of which a replica kept only one."""
+
+    loser: str  # write id
+    winner: str
+    reported: tuple[int, str] | None = None  # (time, node) of the first report by a replica
+
+
 @dataclass(slots=True)
 class TraceFocus:
     """The violation or failure to explain, with the operations and nodes involved."""
@@ -49,10 +58,20 @@ class TraceFocus:
     nodes: list[str] = field(default_factory=list)  # replicas whose versions of the key matter
     versions: dict[str, str] = field(default_factory=dict)  # id -> "missed" | "found", oldest first
     version_dropped: bool = False  # if set, the operations are all writes of the key
+    conflict: Conflict | None = None  # in which the version was dropped, if the history shows it
     unserved: bool = False  # a request was not served, so steps without effect are shown too
     failed: bool = False  # the last recorded step raised an exception
     endless: bool = False  # one event caused an unbounded cascade of steps
     fallback: "TraceFocus | None" = None  # replaces this focus if no core fails in the replay
+
+
+@dataclass(frozen=True, slots=True)
+class VersionDrop:
+    """The step in which a replica dropped the version ``lost`` and kept the version ``kept``."""
+
+    step: Step
+    lost: str
+    kept: str
 
 
 @dataclass(slots=True)
@@ -62,7 +81,7 @@ class StepSelection:
     steps: list[Step]
     sources: dict[int, int]  # message -> the step to draw it from
     undelivered: list[Message]  # messages that were lost or late
-    dropped: tuple[str, str] | None = None  # (dropped version, version that replaced it)
+    drop: VersionDrop | None = None
 
 
 def select_steps(steps: Sequence[Step], focus: TraceFocus) -> StepSelection:
@@ -91,10 +110,13 @@ class _StepSelector:
 
     def select(self) -> StepSelection:
         by_number = {step.number: step for step in self.steps}
-        dropped = self._find_dropped_version() if self.focus.version_dropped else None
-        for operation in self.focus.operations:
-            if dropped is not None and operation.write_id not in dropped:
-                continue
+        drop = self._find_drop() if self.focus.version_dropped else None
+        operations = self.focus.operations
+        if drop is not None:
+            traced = {*self.focus.versions, drop.lost, drop.kept}
+            operations = [operation for operation in operations if operation.write_id in traced]
+            self._end_at_drop(drop, operations)
+        for operation in operations:
             self._follow_operation(operation)
         self._keep_role_changes()
         if self.focus.endless and self.steps:
@@ -108,7 +130,7 @@ class _StepSelector:
         shown = [by_number[number] for number in self._most_relevant_steps(by_number)]
         sources = {m: self._first_delivery(step).number for m, step in self.sending_step.items()}
         return StepSelection(
-            shown, sources, [*self._undelivered_messages(shown)][:UNDELIVERED_MAX], dropped
+            shown, sources, [*self._undelivered_messages(shown)][:UNDELIVERED_MAX], drop
         )
 
     def _most_relevant_steps(self, by_number: dict[int, Step]) -> list[int]:
@@ -160,22 +182,36 @@ class _StepSelector:
         counts = Counter(root.number for root in roots.values())
         return max(roots.values(), key=lambda root: (counts[root.number], -root.number))
 
-    def _find_dropped_version(self) -> tuple[str, str] | None:
-        """Find the step in which a node dropped the traced version, and end the trace at that step.
-
-        Return (id of the dropped write, id of the write that replaced it), or None if there is no
-        such step. The dropped write may also be one that was based on the traced version.
-        """
+    def _find_drop(self) -> VersionDrop | None:
+        """Find the step in which a node dropped the traced version, or a version based on it."""
+        conflict = self.focus.conflict
+        if conflict is not None and conflict.reported is not None:
+            # A version that loses on arrival is never stored, so only the report shows the step.
+            at_ns, node = conflict.reported
+            for step in reversed(self.steps):
+                if step.node == node and step.at_ns <= at_ns:
+                    return VersionDrop(step, conflict.loser, conflict.winner)
         based = {op.write_id: {*op.based_on} for op in self.focus.operations}
-        alive = {*self.focus.versions}
+        alive = {*self.focus.versions} if conflict is None else {conflict.loser}
         for step, before, now in self._version_changes():
             alive |= {version for version in now if alive & based.get(version, set())}
             lost = sorted(before & alive - now)
             if lost and now and not now & alive:
-                self.steps = [earlier for earlier in self.steps if earlier.number <= step.number]
-                self._keep_with_causes(step, 0)
-                return lost[0], sorted(now)[0]
+                return VersionDrop(step, lost[0], sorted(now)[0])
         return None
+
+    def _end_at_drop(self, drop: VersionDrop, operations: Sequence[Operation]) -> None:
+        """End the trace at ``drop``, or at the acknowledgement of a lost write if that is later."""
+        lost = [op for op in operations if self.focus.versions.get(op.write_id or "") == "missed"]
+        answers = (self._find_answer(operation) for operation in lost)
+        last = max(step.number for step in (drop.step, *answers) if step is not None)
+        self.steps = [step for step in self.steps if step.number <= last]
+        self.sending_step = {
+            message: step for message, step in self.sending_step.items() if step.number <= last
+        }
+        for receivers in self.receiving_steps.values():
+            receivers[:] = [step for step in receivers if step.number <= last]
+        self._keep_with_causes(drop.step, 0)
 
     def _keep_with_causes(self, step: Step, rank: int) -> None:
         """Add ``step`` to the trace, along with the chain of steps whose messages led to it.
@@ -200,10 +236,10 @@ class _StepSelector:
         copied = step.received is not None and step.number not in self.ranks
         return self.receiving_steps[step.received.number][0] if copied and step.received else step
 
-    def _follow_operation(self, operation: Operation) -> None:
-        """Add an operation's request and response steps to the trace, and follow its messages."""
+    def _find_answer(self, operation: Operation) -> Step | None:
+        """Return the step that sent the response to ``operation``, or None if there is none."""
         end_ns = operation.complete_ns or self.focus.until_ns
-        answer = next(
+        return next(
             (
                 step
                 for step in self.steps
@@ -212,6 +248,11 @@ class _StepSelector:
             ),
             None,
         )
+
+    def _follow_operation(self, operation: Operation) -> None:
+        """Add an operation's request and response steps to the trace, and follow its messages."""
+        end_ns = operation.complete_ns or self.focus.until_ns
+        answer = self._find_answer(operation)
         request_steps = [
             step
             for step in self.steps

@@ -28,6 +28,7 @@ from itertools import pairwise
 from replication.analysis import phrases
 from replication.analysis.checks import elements
 from replication.analysis.checks.durability import lost_writes
+from replication.analysis.checks.last_write_wins import find_discard
 from replication.analysis.checks.lineage import (
     find_sibling_sets,
     purged_deletes,
@@ -220,9 +221,13 @@ def were_separated_by_partition(view: View, write: Operation, other: Operation) 
 def _winning_write_id(view: View, write: Operation) -> str | None:
     """Return the id of the write that replaced ``write``, or None if there is none.
 
-    The winner that a node reported is preferred. Without a report, it is the key's next
-    acknowledged write (under last-write-wins only), or else the newest of the key's final versions.
+    A read-modify-write is replaced by the winner of the conflict that discarded the newest write
+    based on it. Otherwise the winner that a node reported is preferred. Without a report, it is the
+    key's next acknowledged write (under last-write-wins only), or else the newest of the key's
+    final versions.
     """
+    if is_read_modify_write(view) and (discard := find_discard(view, write)):
+        return discard.winner.write_id
     dropped = view.cached(find_sibling_sets).dropped.get(write.write_id or "")
     if dropped is not None:
         return dropped
@@ -259,10 +264,17 @@ def _next_write_ids(view: View) -> dict[str | None, str | None]:
 def _explain_loss(view: View, write: Operation, winner: str | None) -> str:
     if winner is None:
         return "the key is empty, and no write or delete that had read it replaced it"
+    discard = find_discard(view, write)
+    outranked = discard is not None and discard.winner.write_id == winner
     if winner in write.based_on:
+        if outranked:
+            return (
+                f"discarded by last-write-wins for {winner}, which it had read; that earlier write "
+                "outranks it, so the clocks were skewed or too coarse"
+            )
         return f"{winner}, which it had read, reappeared"
     dropped = write.write_id in view.cached(find_sibling_sets).dropped
-    how = "discarded by last-write-wins for" if dropped else "replaced by"
+    how = "discarded by last-write-wins for" if dropped or outranked else "replaced by"
     other = view.writes.get(winner)
     if other is None:
         return f"{how} {winner}, which had not read it"

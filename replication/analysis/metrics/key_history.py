@@ -15,7 +15,7 @@ from replication.analysis.metrics.example_conflict import (
     select_conflict,
 )
 from replication.analysis.metrics.latency import partition_sides
-from replication.analysis.metrics.losses import all_losses, lww_timestamps_by_write_id
+from replication.analysis.metrics.losses import all_losses, timestamps_by_write_id
 from replication.analysis.metrics.version_labels import version_labels
 from replication.analysis.records.data import KeyEvent, KeyHistory
 from replication.analysis.view import View, by_invocation, end_ns
@@ -177,7 +177,7 @@ def _describe_outcome(view: View, conflict: ExampleConflict) -> str:
 
 
 def _describe_discard(view: View, loser: Operation, winner: Operation) -> str:
-    timestamps = view.cached(lww_timestamps_by_write_id)
+    timestamps = view.cached(timestamps_by_write_id)
     lead_ns = timestamps[winner.write_id] - timestamps[loser.write_id]
     reason = f"was {format_duration_ns(lead_ns)} later" if lead_ns else "was equal and won the tie"
     loss = f"{loser.client}'s acknowledged write was lost without an error"

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from itertools import accumulate
 
 from replication.analysis.checks import conflicts, durability, elements
-from replication.analysis.checks.lineage import reapplied_writes
+from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.verdicts import versions_identify_writes
 from replication.analysis.view import View, by_completion, end_ns
 from replication.history import Operation, Outcome
@@ -98,7 +98,7 @@ def _lost_to_higher_timestamp(view: View, write: Operation) -> bool:
     winner_ns = max(filter(None, stamps), default=None)
     if winner_ns is None:
         return False
-    own_ns = view.cached(lww_timestamps_by_write_id).get(write.write_id)
+    own_ns = view.cached(timestamps_by_write_id).get(write.write_id)
     if own_ns is not None:
         return own_ns <= winner_ns
     # The write was never observed: its timestamp is the wall time, unless a clock was wrong.
@@ -108,24 +108,6 @@ def _lost_to_higher_timestamp(view: View, write: Operation) -> bool:
     )
     wall_start_ns = view.history.wall_start_ns
     return skewed or (wall_start_ns > 0 and winner_ns >= wall_start_ns + write.invoke_ns)
-
-
-def lww_timestamps_by_write_id(view: View) -> dict[str | None, int]:
-    """Return the last-write-wins timestamp of each write id, as reported by reads and nodes.
-
-    Writes that were applied more than once are omitted, because they have several timestamps.
-    """
-    stamps: dict[str | None, int] = {}
-    for event in view.events_named("version_dropped"):
-        for role in ("dropped", "winner"):
-            version = event.fields.get(role) or {}
-            if version.get("timestamp_ns"):
-                stamps[version["write_id"]] = int(version["timestamp_ns"])
-    for read in view.operations:
-        stamps.update((seen.write_id, seen.timestamp_ns) for seen in read.seen if seen.timestamp_ns)
-    for write_id in view.cached(reapplied_writes):
-        stamps.pop(write_id, None)
-    return stamps
 
 
 def _build_update_race_predicate(view: View) -> Callable[[Operation], bool]:

@@ -3,6 +3,7 @@
 Numbers are formatted by ``replication.wording.amounts``.
 """
 
+import re
 import sys
 from dataclasses import fields, is_dataclass, replace
 from datetime import UTC, datetime
@@ -42,6 +43,9 @@ EXPECTATION_LABELS = {
     Verdict.VIOLATED: "✘ not met",
     Verdict.UNKNOWN: "? unknown",
 }
+
+NO_BREAK_SPACE = "\N{NO-BREAK SPACE}"
+_SPACE_BEFORE_UNIT = re.compile(r"(?<=\d) (?=%|(?:[nµum]?s|min|h|[KMG]i?B|B)\b)")
 
 T = TypeVar("T")
 # Length limits of non-prose fields. Users copy commands and paths, so those are never truncated.
@@ -135,17 +139,24 @@ def escape_unprintable(text: str) -> str:
     """
     if text.isprintable():
         return text
+    # The no-break spaces that ``join_units`` inserts are kept.
+    joined = join_units(text.replace(NO_BREAK_SPACE, " "))
     return "".join(
         char
-        if char.isprintable()
+        if char.isprintable() or char == joined[index] == NO_BREAK_SPACE
         else char.encode("unicode_escape", "backslashreplace").decode("ascii")
-        for char in text
+        for index, char in enumerate(text)
     )
 
 
 def sanitize_prose(text: str) -> str:
     """Collapse whitespace in prose that may quote keys and values, then truncate and escape it."""
     return escape_unprintable(truncate_text(" ".join(text.split()), SENTENCE_CHARACTERS_MAX))
+
+
+def join_units(text: str) -> str:
+    """Return ``text`` with a no-break space between each number and its unit."""
+    return _SPACE_BEFORE_UNIT.sub(NO_BREAK_SPACE, text)
 
 
 def verdict_mark(verdict: Verdict, promised: bool = True) -> str:

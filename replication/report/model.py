@@ -6,7 +6,7 @@ output format. A "side" is one of the compared systems. A ``Row`` has one cell p
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from replication.analysis.findings import Finding, RunFindings, SideFindings, Verdict
@@ -129,6 +129,7 @@ class Caveat:
     side: str | None  # None: the whole run
     words: str
     serious: bool
+    about_load: bool = False  # the machine or the load driver could not keep up
 
     def __str__(self) -> str:
         return f"{self.side}: {self.words}" if self.side else self.words
@@ -194,6 +195,16 @@ def collect_remarks(runs: Sequence[RunFindings]) -> list[str]:
     return [*notes, *client_remarks(runs)]
 
 
+def describe_source(sides: Iterable[SideFindings]) -> str:
+    """Return a sentence that says whether these results were measured or simulated."""
+    simulated = {side.simulated for side in sides}
+    if len(simulated) > 1:
+        return "Partly measured on real processes and partly simulated."
+    if simulated == {True}:
+        return "Simulated: virtual time, network and disk."
+    return "Measured on real processes."
+
+
 def verdict_phrase(verdict: Verdict, expectations: Sequence[Verdict]) -> str:
     """Return a verdict with its count of expectations: "Failed (5 of 6 expectations met)"."""
     if not expectations:
@@ -233,6 +244,16 @@ class Summary:
     def remarks(self) -> list[str]:
         """The notes that accompany the results."""
         return collect_remarks([self.run])
+
+    @property
+    def source(self) -> str:
+        """A sentence that says whether the run was measured or simulated."""
+        return describe_source(self.run.sides.values())
+
+    @property
+    def too_busy(self) -> bool:
+        """Whether the machine was too busy for the timings of a system to be valid."""
+        return any(side.machine.too_busy for side in self.run.sides.values())
 
     @property
     def mark(self) -> str:

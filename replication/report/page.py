@@ -9,7 +9,8 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from markupsafe import Markup
 
-from replication.analysis.findings import Finding, Verdict
+from replication.analysis.findings import Finding, RunFindings, Verdict
+from replication.analysis.metrics.control import headline_metrics
 from replication.history.steps import Trace
 from replication.report import (
     divergence,
@@ -22,7 +23,13 @@ from replication.report import (
     visibility,
 )
 from replication.report import trace as steps
-from replication.report.model import Cell, CheckResult, Summary, Table
+from replication.report.commands import simulate_command
+from replication.report.documents.charts import latency_chart
+from replication.report.documents.model import Chart
+from replication.report.documents.series import Run, Series
+from replication.report.documents.single_run import had_conflict, had_failover
+from replication.report.expectations import name_expectations
+from replication.report.model import Cell, CheckResult, Summary, Table, describe_source
 
 ROWS_MAX = 20  # per table in Markdown, to keep pull requests short; the HTML report has more
 # Backslash escapes work for every ASCII punctuation sign (CommonMark §2.4); "|" ends a table cell
@@ -55,7 +62,13 @@ def render_html_report(summary: Summary, trace: Trace | None = None) -> str:
         divergence=divergence.draw_divergence(summary),
         space_times=space_time.draw_space_time_diagrams(summary),
         picture_legend=_diagram_legend,
-        simulated=all(side.simulated for side in sides),
+        latency_charts=_latency_charts(summary.run),
+        has_losses=any(side.conflicts.losses_over_time for side in sides),
+        loss_legend=_bar_legend_entry("bar lost", "acknowledged, then lost or overwritten"),
+        has_failover=any(map(had_failover, sides)),
+        has_conflict=any(map(had_conflict, sides)),
+        expectations=name_expectations([summary.run]),
+        simulate=simulate_command([summary.run]) if summary.too_busy else "",
         visibility=visibility.draw_freshness_curves(summary),
         legends=[
             [_bar_legend_entry(f"bar {outcome}", outcome) for outcome in timeline_chart.OUTCOMES],
@@ -65,6 +78,21 @@ def render_html_report(summary: Summary, trace: Trace | None = None) -> str:
         ],
         first_violation=_first_violation_link(summary.check_results),
     )  # fmt: skip
+
+
+def _latency_charts(run: RunFindings) -> list[Chart]:
+    """Return the latency distributions if the headline is about latencies only, else []."""
+    metrics = headline_metrics(run.answer_form, run.measures)
+    if not all(metric.is_latency for metric in metrics):
+        return []
+    all_series = []
+    for side in run.sides.values():
+        series = Series(side.family, side.title)
+        (series.simulated if side.simulated else series.measured).append(Run(side, "", run.again))
+        all_series.append(series)
+    kinds = dict.fromkeys("read" if "read" in metric.name else "write" for metric in metrics)
+    charts = (latency_chart(f"{kind.capitalize()} latency", all_series, kind) for kind in kinds)
+    return [chart for chart in charts if chart is not None]
 
 
 @lru_cache(maxsize=1)
@@ -78,6 +106,7 @@ def template_environment() -> Environment:
         lstrip_blocks=True,
     )
     environment.filters["verdict_class"] = verdict_class
+    environment.filters["join_units"] = formats.join_units
     glossary = files("replication.report").joinpath("templates", "glossary.toml")
     environment.globals["glossary"] = tomllib.loads(glossary.read_text(encoding="utf-8")).items()
     environment.globals["utc"] = formats.format_utc
@@ -121,11 +150,19 @@ def short_markdown(
     answers: Sequence[tuple[str, str]],
     table: Table,
     notes: Sequence[str],
-    command: str = "",
+    runs: Sequence[RunFindings],
+    commands: Sequence[str],
 ) -> str:
     """Return the terminal summary of one or more runs as Markdown, for sharing."""
     return _markdown_template("short.md").render(
-        question=question, answers=answers, table=table, notes=notes, again=command, code=code_span
+        question=question,
+        answers=answers,
+        table=table,
+        notes=notes,
+        expectations=name_expectations(runs),
+        source=describe_source(side for run in runs for side in run.sides.values()),
+        commands=commands,
+        code=code_span,
     )
 
 

@@ -245,7 +245,7 @@ def _describe_cpu_contention(machine: MachineReport) -> str:
 
 def _side_caveats(name: str, side: SideFindings, answer: str) -> Iterable[Caveat]:
     if side.machine.too_busy:
-        yield Caveat(name, _describe_cpu_contention(side.machine), True)
+        yield Caveat(name, _describe_cpu_contention(side.machine), True, about_load=True)
     if side.interrupted:
         yield Caveat(
             name, "Interrupted run: only the operations recorded so far were checked.", True
@@ -296,8 +296,9 @@ def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
             f"{formats.format_percentage(driver.cpu_share)} of a core (limit "
             f"{CPU_SHARE_MAX:.0%}): {verdict}."
         )
-        yield Caveat(name, message, significant)
-    yield from _client_caveats(name, side)
+        yield Caveat(name, message, significant, about_load=True)
+    if not side.machine.too_busy:  # otherwise more clients would not help
+        yield from _client_caveats(name, side)
     unsent = driver.planned - driver.sent
     if unsent > 0:
         message = (
@@ -305,7 +306,7 @@ def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
             f"{formats.pluralize(driver.planned, 'planned operation')} "
             "were never started: their clients were still blocked when the workload ended."
         )
-        yield Caveat(name, message, unsent > UNSENT_SHARE_MAX * driver.planned)
+        yield Caveat(name, message, unsent > UNSENT_SHARE_MAX * driver.planned, about_load=True)
 
 
 def _client_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:

@@ -7,6 +7,7 @@ for both. Both systems use the same scales, so lengths are comparable.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations
@@ -21,8 +22,10 @@ from replication.report.model import CheckResult, SideHeading, Summary
 
 OUTCOMES = ("ok", "unknown", "fail")  # from the bottom of the stack up
 BUCKETS_PER_S = 10  # of Availability.buckets
+_BUCKET_NS = formats.SECOND_NS // BUCKETS_PER_S
 BARS_MAX = 950  # more would be thinner than the screen can show
-LABEL_CHARACTERS_MAX = 60
+LOST_HEIGHT_MIN = 3  # a single lost write stays visible among thousands
+FAULT_FONT_SIZE = 11.5
 LANE_HEIGHT = 22
 ROLE_HEIGHT = 18
 NODES_SHOWN = 51  # the largest cluster of real processes
@@ -100,6 +103,26 @@ def outcome_bars(
     if peak / seconds > y.high:  # the highest bar is clipped
         x = frame.x.at(begin + (totals.index(peak) + 1) * seconds)
         yield svg.text(f"▲ {formats.format_rate(peak / seconds)}", x + 4, y.end + 9, "peak")
+
+
+def loss_bars(frame: TimelineFrame, seconds: float, y: svg.LinearScale) -> str:
+    """Return the SVG path that marks lost writes in the bars in which they were acknowledged.
+
+    Each bar covers ``seconds`` seconds. Writes of the warm-up are included.
+    """
+    origin_ns, bar_ns = frame.side.measure_start_ns, round(seconds * formats.SECOND_NS)
+    lost: Counter[int] = Counter()
+    for at_ns, count in frame.side.conflicts.losses_over_time:
+        lost[(at_ns + _BUCKET_NS // 2 - origin_ns) // bar_ns] += count
+    width = frame.x.at(seconds) - frame.x.at(0)
+    parts = []
+    for index, count in sorted(lost.items()):
+        height = max(y.start - y.at(count / seconds), LOST_HEIGHT_MIN)
+        left = frame.at(origin_ns + index * bar_ns)
+        parts.append(
+            _rectangle_path(left, y.start - height, width - (0.6 if width > 3 else 0), height)
+        )
+    return svg.path(parts, "bar lost")
 
 
 def _rectangle_path(x: float, y: float, width: float, height: float) -> str:
@@ -206,7 +229,7 @@ def _fault_bar_and_label_x_range(frame: TimelineFrame, fault: FaultRecord) -> tu
     """Return the (left, right) x coordinates that a fault's bar and label occupy, with padding."""
     start, end = fault_x_range(frame, fault)
     label, x, class_ = _place_fault_label(frame, fault)
-    width = svg.text_width(label)
+    width = svg.text_width(label, FAULT_FONT_SIZE)
     low, high = (x - width, x) if class_.endswith("end") else (x, x + width)
     return min(start, low), max(end, high) + 8
 
@@ -214,19 +237,21 @@ def _fault_bar_and_label_x_range(frame: TimelineFrame, fault: FaultRecord) -> tu
 def _place_fault_label(frame: TimelineFrame, fault: FaultRecord) -> tuple[str, float, str]:
     """Return a fault's label, its x coordinate and its CSS class.
 
-    The label goes inside the bar, else after it, else before it. If it fits nowhere, it is
-    truncated to the widest of these spaces.
+    The label goes inside the bar, else after it, else before it. If it fits in none of these
+    places, it begins in the bar, or as far left as it must. Only a label that is wider than the
+    chart is truncated.
     """
     start, end = fault_x_range(frame, fault)
-    label = _fault_label(fault)
+    label = truncate_to_width(_fault_label(fault), frame.x.end - frame.x.start)
+    width = svg.text_width(label, FAULT_FONT_SIZE)
     places = (
         (end - start - 12, start + 7, "fault-text"),
         (frame.x.end - end - 8, end + 6, "fault-text"),
         (start - 8, start - 6, "fault-text end"),
     )
-    width = svg.text_width(label)
-    room, x, class_ = next((option for option in places if option[0] >= width), max(places))
-    return truncate_to_width(label, room), x, class_
+    across = (width, min(start + 7, frame.x.end - width), "fault-text")
+    _, x, class_ = next((option for option in places if option[0] >= width), across)
+    return label, x, class_
 
 
 def _fault_start(fault: FaultRecord) -> int:
@@ -249,8 +274,6 @@ def _fault_label(fault: FaultRecord, whole: bool = False) -> str:
     if not whole:
         # Clients are partitioned along with their nodes; the bar's tooltip names them.
         label = _CLIENTS.sub("", label)
-        if len(label) > LABEL_CHARACTERS_MAX:
-            label = label[: LABEL_CHARACTERS_MAX - 1].rstrip() + "…"
     if fault.injected_ns is None:
         return f"{fault.number}. {label} (not injected)"
     return f"{fault.number}. {label}" + ("" if fault.effective else " (no evidence)")
@@ -428,10 +451,10 @@ def _rate_axis_max(rates: list[float]) -> float:
     return svg.nice_ceiling(min(ascending[-1], usual * 1.4), 3)
 
 
-def draw_overview(summary: Summary, *, first: bool = True) -> Markup:
-    """Return the overview chart, which shows only outcomes and faults.
+def draw_overview(summary: Summary) -> Markup:
+    """Return the overview chart, which shows only outcomes, lost writes and faults.
 
-    The ``first`` chart of a page defines the hatch pattern that all charts on the page use.
+    It defines the hatch pattern that all charts on the page use.
     """
     hatch = svg.element("path", d="M0 4L4 0", class_="hatch-line")
     pattern = svg.element(
@@ -439,7 +462,7 @@ def draw_overview(summary: Summary, *, first: bool = True) -> Markup:
     )
     blocks = _layout_side_panels(summary, TimelineScales(summary.run.sides), whole=False)
     return _render_panels_svg(
-        [svg.element("defs", pattern)] if first else [],
+        [svg.element("defs", pattern)],
         blocks,
         "Operations acknowledged, failed and unknown on each side over time",
     )
@@ -514,8 +537,11 @@ class SidePanels:
     def draw(self) -> Iterable[str]:
         """Yield the SVG elements of all panels, background first."""
         yield svg.text(self.title, LEFT, self.top + 16, "side-title")
+        if lost := sum(count for _, count in self.frame.side.conflicts.losses_over_time):
+            label = f"{formats.pluralize(lost, 'acknowledged write')} lost or overwritten"
+            yield svg.text(label, WIDTH - RIGHT, self.top + 16, "lost-text end")
         yield from self._shade_unmeasured_phases()
-        yield from fault_bands(self.frame, self.lanes_top, self.plots_bottom)
+        yield from fault_bands(self.frame, self.flags_top, self.plots_bottom)
         yield from self._time_axis()
         yield from self._draw_outcome_panel()
         if self.whole:
@@ -592,6 +618,7 @@ class SidePanels:
         yield from svg.horizontal_grid(self.rate, ticks, LEFT, WIDTH - RIGHT, "{:,.10g}/s".format)
         counts = self.scales.bars[self.name]
         yield from outcome_bars(self.frame, counts, self.scales.bar_seconds, self.rate)
+        yield loss_bars(self.frame, self.scales.bar_seconds, self.rate)
         if not counts:
             middle = (self.rate.start + self.rate.end) / 2
             yield svg.text("no operation was measured", (LEFT + WIDTH) / 2, middle, "phase-text")

@@ -4,30 +4,61 @@ Every number also appears in the report of its own run.
 """
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from urllib.parse import quote
 
 from rich.console import Console
 from rich.table import Table as Printed
 from rich.text import Text
 
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, worst_verdict
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.template import BUSY_MACHINE_WARNING, build_headline
 from replication.analysis.metrics.control import (
     control_run_name,
     describe_unaffected_metrics,
     headline_metrics,
 )
-from replication.analysis.metrics.lookup import combine_seeds, format_metric, metric_value
+from replication.analysis.metrics.lookup import (
+    combine_seeds,
+    format_metric,
+    have_mixed_disks,
+    metric_value,
+)
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE
+from replication.plan.metrics import Metric
 from replication.protocol import Family
-from replication.report import formats, rows, timeline_chart
+from replication.report import formats, rows
+from replication.report.changes import DEFAULT, changed_settings
+from replication.report.commands import reproduce_commands, simulate_command
 from replication.report.configurations import terminal_heading, terminal_headings
-from replication.report.model import Cell, Row, Table, collect_remarks, verdict_phrase
-from replication.report.page import short_markdown, template_environment
+from replication.report.documents import model as documents
+from replication.report.documents import sweep, timelines
+from replication.report.documents.model import (
+    Block,
+    Document,
+    Heading,
+    Paragraph,
+    Span,
+    Style,
+    text_cell,
+)
+from replication.report.documents.render import to_html
+from replication.report.documents.series import Run, Series
+from replication.report.expectations import name_expectations
+from replication.report.model import (
+    Cell,
+    Row,
+    Table,
+    collect_remarks,
+    describe_source,
+    verdict_phrase,
+)
+from replication.report.page import short_markdown
 from replication.report.rows import Columns
 from replication.report.summary import summarize
+from replication.report.terminal import expectation_lines
 
 _LABEL_WIDTH = 34
 _LABEL_WIDTH_MIN = 20
@@ -36,6 +67,14 @@ _GAP = 2
 _RANGE_BREAK = " to\n"
 COLUMNS_MAX = 5  # of variants on a page
 ANSWERS_MAX = 5  # more variants than this get one combined headline
+CHARTS_MAX = 4  # of metrics on a page
+_AVAILABILITY = "fault-writes-acknowledged"
+_DEFAULT_METRICS = ("throughput", "write-p50", "read-p50")  # for a scenario that names none
+_EXPECTATION_STYLES: dict[Verdict, Style] = {
+    Verdict.VALID: "",
+    Verdict.VIOLATED: "failed",
+    Verdict.UNKNOWN: "unclear",
+}
 
 
 def variant_headlines(all_runs: Sequence[RunFindings]) -> list[tuple[str, str]]:
@@ -238,6 +277,10 @@ def print_table(
         console.print(Text(f"{formats.sanitize_prose(message)}\n"))
     if message := summarize_verdicts(all_runs):
         console.print(Text(message))
+    console.print(expectation_lines(split_controls(all_runs)[0], console), end="")
+    busy = any(side.machine.too_busy for run in all_runs for side in run.sides.values())
+    if busy and (command := simulate_command(all_runs)):
+        console.print(Text(f"Try: {command}"), soft_wrap=True)
     if page is not None:
         console.print(Text(f"Report: {page}"), soft_wrap=True)
 
@@ -292,13 +335,13 @@ def markdown_table(all_runs: Sequence[RunFindings]) -> str:
     """Return the headlines and the main metrics of one or more runs as Markdown."""
     question = formats.sanitize_prose(all_runs[0].question)
     if len(all_runs) > 1:
-        notes = [f"{title}: {text}" for title, text in real_system_results(all_runs).items()]
-        notes += [
-            *map(formats.sanitize_prose, collect_remarks(all_runs)),
-            summarize_verdicts(all_runs),
-        ]
         return short_markdown(
-            question, variant_headlines(all_runs), comparison_table(all_runs, COLUMNS_MAX), notes
+            question,
+            variant_headlines(all_runs),
+            comparison_table(all_runs, COLUMNS_MAX),
+            _notes(all_runs),
+            split_controls(all_runs)[0],
+            reproduce_commands(all_runs),
         )
     summary = summarize(all_runs[0])
     lines = [[row.label, *map(row.text, summary.run.sides)] for row in summary.headline_rows]
@@ -306,26 +349,137 @@ def markdown_table(all_runs: Sequence[RunFindings]) -> str:
     caveats = [str(mark) for mark in summary.caveats if mark.serious]
     notes = [*caveats, *summary.remarks, summary.conclusion]
     answer = summary.run.answer or summary.verdict_sentence
-    return short_markdown(question, [("", answer)], shown, notes, summary.run.again)
+    return short_markdown(question, [("", answer)], shown, notes, all_runs, [summary.run.again])
 
 
 def render_comparison_page(all_runs: Sequence[RunFindings]) -> str:
     """Return the HTML report that compares several runs and links to each run's own report."""
-    several = len({run.seed for run in all_runs}) > 1
-    pictures = [
-        (
-            variant_name(run) + (f", seed {run.seed}" if several else ""),
-            f"../{Path(run.folder).name}/report.html" if run.folder else "",
-            timeline_chart.draw_overview(summarize(run), first=run is all_runs[0]),
-        )
-        for run in all_runs
+    return to_html(comparison_document(all_runs))
+
+
+def comparison_document(all_runs: Sequence[RunFindings]) -> Document:
+    """Return the report of several runs: headlines, charts, table, variants and expectations."""
+    groups = _group_runs_by_variant(all_runs)
+    changes = changed_settings({name: runs[0] for name, runs in groups.items()})
+    variants = _chart_variants(all_runs, changes)
+    blocks: list[Block] = [
+        Paragraph([Span(f"{name}: " if name else "", "strong"), Span(formats.join_units(text))])
+        for name, text in variant_headlines(all_runs)
+        if text
     ]
-    return template_environment().get_template("comparison.html").render(
-        question=formats.sanitize_prose(all_runs[0].question),
-        answers=variant_headlines(all_runs),
-        table=comparison_table(all_runs, COLUMNS_MAX),
-        originals=real_system_results(all_runs),
-        remarks=[formats.sanitize_prose(remark) for remark in collect_remarks(all_runs)],
-        pictures=pictures,
-        simulated=all(side.simulated for run in all_runs for side in run.sides.values()),
-    )  # fmt: skip
+    blocks += _provenance_blocks(all_runs)
+    metrics = _main_metrics(all_runs)
+    blocks += filter(None, (sweep.metric_chart(metric, variants) for metric in metrics))
+    blocks += [Heading("Results"), _document_table(comparison_table(all_runs, COLUMNS_MAX))]
+    blocks += (Paragraph([Span(note)]) for note in _notes(all_runs) if note)
+    if expectations := name_expectations(split_controls(all_runs)[0]):
+        lines = [[Span(text, _EXPECTATION_STYLES[verdict])] for verdict, text in expectations]
+        blocks.append(documents.Bullets(lines))
+    blocks += [Heading("Variants and runs"), _runs_table(groups, changes)]
+    with_writes = [
+        variant.series
+        for variant in variants
+        if all("writes" in run.side.availability for run in variant.series.runs)
+    ]
+    typical_by = metrics[0].path if metrics else "acknowledged-writes"
+    if chart := timelines.writes_chart("", with_writes, typical_by):
+        blocks += [Heading("Writes over time"), chart]
+    return Document(formats.sanitize_prose(all_runs[0].question or all_runs[0].title), blocks)
+
+
+def _notes(all_runs: Sequence[RunFindings]) -> list[str]:
+    """Return the sentences below the table: known results, remarks and the verdict."""
+    return [
+        *(f"{title}: {text}" for title, text in real_system_results(all_runs).items()),
+        *map(formats.sanitize_prose, collect_remarks(all_runs)),
+        summarize_verdicts(all_runs),
+    ]
+
+
+def _provenance_blocks(all_runs: Sequence[RunFindings]) -> Iterator[Block]:
+    sides = [side for run in all_runs for side in run.sides.values()]
+    if any(side.machine.too_busy for side in sides):
+        command = simulate_command(all_runs)
+        advice = [Span(" Try: "), Span(command, "code")] if command else []
+        yield Paragraph([Span(BUSY_MACHINE_WARNING), *advice], "warning")
+    source = f"{describe_source(sides)} {formats.pluralize(len(all_runs), 'run')}."
+    for command in reproduce_commands(all_runs):
+        yield Paragraph([Span(f"{source} Reproduce: ".lstrip()), Span(command, "code")], "small")
+        source = ""
+
+
+def _main_metrics(all_runs: Sequence[RunFindings]) -> list[Metric]:
+    """Return the metrics to chart: those of the headline, then the scenario's other main ones."""
+    first = all_runs[0]
+    metrics = [*headline_metrics(first.answer_form), *headline_metrics("", first.measures)]
+    metrics = metrics or headline_metrics("", _DEFAULT_METRICS)
+    sides = [side for run in all_runs for side in run.sides.values()]
+    # Without this chart, a variant that refuses writes but has no outage would look unaffected.
+    if any(metric_value(side, _AVAILABILITY) not in (None, 1) for side in sides):
+        metrics += headline_metrics("", [_AVAILABILITY])
+    mixed = have_mixed_disks(sides)
+    comparable = (metric for metric in metrics if not (mixed and metric.is_latency))
+    return list(dict.fromkeys(comparable))[:CHARTS_MAX]
+
+
+def _chart_variants(
+    all_runs: Sequence[RunFindings], changes: Mapping[str, Mapping[str, str]]
+) -> list[sweep.Variant]:
+    """Return the columns of the comparison table as the input of its charts."""
+    run_of = {id(side): run for run in all_runs for side in run.sides.values()}
+    groups = _group_runs_by_variant(split_controls(all_runs)[0])
+    variants = []
+    for head, sides in comparison_columns(all_runs).items():
+        first = run_of[id(sides[0])]
+        name = head.removeprefix(f"{sides[0].family}, ")
+        title = formats.sanitize_prose(sides[0].title)
+        label = name.replace(f", {title}", "") if name.partition(" (control)")[0] != title else ""
+        series = Series(sides[0].family, title, label)
+        if variant_name(first) not in groups:
+            series.system, series.label = f"{title} (control)", label.removesuffix(" (control)")
+        for side in sides:
+            run = run_of[id(side)]
+            runs = series.simulated if side.simulated else series.measured
+            runs.append(Run(side, _report_link(run), run.again))
+        variants.append(sweep.Variant(series.name, series, changes[variant_name(first)]))
+    return variants
+
+
+def _report_link(run: RunFindings) -> str:
+    return f"../{quote(Path(run.folder).name)}/report.html" if run.folder else ""
+
+
+def _document_table(table: Table) -> documents.Table:
+    """Convert the comparison table; a system's configuration goes below its name."""
+    lines = [
+        [
+            [[Span(label)], [Span(table.configurations.get(label, ""), "note")]],
+            *(text_cell(formats.join_units(cell)) for cell in cells),
+        ]
+        for label, *cells in table.rows
+    ]
+    settings = [table.configurations.get(column, "") for column in table.columns]
+    if any(settings):
+        lines.insert(0, [text_cell("Settings"), *(text_cell(text, "note") for text in settings)])
+    return documents.Table(["", *table.columns], lines)
+
+
+def _runs_table(
+    groups: Mapping[str, Sequence[RunFindings]], changes: Mapping[str, Mapping[str, str]]
+) -> documents.Table:
+    """Return a row for each variant, with the settings that it changes and links to its runs."""
+    has_changes = any(changes.values())
+    lines = []
+    for name, runs in groups.items():
+        settings = [
+            [Span(formats.sanitize_prose(f"{path}={value}"), "code")]
+            for path, value in changes[name].items()
+            if value != DEFAULT
+        ] or [[Span("none", "note")]]
+        links = [
+            span
+            for run in runs
+            for span in (Span(", "), Span(f"seed {run.seed}", "", _report_link(run), run.again))
+        ]
+        lines.append([text_cell(name), *([settings] if has_changes else []), [links[1:]]])
+    return documents.Table(["Variant", *(["Changes"] if has_changes else []), "Reports"], lines)

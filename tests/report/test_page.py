@@ -10,7 +10,7 @@ import pytest
 
 from replication.analysis.findings import RunFindings
 from replication.analysis.records.service import Gossip, GossipUpdate, RolePeriod
-from replication.report import timeline_chart
+from replication.report import svg, timeline_chart
 from replication.report.page import render_html_report, render_markdown
 from replication.report.summary import summarize
 from tests.support import findings_sample as sample
@@ -75,9 +75,9 @@ def test_the_page_is_well_formed_and_has_no_external_links(run: RunFindings) -> 
     parser.close()
     assert parser.open == []
     assert len(parser.ids) == len(set(parser.ids))
-    # Links lead to places in the page itself, and the places exist.
-    assert all(target.startswith("#") for target in parser.targets)
-    assert {target[1:] for target in parser.targets} <= set(parser.ids)
+    # Links lead to places in the page itself that exist, or to the run's other reports.
+    places = {f"#{place}" for place in parser.ids}
+    assert {*parser.targets} <= places | {"failover.html", "conflicts.html"}
     assert "http://" not in text
     assert "https://" not in text
     assert "@import" not in text
@@ -223,7 +223,7 @@ def test_only_headline_chart_and_main_table_are_expanded() -> None:
     run = replace(sample.leader_crash(), answer="Raft was unavailable for 347 ms.")
     text = render_html(run)
     head = text[text.index("<main>") : text.index("<details")]
-    order = ("Raft was unavailable for 347 ms.", "<svg", "compare few", "--seed 7")
+    order = ("Raft was unavailable for 347\xa0ms.", "<svg", "compare few", "--seed 7")
     assert [head.index(phrase) for phrase in order] == sorted(
         head.index(phrase) for phrase in order
     )
@@ -251,3 +251,46 @@ def test_gossip_rounds_are_reported_for_every_update() -> None:
         assert "A round takes 10 ms" in " ".join(text.split())
         assert "Gossip updates: suspected nodes" in text
         assert "1.021 s" in text
+
+
+def test_lost_writes_are_marked_where_they_were_acknowledged() -> None:
+    run = sample.leader_crash()
+    assert "bar lost" not in render_html(run)
+    side = run.sides["leaderless"]
+    side.conflicts.losses_over_time = [(side.measure_start_ns + 2_000_000_000, 3)]
+    summary = summarize(run)
+    drawing = timeline_chart.draw_overview(summary)
+    (left,) = re.findall(r'd="M([\d.]+) [^"M]*" class="bar lost"', drawing)
+    seconds = timeline_chart.TimelineScales(run.sides).seconds
+    axis = svg.LinearScale(
+        0, seconds, timeline_chart.LEFT, timeline_chart.WIDTH - timeline_chart.RIGHT
+    )
+    expected = timeline_chart.TimelineFrame(side, axis).at(side.measure_start_ns + 2_000_000_000)
+    assert float(left) == pytest.approx(expected, abs=0.1)
+    assert ">3 acknowledged writes lost or overwritten<" in drawing
+
+
+def test_a_page_about_latencies_begins_with_their_distribution() -> None:
+    run = replace(sample.leader_crash(), measures=["write-p50", "cpu"], answer_form="{write-p50}")
+    text = render_html(run)
+    assert text.index("write latency (logarithmic)") < text.index('id="answer"')
+    assert 'id="latencies"' not in render_html(replace(run, answer_form="{write-outage}"))
+
+
+def test_the_page_links_only_to_the_reports_that_the_run_has() -> None:
+    run = sample.leader_crash()
+    run.sides["leader"].failovers[0].old_leader = "n3"
+    assert 'href="failover.html"' in render_html(run)
+    run = sample.split_writers("lww")
+    run.sides["leader"].failovers = run.sides["leaderless"].failovers = []
+    text = render_html(run)
+    assert ('href="failover.html"' in text, 'href="conflicts.html"' in text) == (False, True)
+
+
+def test_a_long_fault_label_is_not_cut() -> None:
+    run = sample.leader_crash()
+    label = (
+        "isolate n4 (on the other side the leader) and n5 from all the other nodes of the cluster"
+    )
+    run.sides["leader"].faults[0].words = label
+    assert f">1. {label}</text>" in timeline_chart.draw_overview(summarize(run))

@@ -56,7 +56,7 @@ def test_a_single_run_is_as_short_in_markdown_as_in_a_terminal() -> None:
     assert lines[:3] == [f"## {run.question}", "", r"**It \| is \*so\*.**"]
     assert "| Longest write outage | 347 ms | 9.00 ms |" in lines
     assert lines[-1] == f"Reproduce: `{run.again}`"
-    assert len(lines) < 20
+    assert len(lines) < 20 + len(run.expectations)
 
 
 def test_csv_has_a_row_for_each_side_and_no_formula() -> None:

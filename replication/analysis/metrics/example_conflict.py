@@ -5,8 +5,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from replication.analysis.checks.conflicts import were_separated_by_partition
+from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.checks.lineage import SiblingSet, find_sibling_sets
-from replication.analysis.metrics.losses import all_losses, lww_timestamps_by_write_id
+from replication.analysis.metrics.losses import all_losses
 from replication.analysis.view import FaultWindow, View, by_invocation
 from replication.history import Operation, Outcome
 
@@ -89,7 +90,7 @@ def _discarding_conflicts(view: View) -> Iterator[ExampleConflict]:
         writes = sorted(view.source_writes(episode.versions.values()), key=by_invocation)
         if episode.dropped_by is None or len(writes) != 2 or not losers <= lost:
             continue
-        timestamps = view.cached(lww_timestamps_by_write_id)
+        timestamps = view.cached(timestamps_by_write_id)
         read = _next_read(view, episode.key, episode.at_ns)
         if (
             read is not None

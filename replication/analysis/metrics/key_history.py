@@ -9,13 +9,14 @@ from dataclasses import dataclass
 
 from replication.analysis.checks import elements
 from replication.analysis.checks.conflicts import ancestor_writes
+from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.metrics.example_conflict import (
     ExampleConflict,
     fault_during,
     select_conflict,
 )
 from replication.analysis.metrics.latency import partition_sides
-from replication.analysis.metrics.losses import all_losses, timestamps_by_write_id
+from replication.analysis.metrics.losses import all_losses
 from replication.analysis.metrics.version_labels import version_labels
 from replication.analysis.records.data import KeyEvent, KeyHistory
 from replication.analysis.view import View, by_invocation, end_ns

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from itertools import pairwise
 
 from replication.analysis.checks.conflicts import ancestor_writes
-from replication.analysis.metrics.losses import lww_timestamps_by_write_id
+from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.view import View
 from replication.history import Operation, OperationKind
 from replication.wording.amounts import DASH, SECOND_NS
@@ -31,7 +31,7 @@ def version_labels(view: View, writes: Sequence[Operation]) -> tuple[str, dict[s
     """
     bases = {write.write_id or "": write.based_on for write in writes}
     if not view.history.promises.keeps_siblings:
-        stamps = view.cached(lww_timestamps_by_write_id)
+        stamps = view.cached(timestamps_by_write_id)
         return TIMESTAMP, {write_id: _format_timestamp(stamps.get(write_id)) for write_id in bases}
     dots = _recorded_dots(view, writes[0].key)
     names = _actor_names(dots.values())

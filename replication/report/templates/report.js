@@ -66,7 +66,7 @@
       ring.setAttribute("cx", point[0]);
       ring.setAttribute("cy", point[1]);
     }
-    tip.textContent = words(side, at.x, point);
+    tip.textContent = tooltipText(side, at.x, point);
     tip.hidden = false;
     const scale = figure.clientWidth / box.width;
     const room = figure.clientWidth - tip.offsetWidth - 8;

@@ -1,0 +1,80 @@
+"""Expectations are named in every format."""
+
+import io
+from dataclasses import replace
+
+from rich.console import Console
+
+from replication.analysis.findings import ExpectationResult, RunFindings, Verdict
+from replication.history import MachineReport
+from replication.report import variants
+from replication.report.expectations import name_expectations
+from replication.report.page import render_html_report
+from replication.report.summary import summarize
+from replication.report.terminal import print_short_summary
+from tests.support.findings_sample import leader_crash
+
+
+def run_with(outage: Verdict) -> RunFindings:
+    expectations = [
+        ExpectationResult("expect[1]", side, "durability is valid", Verdict.VALID, "valid: ok")
+        for side in ("leader", "leaderless")
+    ]
+    expectations.append(
+        ExpectationResult("expect[2]", "leader", "outage is below 1s", outage, "2 s", "x")
+    )
+    run = replace(leader_crash(), expectations=expectations, verdict=outage)
+    for side in run.sides.values():
+        side.latency_points = []
+    return run
+
+
+def printed(run: RunFindings) -> list[str]:
+    stream = io.StringIO()
+    print_short_summary(Console(file=stream, width=80), summarize(run))
+    return stream.getvalue().splitlines()
+
+
+def test_systems_share_a_line_and_unmet_expectations_come_first() -> None:
+    assert [text for _, text in name_expectations([run_with(Verdict.VIOLATED)])] == [
+        "✘ Raft: outage is below 1s (was 2 s)",
+        "✔ Raft, Dynamo-style: durability is valid",
+    ]
+
+
+def test_several_runs_say_how_often_an_expectation_was_met() -> None:
+    lines = name_expectations([run_with(Verdict.VIOLATED), run_with(Verdict.VALID)])
+    assert lines[0] == (Verdict.VIOLATED, "✘ Raft: outage is below 1s (met in 1 of 2 runs)")
+
+
+def test_every_format_names_the_expectations() -> None:
+    run, stream = run_with(Verdict.VALID), io.StringIO()
+    variants.print_table(Console(file=stream), [run, run])
+    for text in (
+        "\n".join(printed(run)),
+        stream.getvalue(),
+        render_html_report(summarize(run)),
+        variants.render_comparison_page([run, run]),
+        variants.markdown_table([run]),
+        variants.markdown_table([run, run]),
+    ):
+        assert "✔ Raft, Dynamo-style: durability is valid" in text
+
+
+def test_a_busy_machine_gets_one_line_and_the_simulate_command() -> None:
+    warning = "This machine was too busy: latencies and success rates are unreliable."
+    run = run_with(Verdict.UNKNOWN)
+    run.answer, run.again = warning, "replication compare leader-crash --seed 7"
+    for side in run.sides.values():
+        side.machine = MachineReport(0.85, 0.385)
+    command = "replication simulate leader-crash --seed 7"
+    assert printed(run) == [warning, f"Try: {command}", f"Reproduce: {run.again}"]
+    assert command in render_html_report(summarize(run))
+    run.verdict = run.expectations[2].verdict = Verdict.VIOLATED
+    assert "  ✘ Raft: outage is below 1s (was 2 s)" in printed(run), "a failure is never hidden"
+
+
+def test_the_headline_is_not_wrapped_between_a_number_and_its_unit() -> None:
+    run = replace(run_with(Verdict.VALID), answer=f"{'x' * 75} 82.3 % of writes.")
+    assert printed(run)[1] == "82.3 % of writes."
+    assert "82.3\N{NO-BREAK SPACE}% of writes.</h1>" in render_html_report(summarize(run))

@@ -38,4 +38,4 @@ def _describe_outcome(group: Sequence[ExpectationResult]) -> str:
     is_news = (
         result.measure and result.observed and not result.words.endswith(f" {result.observed}")
     )
-    return f" (was {result.observed})" if is_news else ""
+    return f" (observed: {result.observed})" if is_news else ""

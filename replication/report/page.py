@@ -63,6 +63,7 @@ def render_html_report(summary: Summary, trace: Trace | None = None) -> str:
         space_times=space_time.draw_space_time_diagrams(summary),
         picture_legend=_diagram_legend,
         latency_charts=_latency_charts(summary.run),
+        thinned=any(side.thinned for side in sides),
         has_losses=any(side.conflicts.losses_over_time for side in sides),
         loss_legend=_bar_legend_entry("bar lost", "acknowledged, then lost or overwritten"),
         has_failover=any(map(had_failover, sides)),

@@ -600,8 +600,8 @@ class SidePanels:
             height = self.plots_bottom - self.plots_top
             yield svg.rect(start, self.plots_top, end - start, height, "phase")
             if svg.text_width(name, 10) <= end - start:
-                low = self.rate.start - 8  # no grid line is there
-                yield svg.text(name, (start + end) / 2, low, "phase-text")
+                high = self.rate.end + 14  # above the lost writes of the warm-up
+                yield svg.text(name, (start + end) / 2, high, "phase-text")
 
     def _time_axis(self) -> Iterable[str]:
         for second in self.frame.x.ticks(12):

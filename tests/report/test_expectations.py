@@ -37,7 +37,7 @@ def printed(run: RunFindings) -> list[str]:
 
 def test_systems_share_a_line_and_unmet_expectations_come_first() -> None:
     assert [text for _, text in name_expectations([run_with(Verdict.VIOLATED)])] == [
-        "✘ Raft: outage is below 1s (was 2 s)",
+        "✘ Raft: outage is below 1s (observed: 2 s)",
         "✔ Raft, Dynamo-style: durability is valid",
     ]
 
@@ -71,7 +71,9 @@ def test_a_busy_machine_gets_one_line_and_the_simulate_command() -> None:
     assert printed(run) == [warning, f"Try: {command}", f"Reproduce: {run.again}"]
     assert command in render_html_report(summarize(run))
     run.verdict = run.expectations[2].verdict = Verdict.VIOLATED
-    assert "  ✘ Raft: outage is below 1s (was 2 s)" in printed(run), "a failure is never hidden"
+    assert "  ✘ Raft: outage is below 1s (observed: 2 s)" in printed(run), (
+        "a failure is never hidden"
+    )
 
 
 def test_the_headline_is_not_wrapped_between_a_number_and_its_unit() -> None:

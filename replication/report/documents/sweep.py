@@ -24,6 +24,7 @@ from replication.report.svg import LinearScale, LogScale
 
 _LINES_PER_FAMILY_MAX = 3  # solid, dashed and dotted
 _LOGARITHMIC_RATIO_MIN = 20
+_HEADROOM = 1.12  # for the label above the highest point
 _LABEL_GAP_X = 16  # between labels, in percent of the frame
 _LABEL_GAP_Y = 12
 
@@ -136,8 +137,10 @@ def _draw_curves(metric: Metric, path: str, curves: Sequence[Curve]) -> Markup:
         1 if metric.unit is Unit.SHARE else max(highest, 4 if metric.unit is Unit.COUNT else 0),
         lambda value: format_metric(metric.path, value) if value else "0",
     )
-    marks, labels, legend = [], [], []
-    taken: list[tuple[float, float]] = []
+    top = max(y_axis.scale.high, highest * _HEADROOM)
+    y_axis = plot.Axis(LinearScale(0, top, 0, 100), y_axis.ticks)
+    marks, legend, texts = [], [], []
+    labels: list[Markup] = []
     for index, curve in enumerate(curves):
         css = f"line {curve.family} dash{[c.family for c in curves[:index]].count(curve.family)}"
         medians = [(x, median(variant.values(metric))) for x, variant in curve.points]
@@ -152,7 +155,11 @@ def _draw_curves(metric: Metric, path: str, curves: Sequence[Curve]) -> Markup:
             left, heights = x_axis.scale.at(x), [y_axis.scale.at(v) for v in values]
             labels += (_dot(curve.family, left, height, opacity=0.4) for height in heights)
             labels.append(_dot(curve.family, left, y_axis.scale.at(value)))
-            labels += _label(curve.family, _median_text(metric, variant), left, heights, taken)
+            texts.append((curve.family, _median_text(metric, variant), left, heights))
+    # From the top down, so that the labels of close points are in the order of the points.
+    taken: list[tuple[float, float]] = []
+    for text in sorted(texts, key=lambda text: -median(text[3])):
+        labels += _label(*text, taken)
     title = f"{path} (logarithmic)" if isinstance(x_axis.scale, LogScale) else path
     return plot.draw_legend(legend) + plot.draw_plot(
         x_axis, y_axis, marks, x_title=title, labels=labels

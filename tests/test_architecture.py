@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import cache
 from graphlib import TopologicalSorter
 from pathlib import Path
 
@@ -53,9 +54,27 @@ def source_files(*places: str) -> list[Path]:
     return [path for path in found if "_pb2" not in path.name]
 
 
+@cache
+def import_statements(path: Path) -> list[tuple[ast.Import | ast.ImportFrom, bool]]:
+    """Return every import in the file, and whether it is under ``if TYPE_CHECKING``."""
+    found = []
+    pending: list[tuple[ast.AST, bool]] = [(ast.parse(path.read_text()), False)]
+    while pending:
+        node, guarded = pending.pop()
+        if isinstance(node, ast.Import | ast.ImportFrom):
+            found.append((node, guarded))
+        is_guard = isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING"
+        pending += [
+            (child, guarded or (is_guard and child in node.body))
+            for child in ast.iter_child_nodes(node)
+            if not isinstance(child, ast.expr)  # an expression contains no statements
+        ]
+    return found
+
+
 def imports_in(path: Path) -> Iterator[tuple[str, list[str]]]:
     """Yield (module, names) for every import in the file, at any nesting level."""
-    for node in ast.walk(ast.parse(path.read_text())):
+    for node, _ in import_statements(path):
         if isinstance(node, ast.Import):
             for alias in node.names:
                 yield alias.name, []
@@ -66,12 +85,9 @@ def imports_in(path: Path) -> Iterator[tuple[str, list[str]]]:
 
 def dependencies(path: Path, *, type_checking: bool = False) -> Iterator[str]:
     """Yield the modules that a file imports; ``type_checking`` includes annotation-only imports."""
-    tree = ast.parse(path.read_text())
-    for node in ast.walk(tree):
-        is_guard = isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING"
-        if is_guard and not type_checking:
-            node.body = []
-    for node in ast.walk(tree):
+    for node, guarded in import_statements(path):
+        if guarded and not type_checking:
+            continue
         match node:
             case ast.Import(names=names):
                 yield from (alias.name for alias in names)
@@ -80,6 +96,7 @@ def dependencies(path: Path, *, type_checking: bool = False) -> Iterator[str]:
                 yield from (target if module_file(target) else module for target in inside)
 
 
+@cache
 def module_file(name: str) -> Path | None:
     place = ROOT / name.replace(".", "/")
     found = [file for file in (place.with_suffix(".py"), place / "__init__.py") if file.is_file()]

@@ -5,6 +5,8 @@ import gc
 import pytest
 from hypothesis import settings
 
+from tests.support.rotation import Rotation
+
 # No deadlines, because test machines are shared. Every run tries the same examples.
 settings.register_profile("default-suite", deadline=None, derandomize=True)
 settings.load_profile("default-suite")
@@ -17,6 +19,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="re-record tests/leader/raft/transcripts instead of comparing with them; review "
         "the diff",
     )
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(Rotation(config))
 
 
 def pytest_collection_finish() -> None:

@@ -188,6 +188,7 @@ def answer_problems(folder: Path) -> list[str]:
 
 
 @pytest.mark.long
+@pytest.mark.rotating(core=["01-one-crash-bob"])
 @pytest.mark.parametrize("folder", sorted(SUBMISSIONS.iterdir()), ids=lambda folder: folder.name)
 def test_numbers_copied_from_an_earlier_run_keep_their_points(folder: Path) -> None:
     assert answer_problems(folder) == []

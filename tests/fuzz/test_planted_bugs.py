@@ -162,9 +162,20 @@ PLANTED = [
         limits={"fault_kinds": ["kill", "pause", "partition", "wipe"]},
     ),
 ]
+QUICK_TO_SHRINK = (
+    "votes_twice",
+    "commits_older_terms",
+    "sends_before_persist",
+    "cuts_what_matches",
+    "reads_unconfirmed",
+    "checks_too_early",
+    "repair_overwrites",
+    "loses_contexts",
+)
 
 
 @pytest.mark.long
+@pytest.mark.rotating(core=QUICK_TO_SHRINK)
 @pytest.mark.parametrize("planted", PLANTED, ids=lambda planted: planted.backend.split(":")[1])
 def test_a_planted_bug_is_found_and_shrunk(planted: PlantedBug) -> None:
     raw, family = planted.scenario(), planted.family

@@ -214,6 +214,7 @@ def test_no_outage_has_several_spellings_and_is_wrong_for_raft(answer: str | int
 
 
 @pytest.mark.long
+@pytest.mark.rotating(core=["01-one-crash"])
 @pytest.mark.parametrize("lab", EXPERIMENTS, ids=lambda lab: lab.name)
 def test_another_students_results_score_zero(lab: Lab, tmp_path: Path) -> None:
     for result in check_submission(lab, read_solution(lab), tmp_path, run_of="bob"):
@@ -224,6 +225,7 @@ TWISTS = [(lab, twist) for lab in LABS if not lab.is_experiment for twist in lab
 
 
 @pytest.mark.long
+@pytest.mark.rotating
 @pytest.mark.parametrize(("lab", "twist"), TWISTS, ids=[twist.name for _, twist in TWISTS])
 def test_twist_is_solvable_and_rejects_the_published_solution(
     lab: Lab, twist: Twist, tmp_path: Path

@@ -108,6 +108,7 @@ KINDS = {  # the headline, and how the last step ends
 
 
 @pytest.mark.long
+@pytest.mark.rotating(core=["02-election-never_beats", "04-primary-answers_alone"])
 @pytest.mark.parametrize("name", KINDS)
 def test_each_kind_of_failure_has_a_trace(name: str, tmp_path: Path) -> None:
     headline, end = KINDS[name]

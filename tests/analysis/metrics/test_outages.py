@@ -105,6 +105,7 @@ def assert_outage_matches_the_timeline(side):
 
 
 @pytest.mark.long
+@pytest.mark.rotating(core=["leader-crash-0.25"])
 @pytest.mark.parametrize("factor", [0.25, 1, 4])
 @pytest.mark.parametrize("name", RATES)
 def test_the_outage_agrees_with_the_failover_timeline(name, factor):

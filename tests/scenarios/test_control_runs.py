@@ -29,6 +29,8 @@ NO_EFFECT = {
 }
 # The answers of these say that their anomalies need no fault.
 ANOMALIES_WITHOUT_FAULTS = {"counters-and-sets", "mixed-cas", "reads-from-followers", "transfers"}
+# These have 1,000 keys, and each comparison of the replicas lists all of them.
+FEWER_KEYS = {"postgres-async-failover", "real-crash", "real-partition", "redis-loses-writes"}
 DAMAGING_VARIANT = {"split-brain": "fencing-off"}
 
 
@@ -41,7 +43,8 @@ def test_the_headline_survives_its_control_run(name):
     source = f"{name}:{variant}" if variant else name
     rate = getattr(getattr(scenario.plan.workload, "arrival", None), "rate_per_s", 0)
     slower = [f"rate={RATE_MAX}/s"] if rate > RATE_MAX and name not in NEED_THEIR_RATE else []
-    run, control = simulate(source, slower, control=True)
+    smaller = ["workload.keys.count=50"] if name in FEWER_KEYS else []
+    run, control = simulate(source, slower + smaller, control=True)
     [(_, headline), _] = variants.variant_headlines([run, control])
     assert run.answer
     assert not set("[]{}") & set(headline)

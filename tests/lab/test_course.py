@@ -32,6 +32,7 @@ from tests.support.paths import TESTS
 SOLUTIONS = TESTS / "lab/solutions"
 LABS = all_labs()
 EXPERIMENTS = [lab for lab in LABS if lab.is_experiment]
+SLOW_LABS = ("04-primary", "06-table", "10-choose")
 
 
 @dataclass(frozen=True)
@@ -113,6 +114,7 @@ def test_starter_scores_zero_without_crashing(lab: Lab, tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.rotating(core=[lab.name for lab in LABS if lab.name not in SLOW_LABS])
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
 def test_solution_scores_full_points(lab: Lab, tmp_path: Path) -> None:
     for result in check_submission(lab, read_solution(lab), tmp_path):

@@ -42,6 +42,7 @@ REMEDIES = (
 
 
 @pytest.mark.long
+@pytest.mark.rotating(core=ANOMALIES)
 @pytest.mark.parametrize("name", [*ANOMALIES, *REMEDIES])
 def test_the_variant_meets_its_expectations(name: str) -> None:
     results = leaderless_expectation_results(name, seed=3)

@@ -62,6 +62,7 @@ def test_stored_run_can_be_analysed_again(release: Path, tmp_path: Path) -> None
         }
 
 
+@pytest.mark.long
 @pytest.mark.processes
 @pytest.mark.parametrize("backend", ["raft", "dynamo"])
 def test_cluster_recovers_the_data_of_an_earlier_release(

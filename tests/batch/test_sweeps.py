@@ -19,6 +19,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
+@pytest.mark.long
 def test_each_value_and_seed_has_a_row_for_each_side_and_nothing_is_written(folder: Path) -> None:
     rows = sweep(load_scenario("leader-crash", CRASH), {"w": [1, 3]}, seeds=range(2), workers=1)
     places = [(row["w"], row["seed"], row["side"]) for row in rows]

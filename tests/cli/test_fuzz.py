@@ -214,6 +214,7 @@ def test_simulate_with_fuzzing_options_behaves_like_fuzz_and_points_to_it(
     assert (code, out, "") == invoke("fuzz", *shared, "--out", "now")
 
 
+@pytest.mark.long
 def test_seeds_give_medians_for_a_scenario_without_swarm_limits(scenario: str) -> None:
     Path(scenario).write_text(SMALL.partition("[swarm]")[0] + SHORT)
     slower = ("--set", "workload.arrival.think=10ms")

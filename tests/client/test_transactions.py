@@ -205,6 +205,7 @@ def test_transactions_make_an_order_and_its_items_visible_atomically() -> None:
     assert (found.verdict, found.promised) == ("violated", False)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("check", "verdict", "level"),
     [("all", "valid", "fit one order"), ("written", "violated", "snapshot isolation, not serial")],
@@ -235,6 +236,7 @@ FORK = (
 )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("family", "changes", "verdict"),
     [

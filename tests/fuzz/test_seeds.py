@@ -313,6 +313,7 @@ def test_regression_seeds_of_the_extended_storm_pass(seed: int) -> None:
     assert run_seed(storm, "storm", seed, Family.LEADERLESS).failure is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("family", "seed"),
     [

@@ -75,6 +75,7 @@ def test_a_retried_write_takes_effect_once_with_sessions_and_twice_without() -> 
     assert "may take effect twice" in without.history.promises.sentence
 
 
+@pytest.mark.long
 def test_leases_are_suspended_only_if_clock_drift_exceeds_the_bound() -> None:
     drifts = {"n1": 100_000, "n2": 100_000, "n3": -100_000}
     faults = [

@@ -245,6 +245,7 @@ def test_a_refusal_that_no_order_explains_is_not_sequential(
     assert check("sequential", script.history).verdict is Verdict.VALID
 
 
+@pytest.mark.long
 def test_sequential_check_agrees_with_brute_force() -> None:
     rng, found = Random(3), Counter[tuple[bool, Verdict]]()
     for number in range(2_000):

@@ -4,6 +4,7 @@ from dataclasses import replace
 from random import Random
 
 import numpy as np
+import pytest
 
 from replication.analysis.checks import linearizability
 from replication.analysis.explain import explain
@@ -62,6 +63,7 @@ def search_key(view: View, operations: list[Operation]) -> SearchResult:
     return search(steps, model, Budget())
 
 
+@pytest.mark.long
 def test_zones_agree_with_brute_force() -> None:
     rng, verdicts = Random(5), {True: 0, False: 0}
     for _ in range(3_000):
@@ -107,6 +109,7 @@ def change_a_read(rng: Random, history: History) -> None:
     read.seen = seen(rng.choice(before))
 
 
+@pytest.mark.long
 def test_generated_single_copies_are_linearizable() -> None:
     for seed in range(500):
         assert check(valid_register(Random(seed))).verdict is Verdict.VALID, seed
@@ -383,6 +386,7 @@ def renamed(write_id: str, names: dict[str, str]) -> str:
     return f"{names[client]}:{sequence}"
 
 
+@pytest.mark.long
 def test_every_witness_is_a_proof_by_itself() -> None:
     """The operations of a witness, at most four, are not linearizable on their own."""
     rng, judged = Random(8), 0

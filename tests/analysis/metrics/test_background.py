@@ -11,6 +11,7 @@ from tests.support.histories import SIBLINGS, Script
 MS = 1_000_000
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("nodes", "rounds"), [(3, 1.5), (5, 2.4), (50, 5.7), (1000, 9.1)])
 def test_push_pull_rounds_match_known_values(nodes: int, rounds: float) -> None:
     assert push_pull_rounds(nodes) == pytest.approx(rounds, abs=0.05)

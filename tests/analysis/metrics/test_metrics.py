@@ -110,6 +110,7 @@ def test_latency_counts_from_the_intended_start() -> None:
     assert analyse(script.history).reads.p50_ms is None
 
 
+@pytest.mark.long
 def test_downsampling_keeps_failures_and_the_slowest_operations() -> None:
     script = Script(load_ms=60_000)
     for number in range(9_000):
@@ -165,6 +166,7 @@ def test_an_empty_read_after_a_purged_delete_is_fresh() -> None:
     ]  # fmt: skip
 
 
+@pytest.mark.long
 def test_concurrent_writes_make_no_read_stale() -> None:
     for seed in range(100):
         assert analyse(valid_register(Random(seed))).staleness.stale == 0

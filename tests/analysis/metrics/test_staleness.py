@@ -93,6 +93,7 @@ def test_prediction_and_measurement_differ_by_less_than_a_percentage_point(tmp_p
     }  # fmt: skip
 
 
+@pytest.mark.long
 def test_overlapping_quorums_are_predicted_and_found_never_stale(tmp_path: Path) -> None:
     result = analyse_pbs(View(simulate_quorums(tmp_path, r=2, w=2, seconds=3, rate=1000)))
     assert result is not None

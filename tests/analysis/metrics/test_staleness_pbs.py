@@ -136,6 +136,7 @@ def test_the_heavy_tail_of_ymmr_matches_the_paper() -> None:
     assert 150 <= run_trials(YMMR_LEGS, 2, 1).fresh_until(0.999) <= 275
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("legs", "read", "write"),
     [(SSD_LEGS, 0.65, 0.65), (DISK_LEGS, 0.66, 10.97), (YMMR_LEGS, 5.56, 10.83)],

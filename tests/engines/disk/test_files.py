@@ -37,6 +37,7 @@ def test_power_loss_keeps_only_synced_data(tmp_path: Path) -> None:
     assert [claim for claim, actual, expected in results if actual != expected] == []
 
 
+@pytest.mark.long
 def test_random_operations_match_the_ext4_model(tmp_path: Path) -> None:
     assert run_in_namespace("oracles.disk_model", tmp_path, 1, 100) == ["[]"], (
         "seeds that differ from the model"

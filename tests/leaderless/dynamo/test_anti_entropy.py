@@ -103,6 +103,7 @@ def counter_total(cluster: Cluster, name: str) -> int:
     return sum(cluster.counters(node)[name] for node in cluster.members)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("stale", [1, 1000])
 def test_exchange_sends_little_more_than_the_differing_data(stale: int) -> None:
     cluster = preloaded_cluster(100_000, stale)

@@ -86,6 +86,7 @@ def test_every_region_has_n_replicas_of_every_key() -> None:
     assert {node for preference in ring.preferences for node in preference} == set(nodes)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("system", ["dynamo", "like:cassandra"])
 def test_both_regions_serve_at_local_latency_during_a_partition(system: str) -> None:
     history = run(f"cluster.leaderless={system}", PARTITION)

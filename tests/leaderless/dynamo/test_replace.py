@@ -67,6 +67,7 @@ def missing_keys(cluster: Cluster, node: str) -> list[str]:
     return [key for key in KEYS if not cluster.read(node, key).versions]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("detector", DetectorKind)
 @pytest.mark.parametrize(("r", "w"), QUORUMS)
 def test_dead_node_is_replaced_while_it_stays_dead(detector: DetectorKind, r: int, w: int) -> None:

@@ -31,6 +31,7 @@ def test_guarantees_hold_in_every_seed() -> None:
     assert sum(len(result.watcher.oracle.refusals) for result in results) > 5
 
 
+@pytest.mark.long
 def test_guarantees_hold_while_decoded_keys_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:
     """With two keys and a cache for one, every access evicts, as in a large store."""
     monkeypatch.setattr(replica, "DECODED_MAX", 1)

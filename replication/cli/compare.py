@@ -34,9 +34,8 @@ from replication.cli.options import (
     quiet_option,
     runs_option,
 )
+from replication.cli.overrides import split_values, warn_of_unused_settings
 from replication.errors import ConfigError
-from replication.plan.scenario import Scenario
-from replication.plan.unused_settings import unused_setting_warnings, used_settings
 from replication.protocol import Family
 from replication.runner.execute import Progress, Stage
 
@@ -246,23 +245,6 @@ def _check_run_count(runs: int) -> None:
         )
 
 
-def split_values(text: str) -> list[str]:
-    """Split ``text`` at commas, except at commas inside brackets or quotes."""
-    values, depth, quote = [""], 0, ""
-    for character in text:
-        if quote:
-            quote = "" if character == quote else quote
-        elif character in "\"'":
-            quote = character
-        else:
-            depth += (character in "[{(") - (character in "]})")
-        if character == "," and not depth and not quote:
-            values.append("")
-        else:
-            values[-1] += character
-    return values
-
-
 def run_and_report(
     planned_runs: Sequence[PlannedRun],
     run: Callable[[Sequence[PlannedRun]], Iterator[RunFindings]],
@@ -285,19 +267,6 @@ def run_and_report(
     ordered = [results[key] for key in sorted(results)]
     page = write_comparison(options["runs"], ordered) if len(ordered) > 1 else None
     print_findings(ordered, options["output"], options["full"], page, interrupted)
-
-
-def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:
-    """Print a warning for each setting that has no effect in any of the ``scenarios``.
-
-    ``--quiet`` does not suppress these warnings.
-    """
-    unused = {path: reason for scenario in scenarios for path, reason in scenario.unused.items()}
-    used = used_settings(scenario.plan for scenario in scenarios) if unused else set()
-    for warning in unused_setting_warnings(
-        {path: unused[path] for path in unused if path not in used}
-    ):
-        click.echo(f"warning: {warning}", err=True)
 
 
 @contextmanager

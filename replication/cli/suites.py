@@ -18,6 +18,7 @@ from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import metrics_row
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
+from replication.cli.overrides import split_values, warn_of_unused_settings
 from replication.plan.load import find_suite
 from replication.plan.metrics import METRICS
 from replication.protocol import Family
@@ -37,8 +38,6 @@ NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the sim
 
 def run_suite(command: str, families: Sequence[Family], options: dict[str, Any]) -> NoReturn:
     """Run the suite or the scenarios that ``options`` names, write the report, print it, exit."""
-    from replication.cli.compare import warn_of_unused_settings
-
     names = options["scenarios"] or (DEFAULT_SUITE,)
     path = find_suite(names[0]) if len(names) == 1 else None
     suite = load_suite(path) if path else suite_of_scenarios(names, options["control"])
@@ -81,8 +80,6 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
 
 def _request(command: str, families: Sequence[Family], options: dict[str, Any]) -> Request:
     """Return the user's choices; raise UsageError for options that only one scenario accepts."""
-    from replication.cli.compare import split_values
-
     systems = {family.value: options[family] for family in Family if options[family]}
     lists = [f"--{side} {name}" for side, name in systems.items() if "," in name]
     lists += [f"--set {text}" for text in options["overrides"] if len(split_values(text)) > 1]

@@ -120,6 +120,7 @@ def test_each_kind_of_failure_has_a_trace(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.rotating
 def test_code_that_raises_or_never_ends_has_a_trace(tmp_path: Path) -> None:
     bug = planted_bug("05-quorums-counts_itself_twice")
     typo = ("self.waiting = {}", "self.waitin = {}")
@@ -138,6 +139,7 @@ def test_code_that_raises_or_never_ends_has_a_trace(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.rotating
 def test_explain_adds_the_trace_to_the_report_of_a_simulated_run(tmp_path: Path) -> None:
     run = api.simulate(api.load_scenario("sloppy-stale:sloppy"), runs=tmp_path)
     assert run.folder is not None

@@ -24,8 +24,8 @@ BUSY_WARNING = (
     "This machine was too busy for valid measurements, so the cells labelled "
     '"simulated" come from the simulator.'
 )
-_REAL_OVERHEAD_S = 3.0  # of a run on real processes: startup, final reads and analysis
-_SIMULATION_S = 0.6  # a first estimate of one simulated run's share of the elapsed time
+_REAL_OVERHEAD_S = 2.0  # of a run on real processes: startup, final reads and analysis
+_SIMULATION_S = 0.5  # a first estimate of one simulated run's share of the elapsed time
 
 
 @dataclass(frozen=True, slots=True)

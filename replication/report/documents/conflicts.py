@@ -1,11 +1,14 @@
 """The blocks of a conflict report for one experiment: counts, resolutions, losses and one key."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from replication.report.documents import timelines
 from replication.report.documents.model import (
     Block,
+    Bullets,
     Heading,
+    Line,
     Paragraph,
     Span,
     Table,
@@ -18,9 +21,9 @@ from replication.report.formats import format_time
 _METRICS = (
     ("Writes acknowledged", "writes-acknowledged"),
     ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
-    ("Conflicts before the fault", "baseline-conflicts"),
-    ("Conflicts during the fault", "fault-conflicts"),
-    ("Conflicts after the fault", "windows.after.conflicts"),
+    ("Writes that became siblings before the fault", "baseline-conflicts"),
+    ("Writes that became siblings during the fault", "fault-conflicts"),
+    ("Writes that became siblings after the fault", "after-conflicts"),
     ("Prevented: writes refused", "failed-writes"),
     ("Kept: times that a key had siblings", "sibling-sets"),
     ("Merged: sibling sets that a client resolved", "sibling-sets-resolved"),
@@ -33,14 +36,58 @@ _METRICS = (
 )
 
 
+_MISSING = ("lost-elements", "lost-increments")  # stated even if they are 0
+_OUTCOMES = (
+    ("writes refused:", "failed-writes"),
+    ("times that a key had siblings:", "sibling-sets"),
+    ("discarded by last-write-wins:", "lww-discarded"),
+    ("lost updates:", "lost-updates"),
+    ("items missing at the end:", "lost-elements"),
+    ("increments missing at the end:", "lost-increments"),
+)
+
+
 def conflict_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
     """Yield how many conflicts each series had, how it resolved them, and what it lost."""
-    for series in all_series:
-        if not series.runs:
-            yield Paragraph([Span(f"{series.name}: not run: {series.unavailable}.")], "small")
+    yield Bullets([_outcome(series) for series in all_series])
     if any(series.runs for series in all_series):
         yield from filter(None, [timelines.conflicts_chart("Conflicts over time", all_series)])
         yield series_by_column(all_series, _METRICS)
+
+
+def _outcome(series: Series) -> Line:
+    """Return one sentence on how a system's conflicts ended."""
+    if not series.runs:
+        return [Span(f"{series.name}: not run: {series.unavailable}.")]
+    parts: list[Line] = [
+        [Span(f"{label} "), figure.number()]
+        for label, metric in _OUTCOMES
+        if (figure := series.figure(metric)) and (figure.median.value or metric in _MISSING)
+    ]
+    spans = [span for part in parts for span in (Span("; "), *part)][1:] or [Span("no conflicts")]
+    provenance = Span(f" ({series.runs[0].provenance}).", "note")
+    return [Span(f"{series.name}: "), *spans, provenance, *_losses_by_period(series)]
+
+
+def _losses_by_period(series: Series) -> Line:
+    """Return when the lost writes of the typical run were acknowledged, if it had a fault."""
+    run = timelines.typical_conflict_run(series)
+    faults = [fault for fault in run.side.faults if fault.injected_ns is not None]
+    if not faults or not run.side.conflicts.losses_over_time:
+        return []
+    start_ns = min(fault.injected_ns or 0 for fault in faults)
+    end_ns = max(fault.healed_ns or run.side.load_end_ns for fault in faults)
+    counts: Counter[int] = Counter()
+    for bucket_ns, count in run.side.conflicts.losses_over_time:
+        middle_ns = bucket_ns + timelines.BUCKET_NS // 2
+        counts[(middle_ns >= start_ns) + (middle_ns >= end_ns)] += count
+    before, during, after = (
+        Span(f"{counts[i]:,}", "strong", run.href, run.command) for i in range(3)
+    )
+    return [
+        *(Span(" Of the lost writes, "), before, Span(" were acknowledged before the fault, ")),
+        *(during, Span(" during it and "), after, Span(" after it.")),
+    ]
 
 
 def key_history_blocks(series: Series) -> Iterator[Block]:

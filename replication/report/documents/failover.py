@@ -78,11 +78,16 @@ def _outcome(series: Series) -> Line:
     if outage:
         parts.append([Span("no writes for " if outage.median.value else ""), outage.number()])
     if acknowledged:
-        parts.append([acknowledged.number(), Span(" of writes acknowledged during the fault")])
+        parts.append(
+            [
+                acknowledged.number(),
+                Span(" of the writes during the fault acknowledged (retries included)"),
+            ]
+        )
     if lost:
         noun = "write" if lost.median.value == 1 else "writes"
         parts.append([lost.number(), Span(f" acknowledged {noun} lost")])
-    spans = [span for part in parts for span in (Span(", "), *part)][1:]
+    spans = [span for part in parts for span in (Span("; "), *part)][1:]
     return [Span(f"{series.name}: "), *spans, Span(f" ({series.runs[0].provenance}).", "note")]
 
 

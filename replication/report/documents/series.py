@@ -63,7 +63,7 @@ class Figure:
         if self._link(low).text == self._link(high).text:
             same = self._link(low).text == self.text
             if same and ";" not in source:
-                return [Span(f"{source}, all {runs} runs", "note")]
+                return [Span(f"{source}, {'both' if runs == 2 else f'all {runs}'} runs", "note")]
             return [Span(f"{source} ", "note"), self._link(low)]
         return [Span(f"{source} ", "note"), self._link(low), Span(" to ", "note"), self._link(high)]
 

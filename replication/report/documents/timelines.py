@@ -12,7 +12,7 @@ from replication.report.documents.model import Cell, Chart, Span, Table, text_ce
 from replication.report.documents.series import Run, Series
 from replication.wording.amounts import SECOND_NS
 
-_BUCKET_NS = 100_000_000  # of ``Availability.buckets``
+BUCKET_NS = 100_000_000  # of ``Availability.buckets``
 _BARS_MAX = 40
 Layers = Mapping[str, Counter[int]]  # CSS class -> count in each bucket; stacked in this order
 
@@ -25,11 +25,14 @@ def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> C
 
     def layers(side: SideFindings) -> Layers:
         lost = _by_bucket(side, side.conflicts.losses_over_time)
-        warmup_buckets = (side.measure_start_ns - side.load_start_ns) // _BUCKET_NS
+        warmup_buckets = (side.measure_start_ns - side.load_start_ns) // BUCKET_NS
         buckets = list(enumerate(side.availability["writes"].buckets, warmup_buckets))
         acknowledged = Counter({index: ok for index, (ok, _, _) in buckets})
         unserved = Counter({index: failed + unknown for index, (_, failed, unknown) in buckets})
         return {"loss": lost, "kept": acknowledged - lost, "unserved": unserved}
+
+    def typical(series: Series) -> Run:
+        return series.typical_run(typical_by)
 
     meanings = {
         "kept": "acknowledged",
@@ -37,7 +40,7 @@ def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> C
         "unserved": "refused or timed out",
     }
     counted = "Writes (in the warm-up, only lost ones)"
-    return _stacked_chart(title, all_series, typical_by, layers, meanings, counted)
+    return _stacked_chart(title, all_series, typical, layers, meanings, counted)
 
 
 def conflicts_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
@@ -50,34 +53,42 @@ def conflicts_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
         }
 
     meanings = {"sibling": "kept as a sibling", "loss": "acknowledged, then lost"}
-    return _stacked_chart(title, all_series, "sibling-sets", layers, meanings, "Writes")
+    return _stacked_chart(title, all_series, typical_conflict_run, layers, meanings, "Writes")
+
+
+def typical_conflict_run(series: Series) -> Run:
+    """Return the run with the median loss, or with the median number of siblings if none lost."""
+    for metric in ("lost-elements", "lost-increments", "lww-discarded", "lost-updates"):
+        if (figure := series.figure(metric)) and figure.median.value:
+            return figure.median.run
+    return series.typical_run("sibling-sets")
 
 
 def _by_bucket(side: SideFindings, counts: Iterable[tuple[int, int]]) -> Counter[int]:
     buckets: Counter[int] = Counter()
     for at_ns, count in counts:
-        buckets[max(at_ns - side.load_start_ns, 0) // _BUCKET_NS] += count
+        buckets[max(at_ns - side.load_start_ns, 0) // BUCKET_NS] += count
     return buckets
 
 
 def _stacked_chart(
     title: str,
     all_series: Sequence[Series],
-    typical_by: str,
+    typical: Callable[[Series], Run],
     layers_of: Callable[[SideFindings], Layers],
     meanings: Mapping[str, str],
     counted: str,
 ) -> Chart | None:
-    shown = [(series, series.typical_run(typical_by)) for series in all_series if series.runs]
+    shown = [(series, typical(series)) for series in all_series if series.runs]
     if not shown:
         return None
     layers = [layers_of(run.side) for _, run in shown]
     buckets = max(
-        *(ceil((run.side.load_end_ns - run.side.load_start_ns) / _BUCKET_NS) for _, run in shown),
+        *(ceil((run.side.load_end_ns - run.side.load_start_ns) / BUCKET_NS) for _, run in shown),
         *(max(layer, default=0) + 1 for panel in layers for layer in panel.values()),
     )
     per_bar = ceil(buckets / _BARS_MAX)
-    bar_s = per_bar * _BUCKET_NS / SECOND_NS
+    bar_s = per_bar * BUCKET_NS / SECOND_NS
     stacks = [
         [
             {
@@ -88,7 +99,7 @@ def _stacked_chart(
         ]
         for panel in layers
     ]
-    x = plot.linear_axis(buckets * _BUCKET_NS / SECOND_NS, lambda seconds: f"{seconds:g} s", 7)
+    x = plot.linear_axis(buckets * BUCKET_NS / SECOND_NS, lambda seconds: f"{seconds:g} s", 7)
     highest = max(sum(stack.values()) for panel in stacks for stack in panel)
     y = plot.linear_axis(max(highest, 2), lambda count: f"{count:g}", 2)
     has_faults = any(run.side.faults for _, run in shown)

@@ -13,7 +13,7 @@ from replication.backends.registry import LIKE, installed_backends, load_backend
 from replication.cli.options import format_option
 from replication.errors import ConfigError
 from replication.plan.describe import describe
-from replication.plan.load import list_scenarios, new_scenario, scenarios_page
+from replication.plan.load import find_suite, list_scenarios, new_scenario, scenarios_page
 from replication.plan.metrics import METRICS, format_metric_list, select_metrics
 from replication.plan.problems import did_you_mean
 from replication.plan.reference import all_reference_tables, backend_reference_table, select_tables
@@ -24,6 +24,12 @@ set_option = click.option(
 )
 
 
+# The built-in suites, and the question that each one's report answers.
+SUITE_QUESTIONS = {
+    "comparison": "How do leader-based and leaderless replication differ?",
+    "failover": "How much downtime and data loss does each fault cause?",
+    "conflicts": "What happens to concurrent writes to the same key?",
+}
 # The scenarios that `replication scenarios` shows without --all, by topic.
 FEATURED_SCENARIOS = {
     "Failover": ("leader-crash", "async-loses-writes"),
@@ -38,15 +44,15 @@ FEATURED_SCENARIOS = {
 @click.option("--all", "show_all", is_flag=True, help="List every scenario, in alphabetical order.")
 @format_option("text", "json")
 def scenarios_command(show_all: bool, output: str) -> None:
-    """List scenarios and the question that each answers.
+    """List suites and scenarios, and the question that each answers.
 
-    By default it shows a selection, grouped by topic. JSON output always has every scenario.
+    By default it shows the suites, then a selection of scenarios by topic. JSON output always has
+    every scenario, and no suite.
 
     \b
     $ replication scenarios
-    Failover:
-      leader-crash        How long are writes unavailable after the leader
-                          crashes?
+    Suites (several scenarios, one report):
+      comparison          How do leader-based and leaderless replication differ?
     ...
     $ replication scenarios --all
     """
@@ -68,10 +74,12 @@ def scenarios_command(show_all: bool, output: str) -> None:
 
 
 def _format_featured_scenarios(questions: Mapping[str, str]) -> str:
-    """Return the featured scenarios under their topics, wrapped to the terminal's width."""
+    """Return the suites and the featured scenarios by topic, wrapped to the terminal's width."""
     featured = [name for names in FEATURED_SCENARIOS.values() for name in names]
     width = max(map(len, featured))
     formatter = click.HelpFormatter(max_width=120)
+    with formatter.section("Suites (several scenarios, one report)"):
+        formatter.write_dl([(name.ljust(width), text) for name, text in SUITE_QUESTIONS.items()])
     for topic, names in FEATURED_SCENARIOS.items():
         with formatter.section(topic):
             formatter.write_dl([(name.ljust(width), questions[name]) for name in names])
@@ -95,6 +103,8 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
     """
     from replication.api import load_scenario
 
+    if path := find_suite(scenario):
+        raise ConfigError(_explain_suite(scenario, path))
     loaded = load_scenario(scenario, overrides)
     for line in describe(loaded.plan):
         click.echo(line)
@@ -107,6 +117,22 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
     if loaded.apart:
         named = ", ".join(f"{scenario}:{variant}" for variant in loaded.apart)
         click.echo(f"Further variants, run only by name: {named}")
+
+
+def _explain_suite(name: str, path: Path) -> list[str]:
+    """Return the error message of ``show`` for a suite, with the scenarios that it can describe."""
+    from replication.suite.load import load_suite
+
+    sources = dict.fromkeys(
+        variant.scenario or experiment.scenario
+        for experiment in load_suite(path).experiment
+        for variant in experiment.variants
+    )
+    return [
+        f"{name} is a suite, and `replication show` describes one scenario.",
+        f"The suite runs these scenarios, with its own settings: {', '.join(sources)}",
+        f"Its definition is in {path}; to run it: replication simulate {name}",
+    ]
 
 
 @click.command("new")
@@ -190,7 +216,7 @@ def _create_adapter_folder(path: Path) -> str:
 @click.argument("files", nargs=-1, required=True)
 @set_option
 def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None:
-    """Check scenario FILES for errors.
+    """Check scenario or suite FILES for errors.
 
     Each error is one line with its location, and the exit code is then 2.
 
@@ -203,6 +229,9 @@ def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None
     problems: list[str] = []
     for name in files:
         try:
+            if path := find_suite(name):
+                click.echo(f"{name}: valid suite: {_validate_suite(path, overrides)}")
+                continue
             scenario = load_scenario(name, overrides)
         except ConfigError as error:
             problems += error.problems
@@ -214,6 +243,30 @@ def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None
                 click.echo(f"{name}: caution: {caution}")
     if problems:
         raise ConfigError(problems)
+
+
+def _validate_suite(path: Path, overrides: tuple[str, ...]) -> str:
+    """Return a suite's title; raise ConfigError if the file or a variant's settings are invalid."""
+    from replication.api import load_scenario
+    from replication.protocol import Family
+    from replication.suite.load import load_suite
+
+    suite = load_suite(path)
+    problems: list[str] = []
+    for experiment in suite.experiment:
+        for variant in experiment.variants:
+            # A variant's settings may exist only in the system that it requires.
+            system = [f"cluster.{variant.side}={variant.requires}"] if variant.requires else []
+            settings = [*experiment.set, *overrides, *system, *variant.set]
+            try:
+                source = variant.scenario or experiment.scenario
+                load_scenario(source, settings, [Family(variant.side)])
+            except ConfigError as error:
+                place = f"{path.name}: {experiment.name}.{variant.name}"
+                problems += (f"{place}: {problem}" for problem in error.problems)
+    if problems:
+        raise ConfigError(problems)
+    return suite.title
 
 
 @click.command("settings")

@@ -219,7 +219,7 @@ def test_scenarios_shows_a_selection_by_topic_unless_all_are_requested() -> None
     questions = {row["name"]: row["question"] for row in json.loads(as_json)}
     code, out, _ = invoke("scenarios")
     assert code == 0
-    *sections, footer = (" ".join(section.split()) for section in out.split("\n\n"))
+    _suites, *sections, footer = (" ".join(section.split()) for section in out.split("\n\n"))
     assert sections == [
         " ".join([f"{topic}:", *(f"{name} {questions[name]}" for name in names)])
         for topic, names in FEATURED_SCENARIOS.items()

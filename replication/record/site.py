@@ -1,11 +1,11 @@
-"""Builds a self-contained static site: the manual, database results, labs and live page.
+"""Builds a self-contained static site: the manual, reports, database results, labs and live page.
 
 The manual is Markdown with links that work in the repository; Sphinx turns it into pages.
 """
 
 import re
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -13,14 +13,17 @@ from typing import Any
 from replication.backends.packages import install_command
 from replication.errors import ConfigError
 from replication.live.site import export
+from replication.record.suite_reports import SuiteReport
 
 LABS = "replication/lab/course"
+REPORTS = "reports"  # the site's folder that has one subfolder for each suite's report
 CHAPTERS = {  # pages in menu order; missing pages are skipped
+    "Introduction": ("docs/start", "docs/replication"),
+    "Reports": ("docs/reports", f"{REPORTS}/*/report", "docs/record"),
     "Manual": (
-        "docs/record",
-        *(f"docs/{name}" for name in ("start", "scenarios", "results", "verdicts", "systems")),
-        *(f"docs/{name}" for name in ("databases", "attach", "models")),
-        *(f"docs/{name}" for name in ("testing", "histories", "python", "commands", "figures")),
+        *(f"docs/{name}" for name in ("scenarios", "suites", "results", "verdicts", "systems")),
+        *(f"docs/{name}" for name in ("databases", "attach", "models", "testing", "histories")),
+        *(f"docs/{name}" for name in ("api", "python", "commands", "figures")),
         "scenarios/README",
     ),
     "Development": ("CONTRIBUTING", "docs/extend", "docs/design", "CHANGELOG"),
@@ -54,23 +57,32 @@ SETTINGS: dict[str, Any] = {
 }
 
 
-def build_site(root: Path, folder: Path, pyodide: str = "") -> list[str]:
-    """Build the website from the repository at ``root`` into ``folder``; return Sphinx's warnings.
-
-    The interactive live page is included only if ``pyodide`` gives the location of Pyodide (see
-    ``live.site.export``).
-    """
+def require_site_prerequisites(root: Path) -> None:
+    """Raise ConfigError unless ``root`` is a clone of the repository and Sphinx is installed."""
     if not (root / "docs").is_dir():
         raise ConfigError([f"{root}: docs/ not found; run this in a clone of the repository"])
     try:
-        from sphinx.application import Sphinx
+        import sphinx.application  # noqa: F401
     except ModuleNotFoundError:
         raise ConfigError(
             [f"building the site needs Sphinx; run: {install_command('site')}"]
         ) from None
+
+
+def build_site(
+    root: Path, folder: Path, pyodide: str = "", reports: Sequence[SuiteReport] = ()
+) -> list[str]:
+    """Build the website from the repository at ``root`` into ``folder``; return Sphinx's warnings.
+
+    The interactive live page is included only if ``pyodide`` gives the location of Pyodide (see
+    ``live.site.export``). The front page and the menu link to each of ``reports``.
+    """
+    require_site_prerequisites(root)
+    from sphinx.application import Sphinx
+
     with TemporaryDirectory() as temporary:
         source = Path(temporary) / "source"
-        _collect_sources(root, source, live=bool(pyodide))
+        _collect_sources(root, source, reports, live=bool(pyodide))
         warnings = Path(temporary) / "warnings"
         with warnings.open("w+") as log:
             Sphinx(
@@ -85,12 +97,16 @@ def build_site(root: Path, folder: Path, pyodide: str = "") -> list[str]:
             ).build()
             log.seek(0)
             problems = [line.replace(f"{source}/", "") for line in log.read().splitlines()]
+    for report in reports:
+        report.write(folder / REPORTS / report.name)
     if pyodide:
         export(folder / "live", pyodide)
     return problems
 
 
-def _collect_sources(root: Path, source: Path, *, live: bool) -> None:
+def _collect_sources(
+    root: Path, source: Path, reports: Sequence[SuiteReport], *, live: bool
+) -> None:
     """Copy all pages into one source tree, so that the links between them work."""
     ignored = shutil.ignore_patterns("*.toml", "*.json")
     for name in ("docs", "scenarios"):
@@ -99,7 +115,9 @@ def _collect_sources(root: Path, source: Path, *, live: bool) -> None:
         shutil.copy(root / name, source)
     (source / "labs").mkdir()
     for sheet in sorted((root / LABS).glob("*/README.md")):
-        shutil.copy(sheet, source / "labs" / f"{sheet.parent.name}.md")
+        number = int(sheet.parent.name.partition("-")[0])
+        text = sheet.read_text(encoding="utf-8").replace("# ", f"# Lab {number}: ", 1)
+        (source / "labs" / f"{sheet.parent.name}.md").write_text(text, encoding="utf-8")
     (source / "_static").mkdir()
     (source / "_static" / "record.css").write_text(STYLE)
     (source / "_static" / "icon.svg").write_text(ICON)
@@ -107,9 +125,25 @@ def _collect_sources(root: Path, source: Path, *, live: bool) -> None:
         text = page.read_text(encoding="utf-8")
         page.write_text(re.sub(r"(\]\([./]*)README\.md", r"\1index.md", text), encoding="utf-8")
     readme = (root / "README.md").read_text(encoding="utf-8")
+    if reports:
+        links = " · ".join(_add_report_placeholder(source, report) for report in reports)
+        title, _, body = readme.partition("\n")
+        readme = f"{title}\n\n**Reports:** {links}\n\n{body}"
     menu = "\n".join(_toctree_lines(source))
     parts = [readme, *([LIVE_PAGE_LINK] if live else []), menu]
     (source / "index.md").write_text("\n\n".join(parts), encoding="utf-8")
+
+
+def _add_report_placeholder(source: Path, report: SuiteReport) -> str:
+    """Add a page that gives a report its menu entry, and return a Markdown link to that page.
+
+    The report overwrites the page after Sphinx has built the site.
+    """
+    page = Path(REPORTS, report.name, "report.md")
+    title = re.sub(r"([^\w\s])", r"\\\1", " ".join(report.title.split()))  # escapes Markdown
+    (source / page).parent.mkdir(parents=True)
+    (source / page).write_text(f"# {title}\n", encoding="utf-8")
+    return f"[{title}]({page.as_posix()})"
 
 
 def _toctree_lines(source: Path) -> Iterator[str]:

@@ -14,8 +14,8 @@ from replication.record import page, runs
 from replication.record.columns import COLUMNS
 from replication.record.rows import Row, load_rows
 from replication.record.runs import Run
-from replication.record.site import build_site
 from replication.wording.amounts import DASH
+from tests.support.harness.small_suite import invoke, write_suite
 from tests.support.paths import ROOT
 
 ROW = Row("raft")
@@ -149,10 +149,28 @@ def test_rows_refer_only_to_existing_columns() -> None:
 
 @pytest.mark.long
 @pytest.mark.filterwarnings("ignore::PendingDeprecationWarning")  # of MyST in Sphinx
-def test_site_has_no_broken_links_or_external_resources(tmp_path: Path) -> None:
-    assert build_site(ROOT, tmp_path) == []
-    for path in tmp_path.rglob("*.html"):
+def test_site_has_no_broken_links_or_external_resources(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    suite, site = write_suite(tmp_path), tmp_path / "site"
+    monkeypatch.setattr("replication.plan.load.shipped_suites", lambda: {str(suite): suite})
+    monkeypatch.chdir(ROOT)
+    result = invoke("publish", site)
+    assert result.exit_code == 0, result.output
+
+    front_page = (site / "index.html").read_text(encoding="utf-8")
+    assert front_page.count('href="reports/mine/report.html"') >= 2  # in the menu and in the text
+    menu = re.findall(r'class="toctree-l1"><a [^>]*href="([^"]+)"', front_page)
+    assert menu[0] == "docs/start.html"
+    assert menu[menu.index("docs/reports.html") + 1] == "reports/mine/report.html"
+    assert "Lab 10: Choosing a design" in front_page
+    assert "It is never down." in (site / "reports/mine/report.html").read_text(encoding="utf-8")
+    published = {path.name for path in (site / "reports").rglob("*") if path.is_file()}
+    assert published == {"report.html", "failover.html", "conflicts.html"}
+    for path in site.rglob("*.html"):
         text = path.read_text(encoding="utf-8")
+        assert str(tmp_path) not in text, path
+        assert f"{ROOT}/" not in text, path
         for kind, address in re.findall(
             r'<(a|link|script|img)\b[^>]*?(?:href|src)="([^"]+)"', text
         ):

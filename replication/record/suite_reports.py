@@ -1,0 +1,114 @@
+"""Prepares the reports of suites for the website: their HTML pages, without local paths."""
+
+import html
+import re
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import unquote
+
+from replication.errors import ConfigError, ReplicationError
+from replication.report.run_directory import PAGE, SUITE_FILE
+from replication.suite.results import RUNS, Results, read_results
+
+_PAGE_LINK = re.compile(r'href="([^":#?]+\.html)[#?"]')
+_FOLDER_NAME = re.compile(r"\d{8}T\d{6}Z-(.+)-[\d.]+")  # TIME-SUITE-SEED
+_DIRECTORY_IN_COMMAND = re.compile(r"(?<=[ =:])(/[^\s']+)/|'[^'/]*(/[^']+)/[^'/]*'(?= |$)")
+_PUBLISHABLE_EXIT_CODES = (0, 3)  # all guarantees held, or some runs were inconclusive
+
+
+@dataclass(frozen=True, slots=True)
+class SuiteReport:
+    """The report of one finished suite, with the pages that it links to."""
+
+    name: str  # its folder on the site
+    title: str
+    pages: dict[Path, str]  # path relative to the report's folder -> HTML
+
+    def write(self, folder: Path) -> None:
+        """Write the pages into ``folder``, and delete the run pages of an earlier report there."""
+        for outdated in folder.glob(f"{RUNS}/*/*.html"):
+            outdated.unlink()
+        for path, text in self.pages.items():
+            (folder / path).parent.mkdir(parents=True, exist_ok=True)
+            (folder / path).write_text(text, encoding="utf-8")
+
+
+def simulate_suite(suite: str, runs: Path) -> Path:
+    """Simulate a suite in the new folder ``runs``, and return the folder of its report.
+
+    Progress goes to standard error. Raises ReplicationError if a run failed or a system violated
+    one of its guarantees.
+    """
+    command = [sys.executable, "-m", "replication", "simulate", suite, "--out", str(runs)]
+    code = subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode
+    if code not in _PUBLISHABLE_EXIT_CODES:
+        raise ReplicationError(
+            f"`replication simulate {suite}` exited with code {code}; run it to see why, "
+            "or publish with --no-reports"
+        )
+    return (runs / "latest").resolve()
+
+
+def read_reports(folders: Sequence[Path]) -> list[SuiteReport]:
+    """Return the report in each suite folder; raise ConfigError if one is missing or incomplete."""
+    reports: list[SuiteReport] = []
+    names: list[str] = []
+    for given in folders:
+        if not (given / SUITE_FILE).is_file():
+            raise ConfigError(
+                [f"{given} has no {SUITE_FILE}, expected the folder of a finished suite"]
+            )
+        folder = given.resolve()
+        results = read_results(folder)
+        match = _FOLDER_NAME.fullmatch(folder.name)
+        names.append(re.sub(r"[^\w-]", "-", match[1] if match else folder.name))
+        name, title, number = names[-1], results.suite.title, names.count(names[-1])
+        if number > 1:
+            name, title = f"{name}.{number}", f"{title} ({number})"
+        local = _local_directories(results, folder)
+        pages = {path: _remove_directories(text, local) for path, text in _linked_pages(folder)}
+        reports.append(SuiteReport(name, title, pages))
+    return reports
+
+
+def _linked_pages(folder: Path) -> Iterator[tuple[Path, str]]:
+    """Yield the suite's report and every page that can be reached from it by links."""
+    waiting = [folder / PAGE]
+    seen = set(waiting)
+    while waiting:
+        page = waiting.pop()
+        if not (page.is_relative_to(folder) and page.is_file()):
+            advice = f"`replication report {folder} --fresh` writes the pages again"
+            raise ConfigError([f"{page} is missing from the suite's folder; {advice}"])
+        text = page.read_text(encoding="utf-8")
+        yield page.relative_to(folder), text
+        links = set(_PAGE_LINK.findall(text))
+        linked = {(page.parent / unquote(html.unescape(link))).resolve() for link in links}
+        waiting += linked - seen
+        seen |= linked
+
+
+def _local_directories(results: Results, folder: Path) -> list[str]:
+    """Return the directories of this machine that the pages may mention, longest first."""
+    commands = [results.command]
+    for series in results.series.values():
+        commands += (run.command for run in (*series.measured, *series.simulated, *series.controls))
+    found = {
+        plain or quoted
+        for command in commands
+        for plain, quoted in _DIRECTORY_IN_COMMAND.findall(command)
+    }
+    found |= {str(path) for path in (folder, Path.cwd(), Path.home()) if path.name}
+    return sorted(found, key=len, reverse=True)
+
+
+def _remove_directories(text: str, directories: Sequence[str]) -> str:
+    """Make every absolute path that begins with one of ``directories`` relative to it."""
+    for directory in directories:
+        for form in {directory, html.escape(directory)}:
+            if f"{form}/" in text:
+                text = re.sub(rf"(?<![\w.<-]){re.escape(form)}/", "", text)
+    return text

@@ -1,8 +1,8 @@
 """The manual is complete and current, and its examples work.
 
 Fenced examples in ``docs/``, README and CONTRIBUTING are tested where that is cheap: commands
-are parsed but not run, scenarios are validated, SQL runs on the results of a short run, and Python
-must compile and resolve its imports.
+are parsed but not run, scenarios and suites are validated, SQL runs on the results of a short run,
+and Python must compile and resolve its imports.
 """
 
 import ast
@@ -17,14 +17,16 @@ from pathlib import Path
 
 import click
 import pytest
+from click.testing import CliRunner
 
 from replication import api
 from replication.analysis.checks import CHECKS
 from replication.cli import main
 from replication.engines.attach.system import attached
-from replication.plan.load import find_scenario
+from replication.plan.load import find_scenario, find_suite
 from replication.plan.metrics import METRICS
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
+from replication.suite import schema
 from tests.support import manual
 
 PAGES = [*sorted(manual.DOCS.glob("*.md"))]
@@ -88,6 +90,14 @@ def test_every_name_is_documented(names: list[str]) -> None:
     assert [name for name in names if not re.search(rf"`{re.escape(name)}[` ]", ALL)] == []
 
 
+def test_every_key_of_a_suite_file_is_documented() -> None:
+    text = (manual.DOCS / "suites.md").read_text(encoding="utf-8")
+    tables = [table for name, table in vars(schema).items() if name.endswith(("Table", "Suite"))]
+    keys = {key for table in tables for key in table.model_fields}
+    assert "simulated_only" in keys
+    assert [key for key in keys if not re.search(rf"[`\[.]{key}[`\]]", text)] == []
+
+
 def names_of_files(folder: Path) -> set[str]:
     return {path.name for path in folder.rglob("*") if path.is_file()}
 
@@ -115,11 +125,16 @@ def test_sql_examples_run(run: Path, query: str) -> None:
 
 
 @pytest.mark.parametrize("text", examples("toml"))
-def test_toml_examples_are_valid_scenarios_or_clusters(text: str, tmp_path: Path) -> None:
+def test_toml_examples_are_valid_scenarios_suites_or_clusters(text: str, tmp_path: Path) -> None:
     path, found = tmp_path / "example.toml", tomllib.loads(text)
     if "engine" in found:
         path.write_text(text, encoding="utf-8")
         assert attached(str(path)).engine is not None
+        return
+    if "suite" in found:
+        path.write_text(text, encoding="utf-8")
+        result = CliRunner().invoke(main, ["validate", str(path)])
+        assert result.exit_code == 0, result.output
         return
     first = "".join(REQUIRED_PARTS[key] for key in ("title", "question") if key not in found)
     rest = "" if "workload" in found else REQUIRED_PARTS["workload"]
@@ -157,9 +172,9 @@ def test_command_examples_parse(line: str, tmp_path: Path, monkeypatch: pytest.M
         name = command.name or ""
         context = command.make_context(name, [*argv], parent=context)
         argv = [*context._protected_args, *context.args]
-    scenario = context.params.get("scenario")
-    if scenario and not scenario.endswith(".toml"):
-        find_scenario(scenario.partition(":")[0])
+    for name in context.params.get("scenarios") or [context.params.get("scenario")]:
+        if name and not name.endswith(".toml") and not find_suite(name):
+            find_scenario(name.partition(":")[0])
 
 
 def anchor(heading: str) -> str:

@@ -351,12 +351,14 @@ def format_rows() -> Iterator[str]:
     from replication.history import files
     from replication.lab import catalogue
     from replication.plan import plan
+    from replication.suite import results
 
     rows = {
         "`history.jsonl`, `events.jsonl`": files.FORMAT,
         "`findings.json`": findings.FORMAT,
         "`run.json`": api.RUN_FORMAT,
         "`plan.json`": plan.FORMAT,
+        "`suite.json`": results.FORMAT,
         "`results.db` (`PRAGMA user_version`)": results_db.SCHEMA_VERSION,
         "`campaigns/*.jsonl`": campaign.FORMAT,
         "`spec.json` of a cluster that is up": cluster_state.SPEC_FORMAT,

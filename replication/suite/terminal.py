@@ -57,7 +57,7 @@ class SectionPrinter:
         """Yield the indented lines of a section's overview row, first list or first table."""
         if section.claim:
             for side, cell in zip(SIDES, overview_row(section, self._results)[1:], strict=True):
-                yield 2, [Span(self._results.system(side))]
+                yield from [(2, [Span(self._results.system(side))])] if cell else ()
                 yield from ((4, line) for line in cell)
             return
         for block in section_blocks(section, self._results) if section.report != "key" else ():

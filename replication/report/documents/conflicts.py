@@ -100,7 +100,9 @@ def key_history_blocks(series: Series) -> Iterator[Block]:
         yield Paragraph([Span(f"{history.outcome} "), Span("(", "note"), source, Span(")", "note")])
         rows = [
             [
-                text_cell(format_time(event.at_ns, run.side.load_start_ns)),
+                text_cell(
+                    format_time(event.at_ns, run.side.load_start_ns).replace(" ", "\N{NBSP}")
+                ),
                 text_cell(event.description),
                 [[Span(value, "code")] for value in event.values],
                 [[Span(version, "code")] for version in event.versions],

@@ -81,7 +81,7 @@ def _outcome(series: Series) -> Line:
         parts.append(
             [
                 acknowledged.number(),
-                Span(" of the writes during the fault acknowledged (retries included)"),
+                Span(" of the writes during the fault succeeded, with retries"),
             ]
         )
     if lost:

@@ -26,6 +26,12 @@ def linear_axis(largest: float, label: Callable[[float], str], ticks: int = 4) -
     return Axis(scale, [(value, label(value)) for value in scale.ticks(ticks)])
 
 
+def count_axis(largest: int) -> Axis:
+    """Return an axis from 0 to ``largest``, with two or three labels at whole numbers."""
+    scale = LinearScale(0, max(largest, 2), 0, 100)
+    return Axis(scale, [(value, f"{value:g}") for value in scale.ticks(min(3, int(scale.high)))])
+
+
 def log_axis(values: Sequence[float], label: Callable[[float], str]) -> Axis:
     """Return a logarithmic axis over the whole decades that contain ``values``."""
     scale = LogScale(*log_range(values), 0, 100)

@@ -35,7 +35,7 @@ class Variant:
 
     name: str
     series: Series
-    settings: Mapping[str, str]
+    overrides: Mapping[str, str]
 
     def values(self, metric: Metric) -> list[float]:
         """Return the metric's value for each seed that has it."""
@@ -58,7 +58,7 @@ def metric_chart(metric: Metric, variants: Sequence[Variant]) -> Chart | None:
     present = [variant for variant in variants if variant.values(metric)]
     if not present:
         return None
-    paths = dict.fromkeys(path for variant in present for path in variant.settings)
+    paths = dict.fromkeys(path for variant in present for path in variant.overrides)
     choices = [(path, curves) for path in paths if (curves := _curves_over(path, present))]
     if choices:
         html = _draw_curves(metric, *min(choices, key=lambda choice: len(choice[1])))
@@ -104,7 +104,7 @@ def _curves_over(path: str, variants: Sequence[Variant]) -> list[Curve]:
     """Return the curves over the setting ``path``, or [] unless every variant lies on one."""
     by_system: dict[tuple[str, str], list[tuple[float, Variant]]] = {}
     for variant in variants:
-        if (x := _number(variant.settings.get(path, ""))) is None:
+        if (x := _number(variant.overrides.get(path, ""))) is None:
             return []
         by_system.setdefault((variant.series.family, variant.series.system), []).append(
             (x, variant)
@@ -114,12 +114,12 @@ def _curves_over(path: str, variants: Sequence[Variant]) -> list[Curve]:
         is_constant = path.partition(".")[0] in {*Family} - {family}
         others = [
             other
-            for other in points[0][1].settings
-            if other != path and len({variant.settings.get(other) for _, variant in points}) > 1
+            for other in points[0][1].overrides
+            if other != path and len({variant.overrides.get(other) for _, variant in points}) > 1
         ]
         lines: dict[str, list[tuple[float, Variant]]] = {}
         for x, variant in sorted(points, key=lambda point: point[0]):
-            name = ", ".join([system, *(f"{other}={variant.settings[other]}" for other in others)])
+            name = ", ".join([system, *(f"{other}={variant.overrides[other]}" for other in others)])
             lines.setdefault(name, []).append((x, variant))
         for name, line in lines.items():
             if len({x for x, _ in line}) < len(line) or (len(line) == 1) != is_constant:
@@ -130,7 +130,7 @@ def _curves_over(path: str, variants: Sequence[Variant]) -> list[Curve]:
 
 
 def _draw_curves(metric: Metric, path: str, curves: Sequence[Curve]) -> Markup:
-    ticks = {x: variant.settings[path] for curve in curves for x, variant in curve.points}
+    ticks = {x: variant.overrides[path] for curve in curves for x, variant in curve.points}
     x_axis = _setting_axis(ticks)
     highest = max(max(variant.values(metric)) for curve in curves for _, variant in curve.points)
     y_axis = plot.linear_axis(

@@ -24,7 +24,8 @@ def value_line(series: Series, metric: str, *, with_control: bool = False) -> Li
         return [Span(_missing_reason(series, metric), "note")]
     notes = figure.provenance_and_spread()
     control = series.control_figure(metric) if with_control else None
-    if control is not None:
+    is_unremarkable = control and control.text == figure.text and control.median.value in (0, 1)
+    if control is not None and not is_unremarkable:
         number = control.number()
         source = control.median.run.provenance
         said = "" if source == figure.median.run.provenance else f", {source}"

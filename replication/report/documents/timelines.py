@@ -101,7 +101,7 @@ def _stacked_chart(
     ]
     x = plot.linear_axis(buckets * BUCKET_NS / SECOND_NS, lambda seconds: f"{seconds:g} s", 7)
     highest = max(sum(stack.values()) for panel in stacks for stack in panel)
-    y = plot.linear_axis(max(highest, 2), lambda count: f"{count:g}", 2)
+    y = plot.count_axis(highest)
     has_faults = any(run.side.faults for _, run in shown)
     legend = [*meanings.items(), *([("fault", "during the fault")] if has_faults else [])]
     html, rows = plot.draw_legend(legend), []

@@ -190,9 +190,4 @@ def _verdict(results: Results) -> Verdict:
     """Return the verdict on the systems' own guarantees; a claim that fails is a result."""
     if results.violations():
         return Verdict.VIOLATED
-    sides = [run.side for series in results.series.values() for run in series.runs]
-    were_served = not any(side.unserved or side.machine.too_busy for side in sides)
-    # A variant may guarantee nothing on purpose, but each side needs one that can be checked.
-    checked = {side.family for side in sides if side.verdict is Verdict.VALID}
-    is_conclusive = sides and were_served and checked == {side.family for side in sides}
-    return Verdict.VALID if is_conclusive else Verdict.UNKNOWN
+    return Verdict.UNKNOWN if results.doubts() else Verdict.VALID

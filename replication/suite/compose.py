@@ -56,25 +56,26 @@ def compose(results: Results) -> Document:
 
 
 def _warnings(results: Results) -> Iterator[Block]:
-    for warning in dict.fromkeys(results.warnings):
+    for warning in (*dict.fromkeys(results.warnings), *results.doubts()):
         yield Paragraph([Span(warning)], "warning")
     for series, run in results.violations():
         text = f"{series.name} violated one of its own guarantees: "
         yield Paragraph([Span(text), Span(f"seed {run.side.seed}", "", run.href)], "warning")
 
 
-def fill_text(text: str, results: Results) -> Line | None:
+def fill_text(text: str, results: Results, *, is_neutral: bool = False) -> Line | None:
     """Return a text with its references replaced by linked numbers.
 
     Return None if the text is empty, or refers to a result that does not exist or that was
-    obtained without its variant's settings: the text would then describe something else.
+    obtained without its variant's settings: the text would then describe something else. A text
+    that ``is_neutral`` names no setting, so it accepts such results.
     """
     line: list[Span] = []
     sources: set[str] = set()
     for kind, part in parse_text(text):
         if isinstance(part, Reference):
             figure = results.figure(part)
-            if figure is None or results.cases[part.case_id].generic:
+            if figure is None or (results.cases[part.case_id].generic and not is_neutral):
                 return None
             line.append(figure.number())
             sources.add(figure.median.run.provenance)
@@ -95,7 +96,7 @@ def conclusion_lines(results: Results) -> Iterator[Line]:
         line = (
             fill_text(conclusion.text, results) if outcomes is not None and all(outcomes) else None
         )
-        if line := line or fill_text(conclusion.otherwise, results):
+        if line := line or fill_text(conclusion.otherwise, results, is_neutral=True):
             yield [Span(conclusion.topic, "strong"), Span(": " if conclusion.topic else ""), *line]
 
 

@@ -81,6 +81,24 @@ class Results:
             if run.side.verdict is Verdict.VIOLATED
         ]
 
+    def doubts(self) -> list[str]:
+        """Return a sentence for each reason why the suite's verdict is inconclusive."""
+        ran = [series for series in self.series.values() if series.runs]
+        doubts = [
+            f"A run of {series.name} is inconclusive: {run.side.inconclusive_reason}."
+            for series in ran
+            for run in series.runs
+            if run.side.unserved or run.side.machine.too_busy
+        ]
+        # A variant may guarantee nothing on purpose, but each side needs one that can be checked.
+        for family in dict.fromkeys(series.family for series in ran):
+            sides = [run.side for series in ran if series.family == family for run in series.runs]
+            own = [side for side in sides if side.title == self.system(family)] or sides
+            if all(side.verdict is Verdict.UNKNOWN for side in own):
+                reason = own[0].inconclusive_reason or "no check reached a verdict"
+                doubts.append(f"{own[0].title} could not be checked: {reason}.")
+        return [*dict.fromkeys(doubts)] if ran else ["No run finished."]
+
     def evaluate(self, conditions: Sequence[str]) -> list[bool] | None:
         """Return whether all conditions hold, once for each round of runs; None if untestable.
 

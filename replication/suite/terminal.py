@@ -47,7 +47,7 @@ class SectionPrinter:
         for line in conclusion_lines(self._results):
             self._print(line)
             self._console.print()
-        lines = [*dict.fromkeys(self._results.warnings)]
+        lines = [*dict.fromkeys(self._results.warnings), *self._results.doubts()]
         for series, run in self._results.violations():
             lines.append(f"{series.name} violated one of its own guarantees: {run.command}")
         for text in (*lines, f"Report: {page}", f"Reproduce: {self._results.command}"):

@@ -9,6 +9,7 @@ from html import unescape
 
 import pytest
 
+from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report.documents.model import Bullets, Chart, Paragraph, Table, plain_text
 from replication.report.run_directory import read_findings
@@ -129,3 +130,18 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
         assert fill_text(conclusion.text, results), conclusion.topic
     if name == "conflicts":
         assert "Version vector" in (tmp_path / "latest" / "report.md").read_text()
+
+
+def test_a_text_about_a_setting_is_dropped_for_a_system_without_it(finished):
+    results = read_results(finished[1])
+    results.cases["crash.w2"].generic = True
+    assert fill_text("With W=2: {crash.w2.lost-writes}", results) is None
+    assert fill_text("Lost: {crash.w2.lost-writes}", results, is_neutral=True)
+
+
+def test_a_system_that_could_not_be_checked_is_named(finished):
+    results = read_results(finished[1])
+    assert results.doubts() == []
+    for run in results.series["crash.w2"].runs:
+        run.side.verdict = Verdict.UNKNOWN
+    assert results.doubts() == ["Dynamo could not be checked: no check reached a verdict."]

@@ -103,8 +103,13 @@ def conclusion_lines(results: Results) -> Iterator[Line]:
 def overview_table(results: Results) -> Table:
     """Return the table with a row for each section that has claims."""
     rows = [overview_row(section, results) for section in results.suite.section if section.claim]
+    return Table(_side_columns(results), rows)
+
+
+def _side_columns(results: Results) -> list[str]:
+    """Return the headings of a table that has a column for each side."""
     kinds = {"leader": "Leader-based", "leaderless": "Leaderless"}
-    return Table(["", *(f"{kinds[side]}: {results.system(side)}" for side in SIDES)], rows)
+    return ["", *(f"{kinds[side]}: {results.system(side)}" for side in SIDES)]
 
 
 def overview_row(section: SectionTable, results: Results) -> list[Cell]:
@@ -219,7 +224,7 @@ def _results_table(wanted: Sequence[ResultTable], results: Results) -> Table:
                 ]
             )
         rows.append(row)
-    return Table(["", *map(results.system, SIDES)], rows)
+    return Table(_side_columns(results), rows)
 
 
 def _runs_table(results: Results) -> Table:

@@ -35,7 +35,7 @@ def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> C
         return series.typical_run(typical_by)
 
     meanings = {
-        "kept": "acknowledged",
+        "kept": "acknowledged and kept",
         "loss": "acknowledged, then lost",
         "unserved": "refused or timed out",
     }

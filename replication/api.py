@@ -255,6 +255,7 @@ def sweep(
     chosen = sweeps.plan_runs("simulate", families, variants, numbers)
 
     def run(wave: Sequence[sweeps.PlannedRun]) -> Iterator[RunFindings]:
+        """Simulate ``wave``, a batch of planned runs, and yield each run's analysis results."""
         wanted = [
             SimulationRequest(
                 choice.scenario, choice.seed, choice.families, choice.reproduce_command

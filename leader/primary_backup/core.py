@@ -1,13 +1,13 @@
-"""The primary-backup core: dispatches inputs to the current role, and changes roles.
+"""The state machine of a primary-backup node, which acts as either a standby or the primary.
 
-                    promoted by a monitor with a majority of votes
-        standby ──────────────────────────────────────────────────▶ primary
-           ▲          (with fencing it serves once a majority has         │
-           │           answered; until then its role is "candidate")      │
-           └──────────────────────────────────────────────────────────────┘
-              hears of a newer epoch; with fencing also: no majority in a lease
+It passes each input to the code for the node's current role, and switches between the roles:
 
-Every node is also a monitor.
+- A standby becomes the primary when a monitor with a majority of votes promotes it. With fencing,
+  the new primary serves only after a majority has answered it, and is a "candidate" until then.
+- The primary becomes a standby when it learns of a newer epoch. With fencing, it also steps down
+  when its lease expires because no majority has answered in time.
+
+Every node also runs a monitor, which detects a failed primary and votes on the failover.
 """
 
 from collections.abc import Iterable

@@ -50,9 +50,11 @@ def _diverges_before_checkpoint(replica: Replica, message: primary_backup_pb2.Re
 
 
 def _append(replica: Replica, message: primary_backup_pb2.Replicate) -> Index:
-    """Append the missing records and return the index of the message's last one.
+    """Append the records of ``message`` that the log lacks; return the index of its last record.
 
-    Only a conflict rewinds: a delayed short message must not drop records from a longer one.
+    The log is truncated only where an existing record has a different epoch than the message's
+    record at that index. Otherwise a delayed message could remove the records that a later, longer
+    message had already appended.
     """
     log = replica.log
     index = message.prev_index

@@ -98,9 +98,12 @@ class RaftCore:
     def start(self, now: Instant, saved: Saved, *, led: bool = True) -> list[Effect]:
         """Restore the saved state and start as a follower.
 
-        Pass ``led=False`` if the cluster cannot have had a leader yet, even though the saved term
-        is above 0. The node then does not withhold its vote for an election timeout. Raises
-        CorruptStore if the saved state is inconsistent.
+        ``saved`` is the state that this node had persisted. ``led`` says whether the cluster may
+        already have had a leader. If so, a node whose saved term is above 0 withholds its vote for
+        an election timeout, because that leader may still hold a lease. With ``led=False`` the node
+        may vote at once.
+
+        Returns the effects to perform. Raises CorruptStore if the saved state is inconsistent.
         """
         self._set_time(now)
         self.requests = NodeRequests(self.replica, begin_lifetime(saved, now.wall_ns))

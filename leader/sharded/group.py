@@ -97,7 +97,7 @@ class Group:
 
     @property
     def is_asleep(self) -> bool:
-        """Whether the group's clock is paused."""
+        """Whether this idle Raft group has paused its clock, so that none of its timers fire."""
         return self._asleep_since_ns is not None
 
     def now(self, node_now: Instant) -> Instant:

@@ -187,7 +187,12 @@ class ShardedInvariants:
             self._check_splits(name)
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """Check that the answering range owned the key, and that a read's result is valid."""
+        """Check the reply ``result`` that ``node`` gave to the client request ``body``.
+
+        The Raft group that served the request must have owned the key at the reply's log index.
+        That group's own checker then verifies that a write was committed, or that a read was not
+        stale. Errors and replies to commands are not checked.
+        """
         if self._disk_wiped or isinstance(result, OperationError | control_pb2.CommandResponse):
             return
         assert not isinstance(body, control_pb2.CommandRequest), "a command needs a CommandResponse"

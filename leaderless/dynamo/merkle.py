@@ -1,17 +1,19 @@
 """Merkle trees that are updated with every write (Dynamo §4.7).
 
 There is one tree per partition of the ring. All N replicas of a partition should have the same
-keys, so the same tree serves the comparison with each of them. A key's leaf is given by the bits of
-its position after those of the partition, and holds a digest of the key and its versions. Every
-tree node is the XOR of the digests below it, as in Riak's "tictac" trees. So a change costs one
-operation per level, however many keys the leaf has. Two different sets of keys collide with
-probability 2**-64.
+keys, so a replica can compare the same tree with each of the others. A key's position within its
+partition selects a leaf, which holds a digest of the key and its versions.
 
-The trees are not persisted. A node reads its whole store at startup anyway, and building them takes
-3 microseconds per key. Persisting them would turn every write into five records. (Riak needs that,
-since its stores do not fit into memory.)
+Every tree node is the XOR of the digests below it, as in Riak's "tictac" trees. XOR can replace one
+digest without reading the others, so a change costs one operation per level, however many keys the
+leaf has. Two different sets of keys have the same digest with probability 2**-64.
 
-Nodes are numbered from the root (0) down, level by level, as in a heap.
+The trees are rebuilt at startup instead of being persisted. A replica reads its whole store at
+startup anyway, and building the trees takes 3 microseconds per key. Persisting them would turn
+every write into five records. (Riak must persist its trees, since its stores do not fit into
+memory.)
+
+Tree nodes are numbered from the root (0) down, level by level, as in a heap.
 """
 
 from collections import defaultdict

@@ -1,11 +1,13 @@
-"""Retransmission of the unanswered requests that a client is waiting for.
+"""Resends unanswered requests between nodes while a client waits for the operation's result.
 
 Links may lose messages (``replication.protocol``). Real Dynamo-style stores leave retransmission to
-TCP, and Raft repeats AppendEntries with its heartbeats. Without it, one lost message would cost an
-operation its whole timeout. Once the client has its reply, hints and read repair take over.
+TCP, and Raft repeats AppendEntries with its heartbeats. Without retransmission, one lost message
+could make an operation time out. Retransmission stops once the client has its reply; replicas that
+still lack a write then get it through hints or read repair.
 
-A repeated request is safe because links may also duplicate messages: stores are merges, loads
-change nothing, and a coordinator deduplicates forwarded writes.
+Repeating a request is safe, because nodes must already tolerate messages that a link duplicates.
+Storing a version is an idempotent merge, loading a key changes nothing, and a coordinator
+deduplicates forwarded writes.
 """
 
 from heapq import heappop, heappush

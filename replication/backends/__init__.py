@@ -1,6 +1,8 @@
 """Lookup of the backends that can be compared.
 
-registry   backends by name
-models     models of other systems, built on the project's backends: ``models.toml``
-packages   install commands for optional dependencies
+A backend is a system under test, such as a built-in protocol or a real database. The modules are:
+
+registry   finds a backend by its name
+models     imitates other systems by giving a built-in backend their settings (``models.toml``)
+packages   gives the install commands for optional dependencies
 """

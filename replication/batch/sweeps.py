@@ -1,7 +1,7 @@
 """Plans the runs of a parameter sweep: one per combination of values, scenario variant and seed.
 
-If a combination leaves the plan of one side (leader or leaderless) the same as an earlier
-combination, that side would give the same result, so it is not run again.
+A run has up to two sides: the leader-based and the leaderless cluster. If two combinations give one
+side the same plan, that side would produce the same result twice, so it runs only for the first.
 """
 
 import json
@@ -137,7 +137,7 @@ def _rename_scenario(scenario: Scenario, label: str, *, has_several_variants: bo
 
 
 def _plan_for_side(plan: Plan, family: Family) -> Plan:
-    """Return ``plan`` without the fields that cannot affect the result of the side ``family``."""
+    """Return ``plan`` without the fields that cannot affect the cluster of type ``family``."""
     backends = {family: plan.backends[family]}
     return replace(
         plan, name="", title="", answer="", expectations=(), scenario={}, backends=backends
@@ -152,8 +152,10 @@ def plan_runs(
 ) -> list[PlannedRun]:
     """Return the runs of a sweep: one for each variant and seed.
 
-    If ``seeds`` is None, each variant uses its scenario's seed. Sides that an earlier variant
-    already covers are left out.
+    If ``seeds`` is None, each variant uses its scenario's seed. A run leaves out the leader-based
+    or the leaderless cluster if an earlier variant runs that cluster with the same plan. A variant
+    with no cluster left gets no run. ``command`` and ``families`` are used only to build the
+    command line that reproduces each run.
     """
     chosen = []
     for number, variant in enumerate(sweep_variants):
@@ -210,7 +212,7 @@ def run_sweep(
     planned_runs: Sequence[PlannedRun],
     run: Callable[[Sequence[PlannedRun]], Iterator[RunFindings]],
 ) -> Iterator[tuple[PlannedRun, RunFindings]]:
-    """Execute the planned runs through ``run``, and yield each with its findings.
+    """Execute the planned runs through ``run``, and yield each with its analysis results.
 
     Raises KeyboardInterrupt after yielding a run that was interrupted.
 

@@ -113,12 +113,15 @@ def record_response(operation: Operation, response: StorageResponse, contacted_n
 def context_after_response(
     operation: Operation, response: StorageResponse, carried: CausalContext
 ) -> CausalContext | None:
-    """Return the client's causal context for the key after a successful operation.
+    """Return the causal context that the client keeps for the key after ``operation`` succeeded.
 
-    Returns None if this type of response has no context, so the client keeps its old one. After a
-    read, the context covers the versions that were read. After a write, it covers the write and
-    ``carried``, the context sent with it (storage.proto, PutResponse). So a blind write leaves a
-    context that covers only itself.
+    A causal context identifies the versions that the client's next write of the key replaces.
+    ``carried`` is the context that the client sent with the request. After a read, the new context
+    covers the versions that were read. After a write, it covers that write and ``carried``
+    (storage.proto, PutResponse). A blind write sends no context, so its new context covers only the
+    write itself.
+
+    Returns None if this type of ``response`` has no context; the client then keeps its old one.
     """
     if not isinstance(response, storage_pb2.GetResponse | _WITH_CONTEXT):
         return None

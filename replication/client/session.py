@@ -24,9 +24,9 @@ is avoided too (``slow_nodes``).
 **Timeouts.** An operation is expected to take as long as the last successful one, and is allowed
 twice that. With less time left it is not started: it would only add load to a slow cluster, and one
 late operation would delay all that follow. Likewise a node gets twice the expected time to answer a
-read before another is tried, and never less than its network round trips need, since every further
-node repeats the work. (TCP also derives its retransmission timeout from measured round trips: RFC
-6298.) Timeouts do not count as measurements.
+read before another node is tried, since every further node repeats the work. That wait is never
+shorter than the network round trips that the read needs. (TCP also derives its retransmission
+timeout from measured round trips: RFC 6298.) Timeouts do not count as measurements.
 """
 
 from bisect import bisect_right
@@ -398,7 +398,11 @@ class Session:
         return operation
 
     def pop_other_transaction_operations(self) -> list[Operation]:
-        """Remove and return all operations of the finished transaction except its first."""
+        """Return the finished transaction's operations after the first, and clear that list.
+
+        The history has a separate operation for each read or write of a transaction. The first one
+        is returned in ``FinishedOperation``, and the caller collects the rest with this method.
+        """
         others, self._other_operations = self._other_operations, []
         return others
 

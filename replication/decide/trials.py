@@ -148,9 +148,11 @@ def trial_rate(needs: Needs, *, real: bool = False) -> int:
 
 
 def _fault_free_trial(needs: Needs, _: Candidate, rate: int) -> dict[str, Any]:
-    """Return the scenario tables that run the user's workload at ``rate`` without faults.
+    """Return, as TOML tables, a scenario that runs the user's workload without faults.
 
-    The scenario uses the default number of clients for that rate.
+    ``needs`` describes that workload, and ``rate`` is in operations per second. The tables omit the
+    number of clients, so the run uses enough clients for the rate. The scenario is the same for
+    every candidate design.
     """
     answer_ms = LOCAL_LATENCY_MS + ROUND_TRIPS_PER_OPERATION_MAX * longest_round_trip_ms(needs)
     rarest = min(per_s for per_s in (needs.reads_per_s, needs.writes_per_s) if per_s) / needs.rate

@@ -85,10 +85,11 @@ class ColumnarHistory:
         self.columns.value = _renumber_hashes(self.columns.value)
 
     def _rows(self, lines: Iterable[bytes]) -> Iterator[tuple[int, int, bool, int, int]]:
-        """Yield (key number, hash of the write ID, is_write, start_ns, end_ns) for each operation.
+        """Parse the history file's ``lines``, and yield one array row for each read or write.
 
-        Operations that failed, or that cannot be checked as plain register reads and writes, are
-        skipped.
+        A row is (key number, hash of the write ID, is_write, start_ns, end_ns). For a read, the
+        write ID is that of the value it returned. Failed operations are skipped. A compare-and-set
+        or a read of several siblings is skipped too, and its key is added to ``complex_keys``.
         """
         decode, keys, tally = _LINE.decode, self.keys, self._tally
         for self._line, raw in enumerate(lines, 1):

@@ -76,9 +76,11 @@ def _metric_name(question: Question) -> str:
 
 
 def _matches_earlier_release(question: Question, answer: object, seed: int) -> bool:
-    """Return whether ``answer`` is a value that an earlier release could have reported.
+    """Return whether an earlier release of this tool could have reported the student's ``answer``.
 
-    A student who started the lab with that release got other numbers from the same seed.
+    ``question`` names the scenario and the metric, and ``seed`` is the student's seed. The same
+    seed gave different numbers in earlier releases, and the student may have started the lab with
+    one of them.
     """
     name, text = _metric_name(question), _normalize_number(answer)
     bounds = metric_range_in_earlier_release(

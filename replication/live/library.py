@@ -1,4 +1,4 @@
-"""Sources of plans: scenario files, or plans that were packed for a browser.
+"""Loads plans (compiled scenarios) from scenario files, or from a pickle made for a browser.
 
 Parsing a scenario needs libraries that a browser would have to download. A plan is plain data, so
 an exported page includes its plans and applies setting overrides itself.
@@ -82,7 +82,11 @@ class InstalledScenarios:
 
 @dataclass(frozen=True, slots=True)
 class Packed:
-    """Plans that were parsed in advance, for an exported page."""
+    """Scenario plans that were compiled in advance and are shipped with an exported web page.
+
+    A plan is the compiled form of a scenario file. With these plans, the page can run simulations
+    without the libraries that parse scenario files.
+    """
 
     plans: Mapping[str, Plan]
     questions: Mapping[str, str]
@@ -91,9 +95,10 @@ class Packed:
 
     @classmethod
     def read(cls, raw: bytes) -> "Packed":
-        """Deserialize packed plans from the output of ``bytes(packed)``.
+        """Unpickle an instance of this class from ``raw``, which ``bytes(instance)`` produced.
 
-        The pickle is trusted because it is served from the page's own folder.
+        Unpickling can run code. ``raw`` is trusted because it is served from the same folder as the
+        exported web page that loads it.
         """
         packed = pickle.loads(raw)
         assert isinstance(packed, cls), "the plans were packed by the same version"
@@ -103,7 +108,7 @@ class Packed:
         return pickle.dumps(self)
 
     def plan(self, name: str, settings: Sequence[str], seed: int | None = None) -> Plan:
-        """Return the packed plan of the scenario ``name`` with the overrides ``settings`` applied.
+        """Return the stored plan of the scenario ``name`` with the overrides ``settings`` applied.
 
         The value of each override must be a number, a word, true or false.
         """

@@ -68,7 +68,10 @@ def program(name: str) -> Backend:
 
 
 def _executable_problem(path: Path) -> str:
-    """Return why the file at ``path`` cannot be executed, or "" if it can."""
+    """Return an error message that says why ``path`` cannot be run as a program, or "" if it can.
+
+    The file must be executable, and be an ELF binary or a script whose interpreter exists.
+    """
     if not path.exists():
         return "program not found"
     if path.is_dir():

@@ -49,11 +49,14 @@ def isolation_partition(
     direction: Direction | None = None,
     clients: Sequence[str] = (),
 ) -> Partition:
-    """Return a partition that isolates ``nodes`` from all other nodes.
+    """Return a network partition that isolates ``nodes`` from all other nodes.
 
-    With a ``direction``, only the messages in that direction are dropped. ``roles`` maps some nodes
-    to a label for the description, such as "the leader". ``clients`` are isolated together with
-    ``nodes``, even if their home node has left the cluster.
+    With a ``direction``, only the messages to ``nodes`` (inbound) or from them (outbound) are
+    dropped. ``roles`` maps some nodes to a label for the partition's description, such as "the
+    leader".
+
+    The clients named in ``clients`` are isolated together with ``nodes``. Every other client stays
+    with its home node, which is the node that ``workload.placement`` assigned to it.
     """
     sides = _complete_partition_sides(((*nodes, *clients),), view)
     if direction is None or len(sides) < 2:
@@ -138,8 +141,9 @@ def _complete_partition_sides(
 ) -> tuple[PartitionSide, ...]:
     """Complete the ``listed`` sides of a partition so that they cover every node and client.
 
-    Nodes that are not listed form one more side. A client is on the side of its home node, unless a
-    side lists the client itself. Within each side, nodes come before clients.
+    A side is a group whose members can still reach each other. Nodes that are not listed form one
+    more side. A client that is not listed joins the side of its home node (the node assigned to it
+    by ``workload.placement``). Within each side, nodes come before clients.
     """
     side_of = {name: number for number, side in enumerate(listed) for name in side}
     rest = len(listed)

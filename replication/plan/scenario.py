@@ -163,7 +163,13 @@ _Section = TypeVar("_Section", bound=Section)
 
 
 def failover_slowdown_factor(leader: SelectedBackend, faults: Sequence[FaultTable]) -> int:
-    """Return the factor by which to lengthen a scenario so that a slow failover can complete."""
+    """Return the factor by which to lengthen a scenario so that a slow failover can complete.
+
+    ``leader`` is the leader-based system. For a model of a database, the factor stretches the time
+    that scenarios allow for a failover (``FAILOVER_NS``) to the model's longest failover. For a
+    real database, it stretches each of ``faults`` to last at least as long as a failover. A factor
+    of 1 leaves the scenario unchanged.
+    """
     needed_ns = longest_failover_ns(leader)
     if leader.backend.model is not None:
         return max(1, ceil(needed_ns / FAILOVER_NS))

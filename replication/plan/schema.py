@@ -206,7 +206,8 @@ UpdateMethod: TypeAlias = Literal["put", "compare-and-set", "type"]
 class UpdateTable(Section):
     """``workload.update``: how a value is updated after it was read.
 
-    ``type``: the store's native counter or set, which is updated without a read.
+    The methods "put" and "compare-and-set" write back a value that the client computed from its
+    read. The method "type" needs no read: it updates the store's native counter or set.
     """
 
     leader: UpdateMethod = schema_field(

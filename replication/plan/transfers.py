@@ -81,9 +81,11 @@ def combine_operations(parts: Sequence[PlannedOperation]) -> PlannedOperation:
 
 
 def apply_balance_change(values: Sequence[str], change: str) -> str:
-    """Return the account's value after a ``change`` such as "-5 c1-7" (amount and write id).
+    """Return the value to store in an account after adding an amount to its balance.
 
-    An application has to choose one of several siblings; this workload takes the first.
+    ``values`` are the values that were read from the account. If there are several (siblings), the
+    first one is used. ``change`` is the amount followed by the id of the write, such as "-5 c1-7".
+    The result is the new balance followed by the same id, such as "95 c1-7".
     """
     amount, _, name = change.partition(" ")
     return f"{account_balance(values) + int(amount)} {name}"

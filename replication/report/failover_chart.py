@@ -168,7 +168,11 @@ def _draw_fault(subjects: list[_SideFailover]) -> tuple[Markup, list[str]]:
 
 
 def _axis_end_after_fault_ns(subject: _SideFailover) -> int:
-    """Return how many nanoseconds after the fault the chart's time axis ends, with a margin."""
+    """Return where the chart's time axis ends, in nanoseconds after the fault.
+
+    ``subject`` is the failover to draw. The axis ends 25 % after the last failover step, or at the
+    end of the diagram's data if that is earlier. The result is at least ``MIN_SPAN_NS``.
+    """
     span_ns = subject.picture.end_ns - subject.fault_ns
     inside = [after_ns for _, after_ns in _observed_steps(subject.failover) if after_ns < span_ns]
     return max(min(max(inside, default=0) * 5 // 4, span_ns), MIN_SPAN_NS)

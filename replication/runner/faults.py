@@ -2,7 +2,8 @@
 
 A handler is an async generator (``FaultHandler``): it injects the fault before its ``yield`` and
 heals it afterwards. For a momentary fault the second part follows immediately. Each part records
-evidence that it worked.
+evidence that it worked by calling ``note``. The parameter ``machine`` identifies the target node
+and tracks its active faults.
 """
 
 import asyncio
@@ -21,7 +22,11 @@ FaultHandler: TypeAlias = AsyncGenerator[None, None]
 
 
 class EvidenceRecorder(Protocol):
-    """A callback that records observations showing whether a fault took effect."""
+    """A callback through which a fault handler records evidence that its fault took effect.
+
+    Each piece of evidence is an observation, such as the exit of a killed process. An observation
+    can also show that the fault had no effect.
+    """
 
     def __call__(self, *evidence: Evidence) -> None:
         """Add these observations to the record of the fault."""
@@ -60,7 +65,11 @@ async def kill(
 async def stop(
     machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
 ) -> FaultHandler:
-    """Shut the node down gracefully; start it again when the fault ends."""
+    """Inject a ``stop`` fault: shut the node down gracefully, and restart it when the fault ends.
+
+    ``machine`` identifies the target node and tracks its active faults. ``note`` records the
+    evidence that the shutdown and the restart happened.
+    """
     machine.keep_down(fault.number)
     if machine.system.is_running(machine.node):
         note(await machine.system.terminate(machine.node))

@@ -187,7 +187,11 @@ class VirtualEffectQueue:
         self._timeline.schedule_at(when_ns, self._exit_on_disk_failure)
 
     def exit_if_write_refused(self) -> None:
-        """End the node's process now if a full disk has refused one of its writes."""
+        """End the simulated node's process now if one of its disk writes failed on a full disk.
+
+        Such a failure schedules the exit for a later time. Call this method when the disk gets free
+        space again, so that the process does not keep running without the failed write.
+        """
         if self._write_refused:
             self._exit_on_disk_failure(None)
 

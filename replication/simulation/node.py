@@ -360,7 +360,11 @@ class VirtualNode:
             self._arm_timer()
 
     def _report_progress(self, *, everything: bool) -> None:
-        """Record which writes this node has stored, as soon as its pending writes are durable."""
+        """Record which client writes this node has stored, for measuring replication lag.
+
+        The record is made once the node's pending disk writes are durable. With ``everything``, it
+        covers all stored data; otherwise it may cover only what the last flush changed.
+        """
         if self._progress is not None and (progress := self._progress(everything=everything)):
             self.after_writes(partial(self._record_progress, progress))
 

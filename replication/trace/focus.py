@@ -318,8 +318,9 @@ def _complete_focus(
 ) -> TraceFocus:
     """Return a copy of ``base`` with ``operations`` and their nodes, versions and events added.
 
-    ``missed`` holds the ids of the writes that should have been seen, and ``found`` those that were
-    seen instead.
+    A focus is the selection of operations and events that a trace shows to explain a failure.
+    ``base`` is a focus that already describes the failure. ``missed`` holds the ids of the writes
+    that should have been seen, and ``found`` the ids of the writes that were seen instead.
     """
     nodes = dict.fromkeys(node for op in operations for node in (op.node, *op.replicas) if node)
     kinds = dict.fromkeys(found, "found") | dict.fromkeys(missed, "missed")

@@ -221,7 +221,7 @@ class Versions(StrEnum):
 
     @property
     def summary(self) -> str:
-        """Short label of the strategy for column headings."""
+        """A short name of this conflict resolution strategy for column headings, such as "LWW"."""
         return {"dvv": "siblings", "lww": "LWW", "hlc": "LWW (HLC)"}.get(self, "siblings (VV)")
 
 

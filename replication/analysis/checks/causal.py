@@ -343,7 +343,11 @@ class _VisibleWriteIndex:
         known.add(write, self._order.position[at])
 
     def _covers(self, one: int, other: int) -> bool:
-        """Return whether every read that misses write ``other`` also misses write ``one``."""
+        """Return whether tracking write ``one`` makes it unnecessary to track write ``other``.
+
+        That is the case if ``one`` is or supersedes ``other``: a read that misses ``other`` then
+        also misses ``one``. Both arguments are indexes into the causal graph's operations.
+        """
         newer, older = self._order.operations[one], self._order.operations[other]
         return one == other or (
             self._lineage.supersedes(newer, older)

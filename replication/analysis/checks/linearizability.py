@@ -171,6 +171,11 @@ def _zone_violations(view: View, operations: Sequence[Operation]) -> Iterator[_V
 def _search_violations(
     view: View, cas_operations: dict[str, list[Operation]], orders: dict[str, SearchResult]
 ) -> Iterator[_Violation]:
+    """Yield a violation for each key for which the search proved that no linearization exists.
+
+    ``cas_operations`` holds all operations of each key that has a compare-and-set, and ``orders``
+    holds the result of the search for each of those keys.
+    """
     for key, order in orders.items():
         if order.verdict is Verdict.VIOLATED:
             placed = frozenset(order.placed)
@@ -314,7 +319,10 @@ def _future_read_witness(view: View, write: Operation, read: Operation) -> Witne
 
 
 def _search_failure_witness(view: View, ordered: Sequence[Operation]) -> Witness:
+    """Return a witness that explains why ``ordered``, one key's operations, is not linearizable."""
+
     def held(state: int) -> str:
+        """Describe the key's value in ``state``, which is INITIAL or the index of a write."""
         writes = [operation for operation in ordered if operation.kind.is_write]
         return (
             "nothing" if state == INITIAL else phrases.describe_write(view, writes[state].write_id)

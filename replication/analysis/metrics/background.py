@@ -73,7 +73,12 @@ def repair_counters(view: View) -> dict[str, int]:
 
 
 def _task_timing(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
-    """Return the interval of a background task, and the client latencies before and during it."""
+    """Return the start, end and duration of a background task, with client latency percentiles.
+
+    A background task is work such as a hinted handoff. The percentiles under "during" cover the
+    task, up to the end of the workload. Those under "before" are the baseline: they cover the time
+    from the end of the warm-up to the first fault.
+    """
     history = view.history
     first_fault_ns = min((window.start_ns for window in view.faults), default=history.load_end_ns)
     return {

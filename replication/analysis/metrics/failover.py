@@ -1,15 +1,16 @@
-"""Failover reports: the recovery steps after each fault, and the time that the timeouts predict.
+"""Failover reports: the measured recovery steps after each fault, and their predicted times.
 
 There is one report per kill, stop, restart, pause and partition, and for any other fault that
-causes a leader change. A leaderless side has no elections, so its report has fewer steps.
+causes a leader change. A report gives the time of each step below. A leaderless cluster has no
+elections, so its report has fewer steps.
 
-- *detected*: another node starts the first election after the fault, pre-votes included; on a
-  leaderless side, an unaffected node suspects an affected one.
+- *detected*: another node starts the first election after the fault, pre-votes included. In a
+  leaderless cluster, an unaffected node suspects an affected one.
 - *elected*: a node becomes leader in a higher term than the leader at the time of the fault.
 - *clients redirected*: a client sends the first operation that the new leader serves.
-- *first acknowledged write*: the first write to complete in the new term; without an election, the
-  first that was invoked after the fault. A response that was in flight at the time of the fault
-  does not prove recovery.
+- *first acknowledged write*: the first write completes in the new term. Without an election, this
+  step is the first acknowledgement of a write invoked after the fault, because a response that was
+  already in flight does not prove recovery.
 - *back to 95 %*: the service is back to 95 % of its level before the fault (``find_recovery``).
 
 **Prediction.** A leader failure is detected when the first follower times out. Each of the k
@@ -19,10 +20,12 @@ makes some followers wait longer, only those with the shortest wait count.
 
 The leader's last message was its last heartbeat or its last write, whichever was later. The time
 since a heartbeat is uniform in [0, heartbeat), and the time since a write is exponential with the
-mean gap between writes. Their minimum is approximated as uniform with the same mean.
+mean gap between writes. The minimum of these two times is approximated by a uniform distribution
+with the same mean as that minimum.
 
-If a leader can send but not receive, its followers do not time out. With check-quorum or a lease it
-steps down after that interval, and the followers' timeouts run from then on.
+If a leader can send but not receive, its followers do not time out. With check-quorum or a lease,
+the leader steps down when the quorum check fails or the lease expires. The followers' timeouts run
+from that moment.
 """
 
 from collections.abc import Sequence

@@ -1,9 +1,9 @@
 """Measures how stale the reads of a system were, whatever consistency it guarantees.
 
-For quorum stores it is compared with a prediction by probabilistically bounded staleness (PBS):
-Bailis et al., "Probabilistically Bounded Staleness for Practical Partial Quorums" (VLDB 2012). That
-model has no read repair, hints, anti-entropy or failures. So measured reads may be fresher than
-predicted, or staler after a fault.
+For quorum stores, the measured staleness is compared with a prediction by probabilistically bounded
+staleness (PBS): Bailis et al., "Probabilistically Bounded Staleness for Practical Partial Quorums"
+(VLDB 2012). That model leaves out read repair, hints and anti-entropy, which can make measured
+reads fresher than predicted. It also leaves out failures, which can make them staler.
 """
 
 from bisect import bisect_left, bisect_right
@@ -353,7 +353,11 @@ def _write_read_pairs(view: View) -> Iterator[_Pair]:
 
 
 class _NonOverlappingWrites:
-    """Finds the write that a read should return, if no other write of the key overlaps it."""
+    """An index of one key's writes, for finding the write that a read should return.
+
+    The expected write is the last one invoked before the read ended. It is known for certain only
+    if it was acknowledged before the read began and overlaps no other write of the key.
+    """
 
     def __init__(self, operations: list[Operation]) -> None:
         self._writes = [
@@ -363,7 +367,7 @@ class _NonOverlappingWrites:
         self._ended = [-1, *accumulate(ends, max)]  # latest end among all earlier writes
 
     def expected_write(self, read: Operation) -> Operation | None:
-        """Return the write that ``read`` should see, None if that is uncertain."""
+        """Return the write that ``read`` should see, or None if no single write is certain."""
         position = bisect_left(self._writes, end_ns(read), key=lambda write: write.invoke_ns) - 1
         if position < 0:
             return None

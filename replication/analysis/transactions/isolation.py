@@ -1,4 +1,4 @@
-"""The isolation levels, and the finding that reports on them."""
+"""Transaction isolation levels, and the result type of the check that tests a history for them."""
 
 from dataclasses import dataclass, field
 from enum import IntEnum

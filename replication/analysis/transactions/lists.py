@@ -156,6 +156,12 @@ class _ListAppendAnalyzer:
     def _record_anomaly(
         self, name: str, holds: Level, shown: tuple[int, ...], key: Hashable, value: Any
     ) -> None:
+        """Record an anomaly of the type ``name`` that concerns ``value`` in the list ``key``.
+
+        ``holds`` is the strongest isolation level that can still hold despite the anomaly.
+        ``shown`` has the numbers of the transactions involved, beginning with the one that observed
+        it.
+        """
         self._anomalies.append(Anomaly(name, holds, shown, key, value))
 
     def _record_version_order(self, key: Hashable) -> Iterable[Any]:

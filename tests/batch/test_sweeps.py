@@ -36,6 +36,7 @@ def test_each_value_and_seed_has_a_row_for_each_side_and_nothing_is_written(fold
     assert {**rows[0], "w": 3} == rows[4]
 
 
+@pytest.mark.long
 def test_sides_with_equal_plans_run_once(monkeypatch: pytest.MonkeyPatch) -> None:
     requested: list[tuple[str, ...]] = []
     simulate_each = api.simulate_each

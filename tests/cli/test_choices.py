@@ -16,7 +16,7 @@ from replication.report.run_directory import find_run, find_single_run, read_all
 def planned_runs(scenario: str, *overrides: str, **options: Any) -> list[PlannedRun]:
     defaults = {"leader": None, "leaderless": None, "seed": None, "overrides": overrides}
     return plan_requested_runs(
-        "compare", tuple(Family), {**defaults, "scenario": scenario, **options}
+        "compare", tuple(Family), {**defaults, "scenarios": (scenario,), **options}
     )
 
 

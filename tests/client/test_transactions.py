@@ -144,6 +144,7 @@ def test_transactions_preserve_the_total_balance(backend: Backend) -> None:
     assert "fit one order" in found["isolation"].summary
 
 
+@pytest.mark.long
 def test_transfers_without_transactions_expose_wrong_totals() -> None:
     found = run_checks(run_transfers(Family.LEADERLESS))
     assert not found["money"].promised
@@ -174,6 +175,7 @@ def create_half_raft(membership: Membership, settings: RaftSettings, rng: Random
 half_raft = replace(raft, name="half-raft", create=create_half_raft)
 
 
+@pytest.mark.long
 def test_partially_applied_transaction_is_detected() -> None:
     found = run_checks(run_transfers(Family.LEADER, f"cluster.leader={__name__}:half_raft"))
     assert found["money"].verdict == found["isolation"].verdict == "violated"
@@ -198,6 +200,7 @@ def run_key_pairs(name: str, family: Family, *changes: str) -> dict[str, Finding
     return run_checks(simulate(make_plan(load_scenario(name, shorter), 1), family).history)
 
 
+@pytest.mark.long
 def test_transactions_make_an_order_and_its_items_visible_atomically() -> None:
     found = run_key_pairs("half-seen", Family.LEADER)["orders"]
     assert (found.verdict, found.promised) == ("valid", True)

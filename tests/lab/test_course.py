@@ -104,6 +104,7 @@ def measured_answer(question: Question, lab: Lab, seed: int) -> str | list[str]:
 
 
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
+@pytest.mark.long
 def test_starter_scores_zero_without_crashing(lab: Lab, tmp_path: Path) -> None:
     for name, starter in lab.files.items():
         (tmp_path / name).write_text(starter.read_text())

@@ -102,6 +102,7 @@ def test_loss_count_matches_the_checkers() -> None:
         ["cluster.leader=sharded", "leader.sharded.split_at=k0002,k0003,k0004"],
     ],
 )
+@pytest.mark.long
 def test_crash_of_all_nodes_loses_nothing(settings: list[str]) -> None:
     """While all nodes are down no replica reports any data, which is not a loss."""
     nodes = [f"n{number}" for number in range(1, 6)]

@@ -253,6 +253,7 @@ def test_path_that_is_not_a_program_is_rejected(write: Write, tmp_path: Path) ->
         ),
     ],
 )
+@pytest.mark.long
 def test_failing_program_is_reported_with_its_output(
     write: Write, monkeypatch: pytest.MonkeyPatch, body: str, message: str
 ) -> None:

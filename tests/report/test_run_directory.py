@@ -137,6 +137,10 @@ def test_all_outputs_are_written_and_the_findings_read_back(tmp_path: Path) -> N
     run = sample.leader_crash()
     page = run_directory.write_reports(folder, run)
     assert sorted(path.name for path in folder.iterdir()) == [
+        "conflicts.html",
+        "conflicts.md",
+        "failover.html",
+        "failover.md",
         "findings.json",
         "junit.xml",
         "report.html",

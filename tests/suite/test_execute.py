@@ -47,6 +47,7 @@ def test_a_busy_machine_gives_simulated_results_and_one_line(suite_file, monkeyp
     assert "(measured" not in result.stdout
 
 
+@pytest.mark.long
 def test_without_linux_everything_is_simulated(suite_file, monkeypatch):
     monkeypatch.setattr(suites, "HAS_REAL_PROCESSES", False)
     result, started = compare(suite_file, monkeypatch)
@@ -54,6 +55,7 @@ def test_without_linux_everything_is_simulated(suite_file, monkeypatch):
     assert suites.NOT_LINUX_WARNING in result.stdout
 
 
+@pytest.mark.long
 def test_ctrl_c_keeps_the_finished_runs_in_a_report(suite_file, monkeypatch):
     result, _ = compare(suite_file, monkeypatch, lambda side: setattr(side, "interrupted", True))
     assert result.exit_code == 130

@@ -68,6 +68,7 @@ def test_a_control_run_has_the_windows_of_the_fault_and_can_be_reproduced(simula
     assert faulty["ok"] < control["ok"] == control["due"]
 
 
+@pytest.mark.long
 def test_control_without_a_fault_is_reported(simulate):
     result = simulate("steady", "--control", settings=("run.duration=2s", "rate=20/s"))
     assert "--control has no effect" in result.stderr

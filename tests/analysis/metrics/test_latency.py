@@ -22,6 +22,7 @@ def sides() -> dict[str, SideFindings]:
     return {family.value: analyse(simulate(plan, family).history) for family in Family}
 
 
+@pytest.mark.long
 def test_a_write_is_fastest_in_the_region_of_the_leader(sides: dict[str, SideFindings]) -> None:
     side = sides["leader"]
     assert [(region.name, region.clients) for region in side.regions] == [

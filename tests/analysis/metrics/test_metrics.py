@@ -386,6 +386,7 @@ def test_each_failover_report_ends_at_the_next_fault_on_a_leader() -> None:
     assert second.old_leader_returned_ns == at(9_010)
 
 
+@pytest.mark.long
 def test_a_leaderless_side_has_no_election_steps() -> None:
     script = Script(register=False, load_ms=10_000)
     script.fault("kill", ["n1"], 4_000, 7_000)

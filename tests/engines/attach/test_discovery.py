@@ -185,6 +185,7 @@ HOSTS = "# our databases\nadmin@10.0.0.1\n\n  admin@10.0.0.2\t# the old one\nssh
         ),
     ],
 )
+@pytest.mark.long
 def test_generated_fault_commands_are_valid_for_each_tool(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,

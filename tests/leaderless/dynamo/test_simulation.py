@@ -52,6 +52,7 @@ def test_guarantees_hold_while_decoded_keys_are_evicted(monkeypatch: pytest.Monk
         ("keeps_one_of_two", "holds|no client has written", 0),
     ],
 )
+@pytest.mark.long
 def test_broken_core_is_caught(core: str, message: str, first_seed: int) -> None:
     for seed in range(first_seed, 40):
         try:

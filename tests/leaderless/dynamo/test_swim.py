@@ -165,6 +165,7 @@ def test_suspicion_is_refuted_in_time_and_reported() -> None:
     assert network.all_agree("n2", ALIVE)
 
 
+@pytest.mark.long
 def test_local_health_reduces_false_suspicions_by_a_lossy_node() -> None:
     """Lifeguard: a node that misses replies extends its own timeouts."""
     accused, declared_dead = {}, {}

@@ -261,12 +261,17 @@ def _choose_run(runs: Path, name: str) -> Path:
     Of several runs, the first with a violated guarantee is chosen, or else the first with any
     violation.
     """
-    from replication.report.run_directory import compared_run_names, find_run, read_findings
+    from replication.report.run_directory import (
+        compared_run_names,
+        find_run,
+        find_single_run,
+        read_findings,
+    )
 
     folder = find_run(runs, name)
     members = [folder.parent / member for member in compared_run_names(folder)]
     if not members:
-        return folder
+        return find_single_run(runs, name)  # which refuses a suite
 
     def priority(member: Path) -> tuple[bool, bool]:
         findings = [finding for _, _, finding, _ in _list_violations(read_findings(member))]

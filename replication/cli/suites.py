@@ -1,6 +1,5 @@
 """Suites on the command line: ``compare`` and ``simulate`` with a suite or several scenarios."""
 
-import csv
 import json
 import shlex
 import sys
@@ -20,10 +19,10 @@ from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.overrides import split_values, warn_of_unused_settings
 from replication.plan.load import find_suite
-from replication.plan.metrics import METRICS
 from replication.protocol import Family
 from replication.report import run_directory
 from replication.report.documents.render import to_html, to_markdown
+from replication.report.spreadsheet import rows_as_csv
 from replication.suite import terminal
 from replication.suite.cases import Request, plan_cases
 from replication.suite.compose import compose
@@ -43,6 +42,10 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
     suite = load_suite(path) if path else suite_of_scenarios(names, options["control"])
     request = _request(command, families, options)
     cases = plan_cases(suite, request)
+    if options["full"]:
+        click.echo("warning: --full has no effect on a suite; its report has every table", err=True)
+    if options["control"] and path:
+        click.echo("warning: --control has no effect: a suite defines its control runs", err=True)
     results = Results(
         suite,
         request.command,
@@ -161,11 +164,7 @@ def print_results(
     if output == JSON:
         click.echo(json.dumps([*_rows(results)], indent=1))
     elif output == CSV:
-        columns = ["experiment", "variant", "provenance", "control", "seed", "side", "system"]
-        columns += ["verdict", *(metric.name for metric in METRICS)]
-        writer = csv.DictWriter(sys.stdout, columns, lineterminator="\n")
-        writer.writeheader()
-        writer.writerows(_rows(results))
+        sys.stdout.write(rows_as_csv([*_rows(results)]))
     elif output == MARKDOWN:
         sys.stdout.write(to_markdown(compose(results)))
     else:

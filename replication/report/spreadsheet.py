@@ -2,7 +2,7 @@
 
 import csv
 import io
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from replication.analysis.findings import RunFindings
 from replication.analysis.metrics.lookup import metrics_row
@@ -11,9 +11,14 @@ _FORMULA = ("=", "+", "-", "@", "\t", "\r")
 
 
 def as_csv(runs: Sequence[RunFindings]) -> str:
-    rows = [
-        {"scenario": run.name, **metrics_row(side)} for run in runs for side in run.sides.values()
-    ]
+    """Return a CSV table with one row for each side of each run."""
+    return rows_as_csv(
+        [{"scenario": run.name, **metrics_row(side)} for run in runs for side in run.sides.values()]
+    )
+
+
+def rows_as_csv(rows: Sequence[Mapping[str, object]]) -> str:
+    """Return rows that all have the same keys as a CSV table, with those keys as its header."""
     text = io.StringIO()
     table = csv.writer(text, lineterminator="\n")
     table.writerows(

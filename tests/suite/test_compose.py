@@ -11,6 +11,7 @@ import pytest
 
 from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.cli.suites import print_results
 from replication.report.documents.model import Bullets, Chart, Paragraph, Table, plain_text
 from replication.report.run_directory import read_findings
 from replication.suite.compose import compose, conclusion_lines, fill_text, overview_table
@@ -145,3 +146,18 @@ def test_a_system_that_could_not_be_checked_is_named(finished):
     for run in results.series["crash.w2"].runs:
         run.side.verdict = Verdict.UNKNOWN
     assert results.doubts() == ["Dynamo could not be checked: no check reached a verdict."]
+
+
+@pytest.mark.parametrize("command", ["explain", "check"])
+def test_a_command_for_one_run_points_to_the_runs_of_a_suite(finished, command):
+    result = invoke(command, "latest", "--out", finished[1].parent)
+    assert result.exit_code == 2
+    assert "is a suite; choose one of its runs" in result.stderr
+
+
+def test_a_system_name_stays_text_in_a_spreadsheet(finished, capsys):
+    results = read_results(finished[1])
+    results.series["crash.leader"].runs[0].side.title = "=1+1"
+    with pytest.raises(SystemExit):
+        print_results(results, finished[1], "csv")
+    assert ",'=1+1," in capsys.readouterr().out

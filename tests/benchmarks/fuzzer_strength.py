@@ -99,7 +99,7 @@ def main() -> None:
     """Print one line for each bug, with CPU seconds and seeds of each trial, and the totals."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bugs", nargs="*", help="parts of the names of bugs; default: all")
-    parser.add_argument("--set", default="tuning", choices=["tuning", "holdout"])
+    parser.add_argument("--set", default="tuning", choices=["tuning", "retired", "holdout"])
     parser.add_argument("--trials", type=int, default=3)
     parser.add_argument("--limit", type=float, default=45, help="CPU seconds per trial")
     parser.add_argument("--first-seed", type=int, default=1)

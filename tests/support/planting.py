@@ -2,7 +2,8 @@
 
 The bugs are listed in ``tests/support/planted/SET-PROTOCOL.toml``. The set ``tuning`` is what the
 fuzzer is tuned against; ``holdout`` was written without knowledge of the fuzzer, and is only
-measured. No file is changed, and the bug exists only in the process that plants it:
+measured. A holdout set that has guided a change to the fuzzer becomes part of ``retired``. No file
+is changed, and the bug exists only in the process that plants it:
 
     python -m tests.support.planting BUG replication fuzz storm --seeds 1-50 --workers 1
     python -m tests.support.planting BUG pytest tests/leader/raft

@@ -1,4 +1,4 @@
-"""Witnesses of the holdout bugs in multi-leader. Do not read them while tuning the fuzzer."""
+"""Witnesses of the retired holdout bugs in multi-leader."""
 
 from leader.multi_leader import CertifiedCore, Mode
 from replication.errors import OperationError

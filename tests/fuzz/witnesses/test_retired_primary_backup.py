@@ -1,4 +1,4 @@
-"""Witnesses of the holdout bugs in primary-backup. Do not read them while tuning the fuzzer."""
+"""Witnesses of the retired holdout bugs in primary-backup."""
 
 from leader.v1.primary_backup_pb2 import PrimaryBackupMessage
 from replication.protocol import NodeId

@@ -1,4 +1,4 @@
-"""Witnesses of the holdout bugs in Dynamo. Do not read them while tuning the fuzzer."""
+"""Witnesses of the retired holdout bugs in Dynamo."""
 
 from itertools import takewhile
 

@@ -1,4 +1,4 @@
-"""Witnesses of the holdout bugs in sharded Raft. Do not read them while tuning the fuzzer."""
+"""Witnesses of the retired holdout bugs in sharded Raft."""
 
 from dataclasses import replace
 from itertools import takewhile

@@ -1,4 +1,4 @@
-"""Witnesses of the holdout bugs in Raft. Do not read them while tuning the fuzzer."""
+"""Witnesses of the retired holdout bugs in Raft."""
 
 from leader.raft import RaftSettings
 from replication.errors import OperationError

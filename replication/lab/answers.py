@@ -35,7 +35,7 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.plan.units import format_for_message, parse_duration_ns, toml_value
 from replication.protocol import Family
-from replication.simulation.execute import SimulationResult, simulate_both
+from replication.simulation.execute import SimulationResult, simulate
 
 _NO_OUTAGE = ("nooutage", "none", "0", "0.0", "0ms", "0s")  # as ``_normalize_number`` returns them
 _PREDICTION_FORMAT = 1  # of ``lab.lock``
@@ -258,21 +258,24 @@ def analyse_side(
 ) -> tuple[SideFindings, History]:
     """Simulate ``scenario`` with ``seed``; return the findings and history of one cluster.
 
-    ``side`` is "leader" or "leaderless". The result is the same as in the student's own run.
+    ``side`` is "leader" or "leaderless". The result is the same as in the student's own run, except
+    for replication lag, the staleness prediction (PBS) and convergence. Those need measurements
+    during the workload that can triple the CPU time, so no question may ask for them.
     """
-    plan = make_plan(load_scenario(scenario, overrides), seed)
-    # A fault on the leader targets the same node on the leaderless side, so that side needs both.
-    both = side != Family.LEADER and any(
-        "leader" in fault.targets.values() for fault in plan.faults
-    )
-    results = _simulate_cached(scenario, overrides, seed, "" if both else side)
-    history = results[Family(side)].history
+    history = _simulate_side(scenario, overrides, seed, Family(side)).history
     return analyse(history), history
 
 
 @lru_cache(maxsize=4)
-def _simulate_cached(
-    scenario: str, overrides: tuple[str, ...], seed: int, side: str
-) -> dict[Family, SimulationResult]:
+def _simulate_side(
+    scenario: str, overrides: tuple[str, ...], seed: int, family: Family
+) -> SimulationResult:
     plan = make_plan(load_scenario(scenario, overrides), seed)
-    return simulate_both(plan, families=[Family(side)] if side else tuple(Family))
+    resolved = None
+    # A fault on the leader targets the same node on the leaderless side, so that side needs both.
+    if family != Family.LEADER and any("leader" in fault.targets.values() for fault in plan.faults):
+        resolved = _simulate_side(scenario, overrides, seed, Family.LEADER).resolved
+    result = simulate(plan, family, resolved=resolved)
+    if result.history.interrupted:  # answers must not be compared with a partial run
+        raise KeyboardInterrupt
+    return result

@@ -1,0 +1,67 @@
+"""Answers are checked against a cheaper run that has the same results as the student's run."""
+
+import os
+from dataclasses import fields, replace
+
+import pytest
+
+from replication import api
+from replication.lab import answers
+from replication.plan.metrics import metric_path
+from replication.simulation.world import World
+from tests.support.labs import LABS
+
+SEEDS = range(1, 1 + int(os.environ.get("LAB_ANSWER_SEEDS", "1")))
+UNMEASURED = {"replication_lag", "pbs", "convergence"}  # fields of the findings, and one check
+QUESTIONS = [
+    (lab, question)
+    for lab in LABS
+    for part in (*lab.part, *(twist.part for twist in lab.twist))
+    for question in part.question
+]
+FOLDERS = {question.scenario: lab.folder for lab, question in QUESTIONS}
+
+
+def test_no_question_asks_for_a_result_that_the_check_does_not_measure() -> None:
+    for _, question in QUESTIONS:
+        for subject in question.needs or [{"measure": question.measure, "check": question.check}]:
+            path = subject.get("check") or metric_path(subject["measure"])
+            assert UNMEASURED.isdisjoint(path.split(".")), question.name
+
+
+@pytest.mark.long
+@pytest.mark.rotating
+@pytest.mark.parametrize("name", FOLDERS)
+def test_findings_equal_those_of_the_students_run(name: str) -> None:
+    """``LAB_ANSWER_SEEDS`` sets the number of seeds."""
+    is_own = (FOLDERS[name] / name.partition(":")[0]).is_file()
+    scenario = str(FOLDERS[name] / name) if is_own else name
+    # As in the lab's instructions: ``--side`` if the lab asks about only one side of the file.
+    sides = {
+        question.side
+        for lab, question in QUESTIONS
+        if lab.folder == FOLDERS[name]
+        and question.scenario.partition(":")[0] == name.partition(":")[0]
+    }
+    for seed in SEEDS:
+        request = api.SimulationRequest(api.load_scenario(scenario), seed, sorted(sides))
+        [run] = api.simulate_each([request], runs=None, workers=1)
+        assert run.sides.keys() == sides
+        for side, reported in run.sides.items():
+            checked, _ = answers.analyse_side(scenario, side, seed)
+            for field in {field.name for field in fields(reported)} - UNMEASURED:
+                if field not in ("findings", "has_data_expectations"):
+                    assert getattr(checked, field) == getattr(reported, field), (seed, side, field)
+            for check in reported.findings.keys() - UNMEASURED:
+                untimed = replace(reported.findings[check], seconds=0)
+                assert checked.findings[check] == untimed, (seed, side, check)
+
+
+def test_ctrl_c_during_a_simulation_ends_the_check(monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(*_: object) -> None:
+        monkeypatch.undo()
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(World, "_receive_request", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        answers.analyse_side("steady", "leader", 1)

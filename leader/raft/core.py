@@ -270,8 +270,8 @@ class RaftCore:
             level == storage_pb2.CONSISTENCY_UNSPECIFIED
             and self._settings.default_read is DefaultRead.LEASE
         )
-        known = self._known_leader not in ("", self.replica.node)
-        if self._settings.follower_reads and known and not lease and deadline_ns > self._now_ns:
+        follows = self._settings.follower_reads and self._receives_entries
+        if follows and not lease and deadline_ns > self._now_ns:
             self.requests.reads.add(request_id, keys, deadline_ns)
             return
         leader = self._leader_for(request_id, deadline_ns)
@@ -279,6 +279,19 @@ class RaftCore:
             leader.submit_lease_read(request_id, keys, deadline_ns)
         elif leader is not None:
             leader.submit_read(request_id, keys, deadline_ns)
+
+    @property
+    def _receives_entries(self) -> bool:
+        """Whether a leader replicates to this node, so that it can reach a read index.
+
+        A removed node and a learner that the leader has dropped still know a leader.
+        """
+        replica = self.replica
+        return (
+            self._known_leader not in ("", replica.node)
+            and replica.node in replica.configuration.members
+            and self._now_ns - self._last_contact_ns < self._settings.election_timeout_max_ns
+        )
 
     def _leader_for(self, request_id: RequestId, deadline_ns: int) -> Leader | None:
         """Return this node's leader role if it can serve the request now.

@@ -4,7 +4,7 @@ import pytest
 
 from leader.raft import RaftSettings
 from leader.raft.membership import CATCH_UP_ROUNDS_MAX, Configuration, MembershipChange, Tally
-from replication.errors import Indefinite, InvalidRequest, LeadershipLost, Overloaded
+from replication.errors import Indefinite, InvalidRequest, LeadershipLost, NotLeader, Overloaded
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from tests.support.harness.raft_cluster import (
     MS,
@@ -330,6 +330,24 @@ def test_a_follower_asks_for_an_index_and_answers_when_it_has_applied_it() -> No
     assert isinstance(answer, storage_pb2.GetResponse)
     assert answer.versions[0].value == b"v"
     assert (answer.served.node, answer.served.log_index) == ("n3", 2)
+
+
+def test_a_removed_node_redirects_a_read_that_it_could_never_answer() -> None:
+    cluster = follower_reads()
+    run_command(cluster, remove("n3"))
+    cluster.answer("n1", put("k", b"v"))
+    answer = cluster.answer("n3", get("k"))
+    assert isinstance(answer, NotLeader)
+    assert answer.leader == "n1"
+
+
+def test_a_learner_that_hears_no_leader_redirects_reads() -> None:
+    cluster = follower_reads()
+    run_command(cluster, add("n4", learner=True))
+    cluster.heartbeat("n1")
+    for _ in range(1 + cluster.settings.election_timeout_max_ns // cluster.settings.heartbeat_ns):
+        cluster.heartbeat("n1", drop=addressed_to("n4"))
+    assert isinstance(cluster.answer("n4", get("k")), NotLeader)
 
 
 def test_an_isolated_leader_gives_a_follower_no_read_index() -> None:

@@ -116,6 +116,9 @@ def current_members(
     they get the same requests as members.
     """
     serving = [status for status in statuses if status.serving]
+    # A learner whose entry was overwritten never times out, and still lists the old members.
+    term = max((status.term for status in serving), default=0)
+    serving = [status for status in serving if status.term == term]
     listed = {peer.node for status in serving for peer in status.peers}
     if len(serving) == 1 and listed:
         listed.add(serving[0].node)  # no other serving node can list it

@@ -72,6 +72,13 @@ def status(node: str, *peers: str, serving: bool = True) -> control_pb2.NodeStat
     return control_pb2.NodeStatus(node=node, serving=serving, peers=listed)
 
 
+def test_a_learner_of_an_earlier_term_does_not_name_the_members() -> None:
+    statuses = [status("n1", "n2"), status("n2", "n1"), status("n4", "n1", "n2", "n3")]
+    for node, term in zip(statuses, (3, 3, 1), strict=True):
+        node.term = term
+    assert command.current_members(("n1", "n2", "n3", "n4"), statuses) == ["n1", "n2"]
+
+
 def test_members_are_the_nodes_that_serving_nodes_list() -> None:
     left = status("n3", "n1", "n2", serving=False)  # it does not know that it was removed
     serving_statuses = [

@@ -255,6 +255,16 @@ def _reads_are_fresh(view: View) -> bool:
     return promises.fresh and (promises.one_order or not overridden)
 
 
+def _may_lose_unacknowledged_writes(view: View) -> bool:
+    """Return whether a write that was read, but not acknowledged, may be lost with a disk.
+
+    Without a total order, a read can return a write that only one replica has.
+    """
+    return not view.history.promises.one_order and any(
+        fault.kind in ("wipe", "replace") and fault.effective for fault in view.history.faults
+    )
+
+
 def _check_elements(view: View) -> Finding:
     ordered = view.history.workload == "append" and view.history.promises.one_order
     by_key = {
@@ -263,6 +273,9 @@ def _check_elements(view: View) -> Finding:
         )
         for key, operations in view.by_key.items()
     }
+    if _may_lose_unacknowledged_writes(view):
+        for result in by_key.values():
+            result.lost = [loss for loss in result.lost if loss[0].complete_ns is not None]
     counts = {"acknowledged": sum(result.acknowledged for result in by_key.values())}
     for name in ("lost", "stale", "never_read", "duplicated", "unexpected", "reordered"):
         counts[name] = sum(len(getattr(result, name)) for result in by_key.values())

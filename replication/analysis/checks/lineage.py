@@ -167,7 +167,13 @@ class Lineage:
 
     def is_explained_by_purge(self, read: Operation, write: Operation) -> bool:
         """Return whether a delete with a purged tombstone explains why ``read`` lacks ``write``."""
-        purged, seen = self._view.cached(purged_deletes), self._view.source_writes(read.seen)
+        purged, reapplied = self._view.cached(purged_deletes), self._view.cached(reapplied_writes)
+        # A write that was applied twice may have a copy that the delete had not read.
+        seen = [
+            source
+            for source in self._view.source_writes(read.seen)
+            if source.write_id not in reapplied
+        ]
         return any(
             delete.write_id in purged
             and purged[delete.write_id] <= end_ns(read)

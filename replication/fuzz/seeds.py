@@ -61,9 +61,11 @@ def find_failure(simulated: SimulationResult) -> Failure | None:
     if history.problems:
         return Failure("progress", "; ".join(history.problems))
     # Backends' guarantees assume that disks lose nothing; invariants cover the properties that also
-    # hold after a wipe. A replaced node loses its disk too, and with W = 1 that loses acknowledged
-    # writes.
-    alone = history.promises.w == 1
+    # hold after a wipe. A replaced node loses its disk too, and so the writes that it alone has
+    # acknowledged.
+    alone = history.promises.w == 1 or any(
+        operation.kind.is_write and len(operation.replicas) == 1 for operation in history.operations
+    )
     wiped = any(
         (fault.kind == "wipe" and fault.effective) or (fault.kind == "replace" and alone)
         for fault in history.faults

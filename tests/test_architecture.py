@@ -41,6 +41,7 @@ SHELLS = {
     "replication/plan/load.py",
     "replication/simulation/loop.py",
     "replication/simulation/cluster.py",
+    "replication/simulation/liveness.py",
 }
 CLIENT = ROOT / "replication/testing"  # also installed under another name, so imports are relative
 IMPURE_MODULES = {
@@ -138,7 +139,7 @@ def test_pure_packages_use_no_clock_randomness_or_network(place: str) -> None:
 def test_protocols_import_only_the_backend_interface(family: str, other: str) -> None:
     modules = ("engine", "configuration", "transaction", "open_transactions")
     databases = tuple(f"engines.{module}" for module in modules)
-    node = ("node.messages", "node.progress")
+    node = ("node.messages", "node.progress", "node.turns")
     interface = ("protocol", "promises", "errors", "compat", *databases, "v1", *node, "values")
     allowed = tuple(f"replication.{target}" for target in interface)
     for path in source_files(family):

@@ -48,7 +48,7 @@ class CommittedState:
 
     def __init__(self, settings: RaftSettings, make_machine: MakeMachine = StateMachine) -> None:
         self._machine = make_machine(settings)
-        self._configuration: Configuration | None = None  # the last that was committed
+        self._configurations: list[tuple[Index, Configuration]] = []  # as they were committed
         # By key: every version, and the index from which it holds.
         self._history: dict[str, list[tuple[Index, storage_pb2.Version]]] = {}
         self._session_counts: list[tuple[Index, int]] = [(0, 0)]  # each from its index on
@@ -74,9 +74,10 @@ class CommittedState:
 
     def _check_reconfiguration(self, index: Index, after: Configuration) -> None:
         """Check that the majorities of two successive configurations always overlap (§4.3)."""
-        before, self._configuration = self._configuration, after
-        if before is None:
+        self._configurations.append((index, after))
+        if len(self._configurations) == 1:
             return
+        _, before = self._configurations[-2]
         if before.is_joint:
             sound = after.voters == before.voters and not after.is_joint
         elif after.is_joint:
@@ -109,6 +110,12 @@ class CommittedState:
         assert machine.sessions == sessions, (
             f"A snapshot keeps the client sessions (dissertation §6.3): the snapshot of {node} at "
             f"index {index} restores {machine.sessions} of {sessions}"
+        )
+        members = Configuration.from_message(snapshot.header.configuration)
+        committed = [configuration for at, configuration in self._configurations if at <= index]
+        assert not committed or members == committed[-1], (
+            f"A snapshot has the configuration of its index (dissertation §5): that of {node} at "
+            f"index {index} has {members}"
         )
         assert not held, f"the snapshot of {node} at {index} has keys that were never written"
 

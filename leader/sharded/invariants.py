@@ -7,7 +7,7 @@ under a lock if and only if the coordinator's decision lists that lock.
 A violation raises AssertionError with the name of the property, the nodes and the positions.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeAlias
 
 from leader.raft import RaftCore
@@ -15,7 +15,13 @@ from leader.raft.invariants import CommittedState, RaftInvariants, Step
 from leader.raft.log import Index
 from leader.sharded.core import ShardedCore
 from leader.sharded.group import Group
-from leader.sharded.locks import TransactionId, first_key, transaction_id_of
+from leader.sharded.locks import (
+    PreparedTransaction,
+    TransactionId,
+    Versions,
+    first_key,
+    transaction_id_of,
+)
 from leader.sharded.ranges import KeyRange, RangeMachine
 from leader.sharded.settings import ShardedSettings
 from leader.v1 import raft_pb2, sharded_pb2
@@ -32,6 +38,7 @@ class CommitOutcomes:
     def __init__(self) -> None:
         self._decided: set[LockId] = set()
         self._aborted: set[LockId] = set()
+        self._committed: set[LockId] = set()
 
     def decided(self, decision: sharded_pb2.Transaction) -> None:
         """Record a coordinator's decision to commit."""
@@ -49,6 +56,15 @@ class CommitOutcomes:
             f"Atomic commit: a participant committed transaction {transaction_id_of(prepare)} "
             f"under its lock of {prepare.locks[0].key}, which no decision lists"
         )
+        self._committed |= locks
+
+    def forgotten(self, before: sharded_pb2.Transaction, after: sharded_pb2.Transaction) -> None:
+        """Check the locks that a coordinator has removed from its decision ``before``."""
+        for name, key, _ in sorted(_lock_ids(before) - _lock_ids(after) - self._committed):
+            raise AssertionError(
+                f"Atomic commit: the coordinator of transaction {name} forgot its decision before "
+                f"the participant with {key} had applied it"
+            )
 
     def _check_not_both(self, locks: set[LockId]) -> None:
         for name, key, _ in sorted(locks & self._decided & self._aborted):
@@ -90,11 +106,19 @@ class RangeState(CommittedState):
     def commit(self, index: Index, data: bytes) -> None:
         """Apply the serialised committed entry at ``index`` to the expected state."""
         transactions = self._machine.transactions
-        prepared, decided = dict(transactions.prepared), set(transactions.decided)
+        prepared, decided = dict(transactions.prepared), dict(transactions.decided)
+        versions = self._machine._versions  # a split replaces the dictionary
+        locked = {key: versions.get(key) for txn in prepared.values() for key in txn.keys}
         super().commit(index, data)
-        transactions.take_prepare_results()
-        for name in transactions.decided.keys() - decided:
+        for answer in transactions.take_prepare_results():
+            self._check_prepared(answer)
+        self._check_locks(prepared, locked)
+        for name in transactions.decided.keys() - decided.keys():
             self._outcomes.decided(transactions.decided[name])
+        for name, decision in decided.items():
+            after = transactions.decided.get(name, sharded_pb2.Transaction())
+            if after is not decision:
+                self._outcomes.forgotten(decision, after)
         for name in prepared.keys() - transactions.prepared.keys():
             command = sharded_pb2.RangeCommand.FromString(raft_pb2.Entry.FromString(data).extension)
             if command.HasField("transaction"):  # otherwise a split has moved the locks
@@ -104,6 +128,50 @@ class RangeState(CommittedState):
         assert keys is not None, "the state machine must have a key range"
         if keys != self.keys:
             self._ranges.append((index, keys))
+            self._check_split(versions, prepared)
+
+    def _check_prepared(self, answer: sharded_pb2.Transaction) -> None:
+        """Check that a range confirms only locks of its own keys, whose values it has."""
+        for lock in answer.locks if answer.step == sharded_pb2.Transaction.STEP_PREPARED else ():
+            assert lock.key in self.keys, (
+                f"Each key has one range: the range {self.keys} confirmed a lock of {lock.key}"
+            )
+
+    def _check_locks(
+        self,
+        before: Mapping[TransactionId, PreparedTransaction],
+        versions: Mapping[str, storage_pb2.Version | None],
+    ) -> None:
+        """Check that the keys that were locked ``before`` an entry keep their ``versions``."""
+        machine = self._machine
+        prepared = machine.transactions.prepared
+        for name, transaction in prepared.items():
+            for key, is_exclusive in transaction.keys.items():
+                if key not in machine._key_range:
+                    continue
+                assert name not in before or machine.get(key) is versions[key], (
+                    f"Locks exclude writes: {key} changed while transaction {name} had locked it"
+                )
+                holders = sum(key in other.keys for other in prepared.values())
+                assert holders == 1 or not is_exclusive, (
+                    f"Locks exclude each other: {holders} transactions have locked {key}"
+                )
+
+    def _check_split(
+        self, versions: Versions, prepared: Mapping[TransactionId, PreparedTransaction]
+    ) -> None:
+        """Check that each key has kept its version, its locks and the sessions of its writers."""
+        lower, upper = self._machine, self._machine._splits[-1].machine
+        assert upper._sessions == lower._sessions, (
+            f"A split keeps the state: the range {upper.keys} lacks client sessions"
+        )
+        for key in {*versions, *(key for txn in prepared.values() for key in txn.keys)}:
+            owner = lower if key in self.keys else upper
+            locks = {name for name, txn in prepared.items() if key in txn.keys}
+            is_outside = key not in owner._key_range
+            assert is_outside or (
+                owner.get(key) == versions.get(key) and locks <= owner.transactions.prepared.keys()
+            ), f"A split keeps the state: the range {owner.keys} lacks a version or lock of {key}"
 
     def _keys_changed_by(self, entry: raft_pb2.Entry) -> Iterable[str]:
         if entry.HasField("transact") or not entry.extension:

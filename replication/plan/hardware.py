@@ -6,6 +6,7 @@ nanoseconds), disks, processors and clocks.
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from enum import StrEnum
 from math import exp, log
 from random import Random
 from typing import TypeAlias
@@ -149,9 +150,26 @@ class ClockSettings:
     drift_ppm_max: int = 0
 
 
+class Liveness(StrEnum):
+    """In which state a cluster must serve new requests after a run."""
+
+    OFF = "off"
+    ALL_UP = "all-up"
+    ONE_DOWN = "one-down"
+
+
+@dataclass(frozen=True, slots=True)
+class CheckSettings:
+    """The checks that a simulation makes in addition to the protocol's invariants."""
+
+    auxiliary_invariants: bool = False
+    liveness: Liveness = Liveness.OFF
+
+
 @dataclass(frozen=True, slots=True)
 class SimulationSettings:
     network: NetworkSettings = NetworkSettings()
     disk: DiskSettings = DiskSettings()
     processor: ProcessorSettings = ProcessorSettings()
     clock: ClockSettings = ClockSettings()
+    checks: CheckSettings = CheckSettings()

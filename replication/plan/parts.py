@@ -10,10 +10,12 @@ from replication.history import OperationKind
 from replication.node.message_kinds import normalize_message_kind
 from replication.plan.faults import ALL_TARGETS, parse_target
 from replication.plan.hardware import (
+    CheckSettings,
     ClockSettings,
     ConstantDelay,
     Delay,
     ExponentialDelay,
+    Liveness,
     LognormalDelay,
     SimulationSettings,
     UniformDelay,
@@ -461,6 +463,7 @@ def build_simulation_settings(table: SimulationTable) -> SimulationSettings:
             default.processor, requests_first=table.processor.requests_first, **given
         ),
         clock=ClockSettings(table.clock.offset, table.clock.drift_ppm),
+        checks=CheckSettings(table.checks.auxiliary_invariants, Liveness(table.checks.liveness)),
     )
 
 

@@ -563,6 +563,17 @@ class ClockTable(Section):
     drift_ppm: int = schema_field(0, "maximum drift in parts per million", ge=0, le=DRIFT_PPM_MAX)
 
 
+class ChecksTable(Section):
+    """``simulation.checks``: further checks, which ``fuzz`` enables for ``storm``."""
+
+    auxiliary_invariants: bool = schema_field(
+        False, "check the rules that each node must follow, and what a restart would restore"
+    )
+    liveness: Literal["off", "all-up", "one-down"] = schema_field(
+        "off", "require new writes and reads to succeed after the run, perhaps after one more crash"
+    )
+
+
 class SimulationTable(Section):
     """``[simulation]``: the simulated hardware. Real runs ignore it."""
 
@@ -570,6 +581,7 @@ class SimulationTable(Section):
     disk: DiskTable = DiskTable()
     processor: ProcessorTable = ProcessorTable()
     clock: ClockTable = ClockTable()
+    checks: ChecksTable = ChecksTable()
 
 
 NonNegativeInt: TypeAlias = Annotated[int, Field(ge=0)]

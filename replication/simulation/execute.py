@@ -8,14 +8,16 @@ from typing import TYPE_CHECKING
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.history import History
-from replication.plan.hardware import SimulationSettings
+from replication.plan.hardware import Liveness, SimulationSettings
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
 from replication.runner.execute import ProgressCallback, execute
+from replication.simulation.auxiliary import find_auxiliary_invariants
 from replication.simulation.cluster import VirtualCluster
 from replication.simulation.invariants import InvariantWatcher, TrafficObserver, find_invariants
 from replication.simulation.isolation import isolate_backend
+from replication.simulation.liveness import then_check_liveness
 from replication.simulation.loop import VirtualLoop
 from replication.simulation.probes import LatencyProbes
 from replication.simulation.world import ClusterSpec, World
@@ -95,6 +97,8 @@ def simulate(
         run = execute(
             plan, family, cluster, resolved, tell, compare_during_load=closely, load_only=load_only
         )
+        if world.settings.checks.liveness is not Liveness.OFF and not load_only:
+            run = then_check_liveness(run, plan, cluster)
         execution = VirtualLoop(world.timeline).run(run, cluster.fail, world.end)
     finally:
         if collecting:
@@ -143,7 +147,12 @@ def make_world(
         check_invariants = False  # the invariants assume that nodes keep what they have persisted
     make_watcher = find_invariants(invariants_path) if check_invariants else None
     watcher = watcher if make_watcher is None else make_watcher(choice.settings, spec.all_nodes)
-    world = World(spec, sim_settings, plan.seed, watcher, recorder or traffic)
+    auxiliary = None
+    # The rules assume that a node keeps what it has persisted.
+    if check_invariants and sim_settings.checks.auxiliary_invariants and sim_settings.disk.sync:
+        make_auxiliary = find_auxiliary_invariants(invariants_path)
+        auxiliary = None if make_auxiliary is None else make_auxiliary(choice.settings)
+    world = World(spec, sim_settings, plan.seed, watcher, recorder or traffic, auxiliary)
     if recorder is not None:
         recorder.now_ns = lambda: world.now_ns
     return world

@@ -20,6 +20,7 @@ from replication.node.messages import wrap_event
 from replication.node.progress import Progress, ReportsProgress, get_progress_reporter
 from replication.plan.workload import named_rng
 from replication.protocol import Core, Effect, Instant, Membership, NodeId, Persist, Request
+from replication.simulation.auxiliary import NodeChecker
 from replication.simulation.disk import Disk
 from replication.simulation.effects import VirtualEffectQueue
 from replication.simulation.invariants import ClientCall, CoreFailed
@@ -78,6 +79,9 @@ class VirtualNode:
         self._triggers = world.triggers
         self._leadership: Callable[[], Leadership] | None = None
         self._paused_ns = 0
+        self._auxiliary = (
+            None if world.auxiliary is None else NodeChecker(world.auxiliary, name, world.spec)
+        )
         self._reset_process_state()
 
     def _reset_process_state(self) -> None:
@@ -120,6 +124,8 @@ class VirtualNode:
             effects = core.start(instant, self.disk)
             if self.watcher is not None:
                 self.watcher.started(self.name, core)
+            if self._auxiliary is not None:
+                self._auxiliary.started(core)
             self._end_turn(core, instant, effects, 0, (), {})
             self._report_progress(everything=True)
         except Exception as error:
@@ -163,6 +169,8 @@ class VirtualNode:
         assert not self.alive, "only a stopped node's disk can be wiped"
         if self.watcher is not None:
             self.watcher.stopped(self.name, wiped=True)
+        for node in self._world.nodes.values():
+            node._auxiliary = None  # the rules assume that no disk is lost
         return self.disk.wipe()
 
     def pause(self) -> None:
@@ -309,6 +317,8 @@ class VirtualNode:
         effects: list[Effect] = []
         frames: Sequence[Frame] = ()
         try:
+            if self._auxiliary is not None and not self._performer.syncing:  # type: ignore[union-attr]
+                self._auxiliary.check_recovery_if_due(core, instant, self.disk)
             led = self._leadership() if self._triggers.armed and self._leadership else None
             if settings.requests_first and self._requests:
                 cost_ns = self._submit_requests(core, instant, effects, cost_ns)
@@ -342,6 +352,8 @@ class VirtualNode:
                 continue
             if self.watcher is not None:
                 self.watcher.submitted(self.name, request.body)
+            if self._auxiliary is not None:
+                self._auxiliary.requests.append((number, request.body))
             effects += core.submit(instant, number, request)
             cost_ns += self._settings.request_ns
         return cost_ns
@@ -377,6 +389,8 @@ class VirtualNode:
         effects += core.flush(instant)
         self.busy_ns += self._settings.turn_ns + cost_ns
         self._busy_until_ns = leave_ns = self.timeline.now_ns + cost_ns
+        if self._auxiliary is not None:
+            self._auxiliary.stepped(core, instant, frames, effects)
         if self.watcher is not None:
             token = self.watcher.stepped(self.name, core, effects)
             if token is not None:

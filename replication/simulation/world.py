@@ -15,6 +15,7 @@ from replication.node.progress import ProgressReport
 from replication.plan.hardware import SimulationSettings
 from replication.plan.workload import named_rng
 from replication.protocol import MILLISECOND_NS, Backend, NodeId, RequestBody, validate_request
+from replication.simulation.auxiliary import AuxiliaryInvariants
 from replication.simulation.invariants import ClientCall, InvariantWatcher, Result, TrafficObserver
 from replication.simulation.loop import Timeline
 from replication.simulation.network import Network, VirtualLink
@@ -73,6 +74,7 @@ class World:
         seed: int,
         watcher: InvariantWatcher | None = None,
         traffic: TrafficObserver | None = None,
+        auxiliary: AuxiliaryInvariants | None = None,
     ) -> None:
         self.spec = spec
         self.settings = settings
@@ -88,6 +90,7 @@ class World:
         self.promises = spec.backend.promises(spec.settings, len(spec.nodes))
         self._check = partial(validate_request, spec.backend, self.promises)
         self.watcher = watcher
+        self.auxiliary = auxiliary
         self._traffic = traffic
         self.delivery_hook: DeliveryHook | None = (
             None  # optional hook that takes over delivery between nodes

@@ -1,0 +1,64 @@
+"""Auxiliary invariants find planted bugs in a few seeds, and change nothing in a correct run."""
+
+from math import inf
+
+import pytest
+
+from replication.backends.registry import load_backend
+from replication.fuzz.seeds import draw_scenario
+from replication.plan.load import load_scenario
+from replication.plan.scenario import read_scenario
+from replication.simulation.auxiliary import check_recovery, find_auxiliary_invariants
+from replication.simulation.execute import simulate
+from tests.benchmarks.fuzzer_strength import search_in_new_process
+from tests.support.planting import load_bugs
+
+SEEDS_MAX = 100
+PROTOCOLS = ["raft", "sharded", "primary_backup", "multi_leader", "dynamo", "epaxos"]
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_the_checks_do_not_change_a_run(protocol):
+    family = load_backend(protocol).family
+    raw = load_scenario("storm", [f"cluster.{family.value}={protocol}"]).plan.scenario
+    tables = draw_scenario(raw, "storm", 1, family)
+    histories = []
+    for is_enabled in (True, False):
+        tables["simulation"]["checks"] = {"auxiliary_invariants": is_enabled}
+        histories.append(simulate(read_scenario(tables, "storm", "storm").plan, family).history)
+    assert not histories[0].problems
+    assert histories[0] == histories[1]
+
+
+def test_only_a_package_with_the_module_has_auxiliary_invariants():
+    assert find_auxiliary_invariants("leader.raft:backend") is not None
+    assert find_auxiliary_invariants("leader.raftos:backend") is None
+    assert find_auxiliary_invariants("tests.support.faulty.planted_raft:votes_twice") is None
+
+
+def test_a_recovery_failure_names_the_part_and_the_key_that_differ():
+    parts = [("term", 3, 3), ("keys", {"a": 1, "b": 2}, {"a": 1})]
+    with pytest.raises(AssertionError, match=r"change the keys of n1 for 'b' from 2 to None$"):
+        check_recovery("n1", parts)
+
+
+@pytest.mark.long
+@pytest.mark.rotating(core=[])
+@pytest.mark.parametrize(
+    ("name", "check"),
+    [
+        ("raft-commits-earlier-term", "A leader commits only entries of its own term"),
+        ("raft-pre-vote-counted-as-vote", "A leader has a quorum of votes"),
+        ("raft-lease-survives-transfer", "A lease ends before a quorum may vote"),
+        ("sharded-split-drops-locks", "A split keeps the state"),
+        ("primary-backup-voter-follows-older-epoch", "Fencing"),
+        ("retired-primary-backup-lease-starts-at-response", "A lease ends before a majority"),
+        ("multi-leader-dependencies-not-sent", "A write depends on all that its leader had"),
+        ("dynamo-hints-not-loaded", "Crash recovery"),
+        ("dynamo-paxos-ignores-accepted-proposal", "The promises of a majority allow a proposal"),
+        ("dynamo-pending-owner-counts-toward-quorum", "Old and new owners each have a quorum"),
+    ],
+)
+def test_a_broken_rule_is_found(name, check):
+    trial = search_in_new_process(name, load_bugs()[name].protocol, 1, SEEDS_MAX, inf, ())
+    assert trial.check.startswith(check)

@@ -134,6 +134,7 @@ class Step:
     first: Index
     committed: list[bytes]
     snapshot: CompleteSnapshot | None  # if it is new
+    has_truncated: bool = False
 
 
 @dataclass(slots=True)
@@ -250,6 +251,7 @@ class RaftInvariants:
             behind = max(0, max(replica.snapshots.index, durable_index) - step.first + 1)
             for index, data in enumerate(step.committed[:behind], step.first):
                 self._check_commit(node, step.token[0], index, data)
+        has_truncated = any(step.has_truncated for step in known.steps)
         known.steps.clear()
         assert replica.term >= known.term, (
             f"Terms do not go back (Raft §5.1): {node} had announced term {known.term}, but "
@@ -264,7 +266,8 @@ class RaftInvariants:
         log = replica.log
         # A leader of a later term may have overwritten it, in a step that was not released.
         in_snapshot = index <= replica.snapshots.index
-        assert in_snapshot or log.matches(index, term) or replica.term > known.term, (
+        may_be_overwritten = has_truncated or replica.term > known.term
+        assert in_snapshot or log.matches(index, term) or may_be_overwritten, (
             f"Entries are durable before they are answered (Raft figure 2): {node} had "
             f"acknowledged or sent entry {index} of term {term}, but after a restart its log "
             f"ends at {log.last_index} of term {log.last_term}"
@@ -302,7 +305,8 @@ class RaftInvariants:
         seen = self._seen[node]
         leads = core.leader is not None
         truncated = replica.counters.truncated_entries
-        if truncated != seen.truncated:
+        has_truncated = truncated != seen.truncated
+        if has_truncated:
             seen.truncated = truncated
             _check_truncations(node, core, effects)
             # Where it was cut is not known here, but committed entries are never cut.
@@ -334,7 +338,7 @@ class RaftInvariants:
         # Entries that came with a snapshot are not in the log.
         first = max(seen.commit_index, log.start_index) + 1
         committed = [log.data_at(index) for index in range(first, commit_index + 1)]
-        step = Step(exposed, first, committed, None)
+        step = Step(exposed, first, committed, None, has_truncated)
         seen.commit_index = commit_index
         if snapshots.index != seen.snapshot_index:
             seen.snapshot_index, step.snapshot = snapshots.index, snapshots.complete

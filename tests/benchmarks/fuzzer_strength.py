@@ -8,6 +8,7 @@ failure counts only if the same seed passes without the bug. A bug is found if t
 trials is within the limit; with three trials, the third is run only if it can change that.
 
 With ``--timed-only`` the same run is repeated with faults at random times alone, as a reference.
+``--no-auxiliary`` turns the auxiliary invariants off, which a user's own protocol does not have.
 """
 
 import argparse
@@ -28,6 +29,7 @@ from tests.support.planting import Bug, load_bugs, plant
 
 SEEDS_PER_TRIAL = 1_000_000
 TIMED_ONLY = ("swarm.triggered_faults=[0, 0]", "swarm.message_faults=[0, 0]")
+NO_AUXILIARY = ("swarm.simulation.checks.auxiliary_invariants=[false]",)
 
 
 @dataclass
@@ -105,6 +107,7 @@ def main() -> None:
     parser.add_argument("--first-seed", type=int, default=1)
     parser.add_argument("--workers", type=int, default=os.cpu_count())
     parser.add_argument("--timed-only", action="store_true")
+    parser.add_argument("--no-auxiliary", action="store_true")
     parser.add_argument("--child", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.child:
@@ -118,7 +121,8 @@ def main() -> None:
         for bug in load_bugs().values()
         if bug.set == options.set and any(part in bug.name for part in options.bugs or [""])
     ]
-    for sets in [(), TIMED_ONLY][: 1 + options.timed_only]:
+    common = NO_AUXILIARY if options.no_auxiliary else ()
+    for sets in [common, common + TIMED_ONLY][: 1 + options.timed_only]:
         trial = partial(run_trial, limit_s=options.limit, sets=sets)
         each = partial(measure, trial=trial, first=options.first_seed, trials=options.trials)
         with ThreadPoolExecutor(options.workers) as pool:

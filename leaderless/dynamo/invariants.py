@@ -270,7 +270,9 @@ class DynamoInvariants:
             return
         superseded = self._superseded.get(key, EMPTY_VECTOR)
         for dot, version in before.versions.items():
-            assert dot in after.versions or superseded.covers(*dot), (
+            # A coordinator may replace an update in the step that made it, before any disk has it.
+            is_kept = dot in after.versions or _has_later_update(after, version)
+            assert is_kept or superseded.covers(*dot), (
                 f"Only superseded versions are dropped: {node} dropped "
                 f"{_format_dot(dot)} of {key} (write {_format_write_id(version.write_id)}), "
                 "which no writer had read"
@@ -358,6 +360,18 @@ def _replaceable_dots(
         ):
             vector = vector.with_dot(*dot)
     return vector
+
+
+def _has_later_update(siblings: Siblings, version: Version) -> bool:
+    """Return whether a later update by the same coordinator has made ``version`` redundant."""
+    return any(
+        other.update
+        and other.dot.actor == version.dot.actor
+        and other.dot.counter > version.dot.counter
+        and version.update
+        and counters_and_sets.update_replaces_version(other, version, b"", EMPTY_VECTOR)
+        for other in siblings.versions.values()
+    )
 
 
 def _granted_promise(core: Core, message: Message) -> dict[str, BallotRank]:

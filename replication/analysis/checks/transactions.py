@@ -9,6 +9,7 @@ transaction of its own.
 from collections.abc import Iterable, Sequence
 
 from replication.analysis import phrases
+from replication.analysis.checks.lineage import reapplied_writes
 from replication.analysis.findings import Finding, Verdict
 from replication.analysis.linearizability.models import NO_RESULT, returned_write_id
 from replication.analysis.transactions.history import (
@@ -48,6 +49,9 @@ def guaranteed_level(view: View) -> Level:
         return Level.NONE
     may_be_stale = any(operation.consistency == "local" for operation in view.operations)
     level = Level.from_option(promises.isolation)
+    if view.cached(reapplied_writes):
+        # A write that is applied again can overwrite part of a later transaction.
+        return min(level, Level.READ_COMMITTED)
     if not view.cached(guarantees_durability):
         return min(level, Level.READ_ATOMIC)  # later transactions miss a lost one's updates
     strict = level is Level.SERIALIZABLE and promises.fresh and not may_be_stale

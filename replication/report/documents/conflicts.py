@@ -2,8 +2,11 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
+from replication.analysis.metrics.lookup import metric_value
 from replication.report.documents import timelines
+from replication.report.documents.charts import LOSS_METRICS
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -12,6 +15,7 @@ from replication.report.documents.model import (
     Paragraph,
     Span,
     Table,
+    plain_text,
     text_cell,
 )
 from replication.report.documents.series import Series
@@ -19,40 +23,95 @@ from replication.report.documents.tables import series_by_column
 from replication.report.formats import format_time
 
 _METRICS = (
-    ("Writes acknowledged", "writes-acknowledged"),
+    ("Updates completed, after any retries", "updates-completed"),
+    ("Update latency with retries, median", "update-p50"),
+    ("Update latency with retries, 99th percentile", "update-p99"),
+    ("Writes sent per completed update", "update-attempts"),
+    ("Writes acknowledged (a retry counts as a write)", "writes-acknowledged"),
     ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
+    ("Writes that failed or timed out, not because of a conflict", "other-write-failures"),
     ("Writes that became siblings before the fault", "baseline-conflicts"),
     ("Writes that became siblings during the fault", "fault-conflicts"),
     ("Writes that became siblings after the fault", "after-conflicts"),
-    ("Prevented: writes refused", "failed-writes"),
+    ("Prevented: writes refused because of a conflict", "refused-conflicts"),
     ("Kept: times that a key had siblings", "sibling-sets"),
     ("Merged: sibling sets that a client resolved", "sibling-sets-resolved"),
     ("Unresolved: keys with siblings at the end", "siblings-left"),
-    ("Lost: discarded by last-write-wins", "lww-discarded"),
-    ("Lost: overwritten by a concurrent client (lost updates)", "lost-updates"),
+    ("Lost: to a concurrent read-modify-write (lost updates)", "lost-updates"),
+    ("Lost: to last-write-wins, in addition to lost updates", "lww-discarded"),
     ("Lost: dropped by the store", "lost-writes"),
+    ("Updates acknowledged, including the warm-up", "acknowledged-updates"),
     ("Result: items missing at the end", "lost-elements"),
+    ("Result: percentage of acknowledged items missing", "lost-elements-share"),
     ("Result: increments missing at the end", "lost-increments"),
+    ("Result: percentage of acknowledged increments missing", "lost-increments-share"),
 )
 
+# For each count, the words that follow it and the metric that fills them in.
+_DENOMINATORS = {
+    "refused-conflicts": ("of {} writes", "requested-writes"),
+    "other-write-failures": ("of {} writes", "requested-writes"),
+    "baseline-conflicts": ("of {} writes", "windows.before.writes.due"),
+    "fault-conflicts": ("of {} writes", "windows.during.writes.due"),
+    "after-conflicts": ("of {} writes", "windows.after.writes.due"),
+    "sibling-sets": ("in {} acknowledged writes", "acknowledged-writes"),
+    "sibling-sets-resolved": ("of {} sibling sets", "sibling-sets"),
+    "siblings-left": ("of {} keys", "compared-keys"),
+    "lost-updates": ("of {} acknowledged writes", "acknowledged-writes"),
+    "lww-discarded": ("of {} acknowledged writes", "acknowledged-writes"),
+    "lost-writes": ("of {} acknowledged writes", "acknowledged-writes"),
+    "lost-elements": ("of {} items", "acknowledged-updates"),
+    "lost-increments": ("of {} increments", "acknowledged-updates"),
+}
 
 _MISSING = ("lost-elements", "lost-increments")  # stated even if they are 0
 _OUTCOMES = (
-    ("writes refused:", "failed-writes"),
+    ("refused because of a conflict:", "refused-conflicts"),
+    ("other failures:", "other-write-failures"),
     ("times that a key had siblings:", "sibling-sets"),
-    ("discarded by last-write-wins:", "lww-discarded"),
     ("lost updates:", "lost-updates"),
-    ("items missing at the end:", "lost-elements"),
-    ("increments missing at the end:", "lost-increments"),
+    ("lost to last-write-wins, in addition to any lost updates:", "lww-discarded"),
+    ("missing at the end:", "lost-elements"),
+    ("missing at the end:", "lost-increments"),
+)
+_LOSS_NOTE = (
+    "A lost write counts in one row only. If two read-modify-writes overlap in time and the last "
+    "write wins, the other is a lost update, which also happens on a single node. The row for "
+    "last-write-wins counts its other losses, such as writes on opposite sides of a partition."
 )
 
 
 def conflict_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
     """Yield how many conflicts each series had, how it resolved them, and what it lost."""
     yield Bullets([_outcome(series) for series in all_series])
-    if any(series.runs for series in all_series):
+    if ran := [series for series in all_series if series.runs]:
         yield from filter(None, [timelines.conflicts_chart("Conflicts over time", all_series)])
-        yield series_by_column(all_series, _METRICS)
+        yield _table_with_denominators(ran)
+        if any(series.figure("lost-updates") for series in ran):
+            yield Paragraph([Span(_LOSS_NOTE)], "small")
+
+
+def _table_with_denominators(ran: Sequence[Series]) -> Table:
+    table = series_by_column(ran, _METRICS)
+    rows = []
+    for heading, *cells in table.rows:
+        if metric := dict(_METRICS).get(plain_text(heading[0])):
+            cells = [
+                [[number, *_denominator(series, metric), *notes]]
+                for series, [[number, *notes]] in zip(ran, cells, strict=True)
+            ]
+        rows.append([heading, *cells])
+    return replace(table, rows=rows)
+
+
+def _denominator(series: Series, metric: str) -> Line:
+    """Return words such as " of 110 items", from the run that gave the count ``metric``."""
+    figure = series.figure(metric)
+    if figure is None or metric not in _DENOMINATORS:
+        return []
+    template, total_metric = _DENOMINATORS[metric]
+    total = metric_value(figure.median.run.side, total_metric)
+    return [Span(" " + template.format(f"{total:,.0f}"))] if total else []
 
 
 def _outcome(series: Series) -> Line:
@@ -60,7 +119,7 @@ def _outcome(series: Series) -> Line:
     if not series.runs:
         return [Span(f"{series.name}: not run: {series.unavailable}.")]
     parts: list[Line] = [
-        [Span(f"{label} "), figure.number()]
+        [Span(f"{label} "), figure.number(), *_denominator(series, metric)]
         for label, metric in _OUTCOMES
         if (figure := series.figure(metric)) and (figure.median.value or metric in _MISSING)
     ]
@@ -73,7 +132,9 @@ def _losses_by_period(series: Series) -> Line:
     """Return when the lost writes of the typical run were acknowledged, if it had a fault."""
     run = timelines.typical_conflict_run(series)
     faults = [fault for fault in run.side.faults if fault.injected_ns is not None]
-    if not faults or not run.side.conflicts.losses_over_time:
+    figures = (series.figure(metric) for metric in LOSS_METRICS)
+    has_losses = any(figure and figure.median.value for figure in figures)
+    if not faults or not has_losses or not run.side.conflicts.losses_over_time:
         return []
     start_ns = min(fault.injected_ns or 0 for fault in faults)
     end_ns = max(fault.healed_ns or run.side.load_end_ns for fault in faults)

@@ -57,6 +57,7 @@ from replication.analysis.metrics.lookup import format_metric, is_lower_bound, m
 from replication.analysis.metrics.replication_lag import replication_lag
 from replication.analysis.metrics.staleness import analyse_pbs, staleness
 from replication.analysis.metrics.traffic import bytes_between_regions, messages_per_s
+from replication.analysis.metrics.updates import measure_updates
 from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.records.data import ConflictReport, Staleness
 from replication.analysis.verdicts import low_success_reason, versions_identify_writes
@@ -172,6 +173,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         configuration=history.configuration,
         client_policy=effective_policy(view),
         causes=explain_unmasked_faults(view),
+        updates=measure_updates(view, findings),
     )
 
 

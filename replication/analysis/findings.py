@@ -35,6 +35,7 @@ from replication.analysis.records.service import (
     SnapshotInstall,
     SplitBrain,
     StandbyEvent,
+    Updates,
 )
 from replication.analysis.records.windows import ALL_CLIENTS, WindowMetrics
 from replication.compat import old_names, with_old_members
@@ -186,6 +187,7 @@ class SideFindings:
     configuration: str = ""  # short form of the settings: "N=3 R=2 W=2, strict, siblings"
     client_policy: dict[str, str] = field(default_factory=dict)  # client behaviour, such as retries
     causes: list[str] = field(default_factory=list)  # sentences on why a fault was not masked
+    updates: Updates | None = None  # None: the workload has no read-modify-writes or CRDT updates
 
     @property
     def client_groups(self) -> list[str]:

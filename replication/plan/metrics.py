@@ -55,6 +55,7 @@ class MetricGroup(StrEnum):
     CONSENSUS = "Leaderless consensus"
     REPAIR = "Replication and repair"
     COST = "Resource usage"
+    UPDATES = "Conflicts and updates"
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +85,7 @@ class Metric:
     @property
     def is_latency(self) -> bool:
         """Whether this metric is the latency of client operations, which depends on disk speed."""
-        of_clients = self.subject in (MetricGroup.CLIENTS, MetricGroup.FAULTS)
+        of_clients = self.subject in (MetricGroup.CLIENTS, MetricGroup.FAULTS, MetricGroup.UPDATES)
         return of_clients and self.path.endswith("_ms")
 
     @property
@@ -370,6 +371,24 @@ METRICS: tuple[Metric, ...] = (
         ("busiest-node", "busiest node's percentage of CPU time", "busiest_node_share"),
         ("fdatasync-p50", "fdatasync latency, median", "fdatasync_ms_p50", _NEITHER),
         ("fdatasync-p99", "fdatasync latency, 99th percentile", "fdatasync_ms_p99", _NEITHER),
+    ),
+    *_define_metrics(
+        MetricGroup.UPDATES,
+        ("refused-conflicts", "writes refused because of a conflict",
+         "availability.writes.refused_conflicts"),
+        ("other-write-failures", "writes that failed for another reason or timed out",
+         "availability.writes.other_failures"),
+        ("requested-updates", "updates requested", "updates.requested", _NEITHER),
+        ("updates-completed", "updates completed", "updates.completed_share", _MORE),
+        ("update-attempts", "writes sent per completed update", "updates.attempts", _NUMBER),
+        ("update-p50", "update latency with retries, median", "updates.p50_ms"),
+        ("update-p99", "update latency with retries, 99th percentile", "updates.p99_ms"),
+        ("acknowledged-updates", "acknowledged updates, including the warm-up",
+         "updates.acknowledged", _NEITHER),
+        ("lost-elements-share", "elements lost, percentage of acknowledged",
+         "updates.lost_elements_share"),
+        ("lost-increments-share", "increments lost, percentage of acknowledged",
+         "updates.lost_increments_share"),
     ),
 )  # fmt: skip
 

@@ -254,6 +254,8 @@ def _group_availability(
     )
     ok, fail, unknown = (int(np.count_nonzero(outcome == code)) for code in (OK, FAIL, UNKNOWN))
     result = Availability(name, ok, fail, unknown, due=len(intended))
+    refused = int(np.count_nonzero(mask & view.cached(_refused_conflicts_mask)))
+    result.refused_conflicts, result.other_failures = refused, fail + unknown - refused
     if len(intended):
         result.ok_share = ok / len(intended)
         longest = max(find_outages(view, mask, start_ns, end_ns), key=_duration_ns, default=None)
@@ -264,6 +266,10 @@ def _group_availability(
         result.buckets = _outcome_buckets(view, complete, outcome)
         result.unavailable_buckets = sum(not ok and any(rest) for ok, *rest in result.buckets)
     return result
+
+
+def _refused_conflicts_mask(view: View) -> Mask:
+    return np.array([op.is_refused_conflict for op in view.columns.operations], dtype=np.bool_)
 
 
 def _outcome_buckets(

@@ -114,6 +114,22 @@ class Availability:
     unavailable_buckets: int = 0  # 100 ms buckets in which operations ended but none succeeded
     # (ok, fail, unknown) per 100 ms
     buckets: list[tuple[int, int, int]] = field(default_factory=list)
+    refused_conflicts: int | None = None  # writes that definitely failed because of a conflict
+    other_failures: int | None = None  # all other requests that were not acknowledged
+
+
+@dataclass(slots=True)
+class Updates:
+    """The read-modify-writes or CRDT updates of a run. An update includes its retries."""
+
+    requested: int  # updates that were due after the warm-up
+    completed_share: float | None  # fraction of the requested updates that were acknowledged
+    attempts: float | None  # writes sent per completed update
+    p50_ms: float | None  # median time from an update's due time to its acknowledgement, in ms
+    p99_ms: float | None  # 99th percentile of that time, in ms
+    acknowledged: int  # acknowledged updates of the whole run, including the warm-up
+    lost_elements_share: float | None  # lost elements as a fraction of the acknowledged updates
+    lost_increments_share: float | None  # lost increments as a fraction of the acknowledged updates
 
 
 class StepName(StrEnum):

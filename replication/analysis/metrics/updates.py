@@ -1,0 +1,78 @@
+"""Measures updates from end to end, in the same way for every conflict strategy.
+
+An update is a read-modify-write with its retries, or one write that the store applies to a CRDT.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from replication.analysis.checks.conflicts import is_read_modify_write
+from replication.analysis.findings import Finding
+from replication.analysis.metrics.latency import nearest_rank
+from replication.analysis.records.service import Updates
+from replication.analysis.view import View, end_ns
+from replication.history import Operation, Outcome, Phase
+from replication.plan.client_policy import CONFLICT_RETRIES
+
+
+@dataclass(slots=True)
+class _Update:
+    first: Operation  # its first read, or its only write
+    writes: list[Operation]
+
+
+def measure_updates(view: View, findings: dict[str, Finding]) -> Updates | None:
+    """Return the cost and the losses of the updates; None if the workload has no updates."""
+    if not (view.history.read_modify_write or is_read_modify_write(view)):
+        return None
+    measured = [update for update in _group_updates(view) if update.first.phase is Phase.LOAD]
+    latencies_ns = sorted(
+        end_ns(update.writes[-1]) - update.first.intended_ns
+        for update in measured
+        if update.writes[-1].outcome is Outcome.OK
+    )
+    sent = sum(write.attempts > 0 for update in measured for write in update.writes)
+    acknowledged = sum(write.outcome is Outcome.OK for write in view.writes.values())
+
+    def lost_share(check: str) -> float | None:
+        lost = findings[check].counts.get("lost") if check in findings else None
+        return lost / acknowledged if lost is not None and acknowledged else None
+
+    return Updates(
+        requested=len(measured),
+        completed_share=len(latencies_ns) / len(measured) if measured else None,
+        attempts=sent / len(latencies_ns) if latencies_ns else None,
+        p50_ms=nearest_rank(latencies_ns, 0.5) / 1e6 if latencies_ns else None,
+        p99_ms=nearest_rank(latencies_ns, 0.99) / 1e6 if latencies_ns else None,
+        acknowledged=acknowledged,
+        lost_elements_share=lost_share("elements"),
+        lost_increments_share=lost_share("counter"),
+    )
+
+
+def _group_updates(view: View) -> list[_Update]:
+    """Group the writes into updates, by the retry rule of ``client.conflict_retries``."""
+    retries_max = int(view.history.client_policy.get(CONFLICT_RETRIES, 0))
+    updates = []
+    retrying: dict[str, _Update] = {}  # by client
+    for first, write in _writes_with_reads(view):
+        update = retrying.pop(write.client, None)
+        if update is None:
+            update = _Update(first, [])
+            updates.append(update)
+        update.writes.append(write)
+        if write.is_refused_conflict and len(update.writes) <= retries_max:
+            retrying[write.client] = update
+    return updates
+
+
+def _writes_with_reads(view: View) -> Iterator[tuple[Operation, Operation]]:
+    """Yield (the read that a write is based on, the write); a write without a read is both."""
+    last_reads: dict[str, Operation] = {}  # by client
+    for operation in view.columns.operations:
+        if operation.kind.is_write:
+            read = last_reads.pop(operation.client, operation)
+            depends = operation.update is None and read.key == operation.key
+            yield read if depends else operation, operation
+        else:
+            last_reads[operation.client] = operation

@@ -424,6 +424,8 @@ class _ScenarioShrinker:
         workload = candidate["workload"]
         for key in ("mix", "keys", "arrival", "value_bytes", "update", "transactions"):
             workload.pop(key, None)
+        # The retries are among the listed operations.
+        workload.pop("conflict_retries", None)
         workload["kind"] = "explicit"
         # Exact times repeat the run exactly. Rounder times may too, and are easier to read.
         if not self._accept_if_failing(with_operations(candidate, operations)):

@@ -97,6 +97,11 @@ class Operation:
         return self.phase is Phase.WARMUP and self.client.startswith(PRELOAD_CLIENT_PREFIX)
 
     @property
+    def is_refused_conflict(self) -> bool:
+        """Whether this write definitely failed because of a conflict, as a compare-and-set can."""
+        return self.kind.is_write and self.outcome is Outcome.FAIL and self.error == "Conflict"
+
+    @property
     def live(self) -> list[SeenVersion]:
         """The versions that this read returned, excluding tombstones."""
         return [version for version in self.seen if not version.tombstone]

@@ -19,6 +19,7 @@ from replication.plan.metrics import (
 from replication.plan.model import Update
 from replication.plan.parts import (
     ADD_OPERATION,
+    TRANSACTIONAL_WORKLOADS,
     UPDATE_BY_WORKLOAD,
     YCSB_KEY_DISTRIBUTIONS,
     build_key_space,
@@ -115,6 +116,11 @@ def check_workload(document: Document, problems: Problems, backends: SelectedBac
         here.add("transactions", 'applies only to kind = "register"')
     elif workload.transactions and workload.read_before_write:
         here.add("transactions", "both this and read_before_write are set, expected one of them")
+    if workload.conflict_retries and not _has_single_key_updates(workload):
+        kinds = format_alternatives(
+            k for k in UPDATE_BY_WORKLOAD if k not in TRANSACTIONAL_WORKLOADS
+        )
+        here.add("conflict_retries", f"applies only to kind = {kinds}, or with read_before_write")
     if workload.preload:
         _check_preload_size(document, here)
     if not workload.placement:
@@ -143,6 +149,13 @@ def check_workload(document: Document, problems: Problems, backends: SelectedBac
             update_problems.add(
                 (), f'"type" needs native counters and sets, which {name} lacks with these settings'
             )
+
+
+def _has_single_key_updates(workload: WorkloadSection) -> bool:
+    """Return whether every write follows a read of its key, outside a transaction."""
+    if workload.kind in (*TRANSACTIONAL_WORKLOADS, WorkloadKind.EXPLICIT):
+        return False
+    return workload.kind in UPDATE_BY_WORKLOAD or workload.read_before_write
 
 
 def _check_generated_workload(document: Document, here: Problems) -> None:

@@ -17,6 +17,7 @@ TRANSACTIONS = "Multi-key operations"
 TRANSFER_CLIENT = "Transfer client"
 CONSISTENCY = "Requested consistency"
 WRITE_RETRIES = "Retries of a write with unknown outcome"
+CONFLICT_RETRIES = "Retries of a read-modify-write after a conflict"
 REFUSED_REQUESTS = "Requests refused for lack of a leader or quorum"
 
 _ONE_TRANSACTION, _INTERACTIVE = "one transaction", "interactive transaction"
@@ -45,6 +46,8 @@ def client_policy(plan: Plan, family: Family, promises: Promises) -> dict[str, s
     )
     if plan.workload.operation_kinds != {OperationKind.GET}:
         policy[WRITE_RETRIES] = str(client.retries if resends else 0)
+    if plan.conflict_retries:
+        policy[CONFLICT_RETRIES] = str(plan.conflict_retries)
     if family is Family.LEADERLESS or promises.has_leader:
         retried = resends and client.route is not Route.PINNED
         policy[REFUSED_REQUESTS] = "retried until the timeout" if retried else "not retried"

@@ -70,6 +70,7 @@ class Plan:
     preload: bool = False  # every key is written before the load starts
     omitted_faults: tuple[PlannedFault, ...] | None = None  # None: this is not a control run
     estimated_operations: int = field(default=0, compare=False)  # of one side
+    conflict_retries: int = 0  # of each read-modify-write
 
     def for_real_processes(self) -> "Plan":
         """Return this plan, adapted to run on real processes instead of in a simulation.

@@ -130,6 +130,7 @@ def read_scenario(
         seed=run.seed,
         nodes=parts.member_names(document),
         clients=parts.build_clients(document),
+        conflict_retries=document.workload.conflict_retries,
         faults=parts.build_faults(document),
         timing=Timing(run.warmup, run.duration, run.settle, run.operation_timeout),
         sync=document.cluster.sync,

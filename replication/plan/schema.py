@@ -274,6 +274,9 @@ class WorkloadSection(Section):
     retries: int = schema_field(
         0, "leader side: retries of a write with unknown outcome", ge=0, le=100
     )
+    conflict_retries: int = schema_field(
+        0, "retries of a read-modify-write whose write was refused as a conflict", ge=0, le=100
+    )
     update: UpdateTable = UpdateTable()
     consistency: ConsistencyLevelsTable = ConsistencyLevelsTable()
     replicas: dict[str, int] = schema_field(

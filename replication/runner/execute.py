@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from replication.backends.registry import load_backend
 from replication.client import final_reads
+from replication.client.conflict_retries import client_operations
 from replication.client.requests import CausalContext
 from replication.client.session import Session
 from replication.compat import old_names
@@ -236,7 +237,7 @@ class SideRun:
                     has_leader=self.history.promises.has_leader,
                     deduplicates=self.history.promises.any_node_deduplicates,
                 ),
-                self._plan.operations(client.name, self._family),
+                client_operations(self._plan, client.name, self._family),
             )
             for client in self._plan.clients_of(self._family, history.promises)
         ]

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
+from replication.client.conflict_retries import RetryingOperations
 from replication.client.session import Attempt, AttemptSink, Session, Step, Wait
 from replication.compat import old_names
 from replication.errors import OperationError, Unreachable
@@ -84,8 +85,9 @@ class LoadDriver:
     ) -> None:
         """Run the sessions within ``window`` and wait until every operation has ended.
 
-        That takes at most one operation timeout after the window's end. On cancellation, operations
-        in progress stay in the history without a completion (see ``Session.abandon``).
+        That takes at most one operation timeout after the window's end, unless clients retry
+        conflicts (``RetryingOperations.must_run``). On cancellation, operations in progress stay in
+        the history without a completion (see ``Session.abandon``).
         """
         self._clients = [_Client(self, *session_work, window) for session_work in work]
         self._idle.clear()
@@ -155,6 +157,7 @@ class _Client:
         self._driver = driver
         self._session = session
         self._planned = planned
+        self._retries = planned if isinstance(planned, RetryingOperations) else None
         self._window = window
         self._clock = driver.clock
         self._connection = driver.target.connect(session.client.name, self)
@@ -164,7 +167,7 @@ class _Client:
         self._transaction = "", 0  # id and intended start of the latest transaction
 
     def start(self) -> None:
-        self._run_steps(self._start_next_operation, 0)
+        self._run_steps(self._start_next_operation, self._session.client.think_ns)
 
     def stop(self) -> None:
         """Stop this client. An operation in progress is recorded without a completion time."""
@@ -229,7 +232,10 @@ class _Client:
             self._clock.at(step.until_ns, self._resume)
             return None
         self._record(step.operation)
-        return self._start_next_operation(step.backoff_ns)
+        pause_ns = self._retries.schedule_retry(step.operation) if self._retries else None
+        if pause_ns is None:
+            pause_ns = max(step.backoff_ns, self._session.client.think_ns)
+        return self._start_next_operation(pause_ns)
 
     def _record(self, operation: Operation) -> None:
         """Record an operation that has ended, and the other operations of its transaction."""
@@ -238,22 +244,24 @@ class _Client:
             for other in self._session.pop_other_transaction_operations():
                 self._driver.record(other)
 
-    def _start_next_operation(self, rest_ns: int) -> Step | None:
+    def _start_next_operation(self, pause_ns: int) -> Step | None:
         """Start the next planned operation if it is due, and return its first step.
 
         Returns None if the operation was scheduled for later, or if the client has finished. An
-        operation without a planned time is delayed by at least ``rest_ns``.
+        operation without a planned time is delayed by ``pause_ns``.
         """
         window = self._window
         planned = next(self._planned, None)
         now_ns = self._clock.now_ns()
-        if planned is None or (window.end_ns is not None and now_ns >= window.end_ns):
+        must_run = planned and self._retries and self._retries.must_run(planned)
+        end_ns = None if must_run else window.end_ns
+        if planned is None or (end_ns is not None and now_ns >= end_ns):
             self._finish(planned)
             return None
         due_ns = window.start_ns + (planned.due_ns or 0)
         if planned.due_ns is None:
-            due_ns = now_ns + max(rest_ns, self._session.client.think_ns)
-        if window.end_ns is not None and due_ns >= window.end_ns:
+            due_ns = now_ns + pause_ns
+        if end_ns is not None and due_ns >= end_ns:
             self._finish(None)
             return None
         if due_ns > now_ns:

@@ -20,7 +20,8 @@ home node, then the next in order; those of Dynamo do not retry if too few repli
 A pinned client contacts only its home node; a client that reads at home tries it first for every
 read. A node that timed out is suspected for a while: other nodes are tried first, and hints that
 name it count only in a later term. Without a single leader, a node whose responses have become slow
-is avoided too (``slow_nodes``).
+is avoided too (``slow_nodes``), until another node fails to answer at all. An indefinite error,
+such as a coordinator's own timeout, counts as a slow response.
 
 **Timeouts.** An operation is expected to take as long as the last successful one, and is allowed
 twice that. With less time left it is not started: it would only add load to a slow cluster, and one
@@ -372,6 +373,12 @@ class Session:
         self._error = result
         if result.definite:
             return self._on_definite_error(now_ns, node, result)
+        if not self._follows_leader:
+            assert self._operation is not None, "an operation is in progress"
+            # The adapter of a real database reports a node's silence as this error.
+            if isinstance(result, Indefinite) and result.code == "TIMEOUT":
+                self._slow_nodes.record_silence(now_ns, node)
+            self._slow_nodes.record_slow(now_ns, node, is_write=self._operation.kind.is_write)
         return self._on_indeterminate_error(now_ns, node)
 
     def on_timeout(self, now_ns: int) -> Step:
@@ -380,6 +387,7 @@ class Session:
         assert node is not None, "an attempt is outstanding"
         self._timeouts += 1
         self._failure_detector.suspect(now_ns, node, self._leader_cache.terms())
+        self._slow_nodes.record_silence(now_ns, node)
         self._error = Indefinite("TIMEOUT", f"no answer from {node} in time")
         return self._on_indeterminate_error(now_ns, node)
 

@@ -1,7 +1,8 @@
 """Latency-aware node selection for clients that may ask any node.
 
-A node with a slow disk still answers, so no timeout makes its clients fail over. Like the
-latency-aware policy of Cassandra's drivers, a client avoids such a node for a while.
+A node with a slow disk or slow links to its peers still answers, late or with a timeout error of
+its own, so the failure detector never suspects it. Like the latency-aware policy of Cassandra's
+drivers, a client avoids such a node for a while.
 """
 
 from collections import Counter
@@ -34,9 +35,21 @@ class SlowNodeTracker:
             if self._streaks:
                 del self._streaks[node, is_write]
             return
+        self.record_slow(now_ns, node, is_write=is_write)
+
+    def record_slow(self, now_ns: int, node: NodeId, *, is_write: bool) -> None:
+        """Count a response of ``node`` as slow, whatever the usual latency is."""
         self._streaks[node, is_write] += 1
         if self._streaks[node, True] + self._streaks[node, False] >= SLOW_RESPONSES:
             self._avoid_until_ns[node] = now_ns + AVOID_NS
+
+    def record_silence(self, now_ns: int, node: NodeId) -> None:
+        """Stop avoiding slow nodes, because ``node``, which was preferred to them, did not answer.
+
+        The client may be in a network partition, with only the slow nodes on its side.
+        """
+        if not self.is_slow(now_ns, node):
+            self._avoid_until_ns.clear()
 
     def is_slow(self, now_ns: int, node: NodeId) -> bool:
         """Return whether other nodes should be preferred to ``node``."""

@@ -4,9 +4,16 @@ import pytest
 
 from replication.client.session import Attempt, Session
 from replication.client.slow_nodes import AVOID_NS
+from replication.errors import (
+    Conflict,
+    Indefinite,
+    OperationError,
+    QuorumTimeout,
+    QuorumUnreachable,
+)
 from replication.history import OperationKind, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
-from replication.protocol import MILLISECOND_NS, Family
+from replication.protocol import MILLISECOND_NS, Family, StorageResponse
 from replication.v1 import storage_pb2
 
 SECOND_NS = 1000 * MILLISECOND_NS
@@ -56,3 +63,68 @@ def test_client_stays_when_pinned_or_with_a_leader_or_far_from_other_nodes() -> 
     assert set(nodes_asked(latencies_ms, route=Route.PINNED)) == {"n1"}
     assert set(nodes_asked(latencies_ms, Family.LEADER, has_leader=True)) == {"n1"}
     assert set(nodes_asked(latencies_ms, round_trip_ms=80)) == {"n1"}
+
+
+OK, TIMEOUT = storage_pb2.PutResponse(), QuorumTimeout(1, 2)
+
+
+def nodes_asked_after(
+    results: list[StorageResponse | OperationError | None],
+    family: Family = Family.LEADERLESS,
+    route: Route = Route.FOLLOW,
+    *,
+    has_leader: bool = False,
+    deduplicates: bool = False,
+) -> list[str]:
+    """Return the node of each write, at one write per second with these results (None: silence)."""
+    client, nodes = PlannedClient("c1", "n1", route), ("n1", "n2", "n3")
+    session = Session(
+        client, family, nodes, SECOND_NS, has_leader=has_leader, deduplicates=deduplicates
+    )
+    asked = []
+    for index, result in enumerate(results):
+        write = PlannedOperation("c1", index + 1, None, OperationKind.PUT, "k", value="v")
+        attempt = session.begin(index * SECOND_NS, write, index=index, phase=Phase.LOAD)
+        assert isinstance(attempt, Attempt)
+        asked.append(attempt.node)
+        if result is None:
+            session.on_timeout(attempt.deadline_ns)
+        else:
+            session.on_result(index * SECOND_NS + MILLISECOND_NS, result)
+    return asked
+
+
+@pytest.mark.parametrize(
+    "error", [TIMEOUT, Indefinite("DEPENDENCY_TIMEOUT"), Indefinite("TIMEOUT")]
+)
+@pytest.mark.parametrize(
+    ("family", "deduplicates"),
+    [(Family.LEADERLESS, False), (Family.LEADERLESS, True), (Family.LEADER, False)],
+    ids=["dynamo", "epaxos", "multi-leader"],
+)
+def test_client_leaves_a_node_that_answers_with_timeouts(
+    family: Family, deduplicates: bool, error: OperationError
+) -> None:
+    asked = nodes_asked_after([error, error, OK, OK], family, deduplicates=deduplicates)
+    assert asked == ["n1", "n1", "n2", "n2"]
+
+
+def test_timeouts_move_neither_a_pinned_client_nor_one_with_a_leader() -> None:
+    assert set(nodes_asked_after([TIMEOUT] * 4, route=Route.PINNED)) == {"n1"}
+    assert set(nodes_asked_after([TIMEOUT] * 4, Family.LEADER, has_leader=True)) == {"n1"}
+
+
+@pytest.mark.parametrize("result", [OK, QuorumUnreachable(2, 1), Conflict("another value")])
+def test_one_timeout_and_definite_results_move_no_client(
+    result: StorageResponse | OperationError,
+) -> None:
+    """A coordinator in a minority times out until it detects the partition, and then refuses."""
+    assert set(nodes_asked_after([TIMEOUT, result, result, result])) == {"n1"}
+
+
+@pytest.mark.parametrize("silence", [None, Indefinite("TIMEOUT")])
+def test_client_returns_to_a_slow_node_if_the_next_one_is_silent(
+    silence: OperationError | None,
+) -> None:
+    asked = nodes_asked_after([TIMEOUT, TIMEOUT, silence, OK, OK])
+    assert asked == ["n1", "n1", "n2", "n1", "n1"]

@@ -1,0 +1,47 @@
+"""Clients of a Dynamo coordinator that always times out, on a whole simulated cluster."""
+
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from replication.client.slow_nodes import SLOW_RESPONSES
+from replication.history import Operation, Outcome
+from replication.plan.load import load_scenario
+from replication.plan.scenario import make_plan
+from replication.protocol import Family
+from replication.simulation.execute import simulate
+
+SCENARIO = Path(__file__).with_name("slow_coordinator.toml")
+SLOW_NODE = "n3"
+
+
+def writes_during_the_fault(*changes: str) -> list[Operation]:
+    """Return the writes that began and ended during the fault."""
+    history = simulate(make_plan(load_scenario(SCENARIO, changes), 1), Family.LEADERLESS).history
+    (fault,) = history.faults
+    return [
+        operation
+        for operation in history.operations
+        if operation.kind.is_write
+        and operation.complete_ns is not None
+        and fault.injected_ns <= operation.intended_ns <= operation.complete_ns < fault.healed_ns
+    ]
+
+
+@pytest.mark.parametrize("changes", [(), ("cluster.nodes=3",), ("workload.clients=120",)], ids=str)
+def test_no_client_loses_more_than_two_writes_to_the_slow_node(changes: tuple[str, ...]) -> None:
+    failures = Counter(
+        write.client
+        for write in writes_during_the_fault(*changes)
+        if write.outcome is not Outcome.OK and write.node == SLOW_NODE
+    )
+    assert max(failures.values()) == SLOW_RESPONSES
+
+
+def test_pinned_clients_of_the_slow_node_keep_failing() -> None:
+    writes = writes_during_the_fault("cluster.nodes=3", 'workload.route="pinned"')
+    acknowledged = [write.outcome is Outcome.OK for write in writes]
+    assert sum(acknowledged) / len(writes) == pytest.approx(2 / 3, abs=0.08)
+    sent = [write for write in writes if write.attempts]
+    assert all((write.outcome is Outcome.OK) == (write.node != SLOW_NODE) for write in sent)

@@ -6,6 +6,13 @@ votes for a failover to the next epoch. A monitor votes once per epoch, and not 
 primary, so an epoch has one failover at most. With a majority of votes the monitor promotes the
 most advanced of the voters.
 
+A random delay prevents split votes only if it is much longer than the network latency (Raft §5.6),
+which is not the case across regions. So candidates detect a split vote by counting, as in
+Tarantool's Raft, and break the tie by a fixed order, as ``judge_split_prevote`` proposes for
+tikv/raft-rs. The first candidate by priority, then by name, retries in the next epoch as soon as no
+rival can win, and the others back off. This changes only when an election starts, never who may
+vote, so safety does not depend on it.
+
 With fencing, a vote is also a promise: the voter's replica accepts nothing of older epochs from
 then on (as an *acceptor* in Paxos, or a term in Raft §5.1). Without it, the replica follows the old
 primary until it hears of the new one.
@@ -29,7 +36,8 @@ Position: TypeAlias = tuple[int, int]  # (epoch, index) of the last record
 # Spreads the requests for votes of monitors that suspect the primary at the same moment.
 JITTER_DIVISOR = 4
 JITTER_NS_MAX = 1_000_000_000  # Redis: up to 1 s
-# Caps on the settings while a cluster has no primary yet, so that it starts quickly.
+# Caps on the settings while a cluster has no primary yet, so that it starts quickly. The cap on
+# the timeout doubles with each attempt that times out.
 FIRST_HEARTBEAT_NS = 50_000_000
 FIRST_TIMEOUT_NS = 400_000_000
 
@@ -60,6 +68,9 @@ class Monitor:
         self._resend_due_ns = 0
         self._agreeing_nodes: set[NodeId] = set()
         self._highest_peer_epoch = 0  # the newest epoch that another node voted in
+        # The newest epoch in which each peer has requested this node's vote.
+        self._candidate_epochs: dict[NodeId, int] = {}
+        self._first_timeout_ns = FIRST_TIMEOUT_NS
         self._manual = replica.settings.failover is FailoverMode.MANUAL
         self.failover_ordered = False  # an operator has ordered a failover
 
@@ -101,7 +112,7 @@ class Monitor:
     @property
     def _timeout_ns(self) -> int:
         timeout_ns = self._replica.settings.detection_timeout_ns
-        return min(timeout_ns, FIRST_TIMEOUT_NS) if self._has_no_live_primary else timeout_ns
+        return min(timeout_ns, self._first_timeout_ns) if self._has_no_live_primary else timeout_ns
 
     def _jitter_ns(self) -> int:
         return self._rng.randrange(max(1, min(self._timeout_ns // JITTER_DIVISOR, JITTER_NS_MAX)))
@@ -141,8 +152,8 @@ class Monitor:
         failover = self.failover
         if failover is not None:
             if now_ns >= failover.until_ns:
-                self.failover = failover = None
-                self._quiet_until_ns = now_ns + self._jitter_ns()
+                self._abandon_failover(now_ns, failover)
+                failover = None
             elif failover.decide_ns is not None and now_ns >= failover.decide_ns:
                 self._choose_new_primary(failover)
         if now_ns >= self._resend_due_ns:
@@ -223,6 +234,9 @@ class Monitor:
             or now_ns < self._quiet_until_ns
         ):
             return
+        self._start_failover(now_ns)
+
+    def _start_failover(self, now_ns: int) -> None:
         replica = self._replica
         epoch = max(replica.state.epoch, self._highest_peer_epoch) + 1
         replica.counters.failovers += 1
@@ -271,6 +285,8 @@ class Monitor:
         answer.failover_vote.last_epoch = last_epoch
         answer.failover_vote.last_index = last_index
         replica.send(candidate, answer)
+        self._candidate_epochs[candidate] = max(epoch, self._candidate_epochs.get(candidate, 0))
+        self._retry_if_split(now_ns)
 
     def record_vote(
         self, now_ns: int, voter: NodeId, epoch: int, position: Position | None
@@ -287,6 +303,8 @@ class Monitor:
             failover.refused.add(voter)
         else:
             failover.votes[voter] = position
+        if self._retry_if_split(now_ns):
+            return
         if len(failover.votes) < self._majority:
             return
         answered = len(failover.votes) + len(failover.refused)
@@ -306,3 +324,46 @@ class Monitor:
             key=lambda voter: (failover.votes[voter], -rank(voter), voter == node, voter),
         )
         self._send_requests()
+
+    # Split votes.
+
+    def _rivals(self, failover: Failover) -> set[NodeId]:
+        """Return the other known candidates in the epoch of ``failover``."""
+        return {peer for peer, epoch in self._candidate_epochs.items() if epoch == failover.epoch}
+
+    def _loses_tie_break(self, failover: Failover) -> bool:
+        """Return whether a rival precedes this node by priority, then by name."""
+        node, rank = self._replica.node, self._replica.settings.rank
+        return any((rank(rival), rival) < (rank(node), node) for rival in self._rivals(failover))
+
+    def _retry_if_split(self, now_ns: int) -> bool:
+        """Start the next epoch if the vote is split and this node wins the tie-break.
+
+        Return whether it did. It waits while a rival can still win, because the newer epoch would
+        depose that rival's primary.
+        """
+        failover = self.failover
+        if failover is None or len(failover.votes) >= self._majority:
+            return False
+        rivals = self._rivals(failover)
+        if not rivals or self._loses_tie_break(failover):
+            return False
+        # The suspected primary is expected to vote only if it has been heard from.
+        heard = {*self._agreeing_nodes, *failover.votes, *failover.refused, *rivals}
+        voters = (set(self._replica.members) - {self._replica.state.primary}) | heard
+        # A rival can get its own vote, and those of the nodes not known to have voted otherwise.
+        rival_votes_max = 1 + len(voters - failover.votes.keys() - rivals)
+        if rival_votes_max >= self._majority:
+            return False
+        self._start_failover(now_ns)
+        return True
+
+    def _abandon_failover(self, now_ns: int, failover: Failover) -> None:
+        """Give up an attempt that has timed out, and set the earliest time for the next one."""
+        self.failover = None
+        self._quiet_until_ns = now_ns + self._jitter_ns()
+        if self._has_no_live_primary:
+            # The cap may be shorter than a round trip, in which case no vote arrives in time.
+            self._first_timeout_ns = 2 * self._timeout_ns
+        if self._loses_tie_break(failover):
+            self._quiet_until_ns += self._timeout_ns

@@ -321,6 +321,23 @@ class NoSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class CpuCosts:
+    """The CPU times that the simulator charges a protocol, unless a scenario states its own.
+
+    ``tests/benchmarks/simulator_costs.py`` fits them to real nodes. The defaults are those of Raft.
+    """
+
+    request_ns: int = 13_000  # for a client request
+    message_ns: int = 148_000  # for a message from a peer, which may be a batch
+    entry_ns: int = 16_000  # for an entry written to the store
+
+
+def majority_redundancy(settings: Any, members: int) -> tuple[int, int]:
+    """Return the copies and tolerated failures of ``members`` replicas that need a majority."""
+    return members, (members - 1) // 2
+
+
+@dataclass(frozen=True, slots=True)
 class Backend:
     """A replication system: how to create its nodes, and its guarantees."""
 
@@ -353,6 +370,10 @@ class Backend:
     message_kinds: Callable[[], Mapping[str, Callable[[Message], bool]]] | None = field(
         default=None, kw_only=True
     )
+    # The copies of each key and the failures that they tolerate (see ``plan.redundancy``), given
+    # the settings and the number of members. Quorum systems state them in ``promises`` instead.
+    redundancy: Callable[[Any, int], tuple[int, int]] | None = field(default=None, kw_only=True)
+    cpu_costs: CpuCosts = field(default=CpuCosts(), kw_only=True)
     # For compatibility: the first release took these arguments instead of ``promises``.
     promise: InitVar[Callable[[Any], str] | None] = None
     single_register: InitVar[bool] = False

@@ -47,7 +47,7 @@ resume its epoch: a failover comes first, perhaps back to it. Members are fixed.
 """
 
 from leader.primary_backup.core import PrimaryBackupCore
-from leader.primary_backup.settings import PrimaryBackupSettings, promises
+from leader.primary_backup.settings import PrimaryBackupSettings, promises, redundancy
 from leader.v1 import primary_backup_pb2
 from replication.compat import old_names
 from replication.protocol import Backend, Family
@@ -65,6 +65,7 @@ backend = Backend(
     create=PrimaryBackupCore,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LEASE, storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,
+    redundancy=redundancy,
 )
 
 

@@ -176,6 +176,13 @@ class PrimaryBackupSettings:
         return [*phrases, f"failover after {format_exact_duration(failover_ns)}"]
 
 
+def redundancy(settings: PrimaryBackupSettings, members: int) -> tuple[int, int]:
+    """Return the copies of each key, and how many nodes can fail without loss or an operator."""
+    if settings.failover is FailoverMode.MANUAL or not is_lossless(settings, members):
+        return members, 0
+    return members, min((members - 1) // 2, members - 1 - settings.standbys_needed(members))
+
+
 def is_lossless(settings: PrimaryBackupSettings, members: int) -> bool:
     """Return whether these settings keep all acknowledged writes in every failover.
 

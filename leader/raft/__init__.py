@@ -72,7 +72,7 @@ Differences from the paper, and why:
 from leader.raft.core import RaftCore, create
 from leader.raft.settings import DefaultRead, RaftSettings, promises
 from leader.v1 import raft_pb2
-from replication.protocol import Backend, Family
+from replication.protocol import Backend, Family, majority_redundancy
 from replication.v1 import storage_pb2
 
 __all__ = ["DefaultRead", "RaftCore", "RaftSettings", "backend", "create"]
@@ -94,4 +94,5 @@ backend = Backend(
         }
     ),
     promises=promises,
+    redundancy=majority_redundancy,
 )

@@ -34,7 +34,7 @@ from leader.raft.settings import DefaultRead
 from leader.sharded.core import ShardedCore, create
 from leader.sharded.settings import ShardedSettings, promises
 from leader.v1 import sharded_pb2
-from replication.protocol import Backend, Family
+from replication.protocol import Backend, CpuCosts, Family
 from replication.v1 import storage_pb2
 
 __all__ = ["DefaultRead", "ShardedCore", "ShardedSettings", "backend", "create"]
@@ -56,4 +56,6 @@ backend = Backend(
         }
     ),
     promises=promises,
+    cpu_costs=CpuCosts(request_ns=20_000, message_ns=217_000, entry_ns=18_000),
+    redundancy=ShardedSettings.redundancy,
 )

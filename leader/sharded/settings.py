@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from leader.raft.settings import RaftSettings, describe_guarantees
 from leader.raft.settings import promises as raft_promises
 from replication.promises import Promises
-from replication.protocol import setting
+from replication.protocol import majority_redundancy, setting
 
 HEARTBEATS_BEFORE_SLEEP = 2  # followers learn the commit index from a heartbeat
 
@@ -53,6 +53,10 @@ class ShardedSettings(RaftSettings):
                 f'priority is "{self.priority}", but sharded Raft does not support it, '
                 "because every node leads some ranges"
             )
+
+    def redundancy(self, members: int) -> tuple[int, int]:
+        """Return the copies and the tolerated failures of each range but the first."""
+        return majority_redundancy(self, min(self.replicas or members, members))
 
     @property
     def first_keys(self) -> list[str]:

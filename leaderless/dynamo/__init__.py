@@ -92,7 +92,7 @@ from leaderless.dynamo.core import DynamoCore
 from leaderless.dynamo.settings import DynamoSettings, promises
 from leaderless.v1 import dynamo_pb2
 from replication.compat import old_names
-from replication.protocol import Backend, Family
+from replication.protocol import Backend, CpuCosts, Family
 from replication.v1 import storage_pb2
 
 __all__ = ["DynamoCore", "DynamoSettings", "backend"]
@@ -117,6 +117,7 @@ backend = Backend(
         }
     ),
     promises=promises,
+    cpu_costs=CpuCosts(request_ns=78_000, message_ns=310_000, entry_ns=17_000),
 )
 
 

@@ -53,7 +53,7 @@ Differences from the paper, and why:
 from leaderless.epaxos.core import EPaxosCore
 from leaderless.epaxos.settings import EPaxosSettings, promises
 from leaderless.v1 import epaxos_pb2
-from replication.protocol import Backend, Family
+from replication.protocol import Backend, Family, majority_redundancy
 from replication.v1 import storage_pb2
 
 __all__ = ["EPaxosCore", "EPaxosSettings", "backend"]
@@ -68,5 +68,6 @@ backend = Backend(
     create=EPaxosCore,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LINEARIZABLE}),
     promises=promises,
+    redundancy=majority_redundancy,
     fixed_members=True,
 )

@@ -11,11 +11,13 @@ import socket
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
 from dataclasses import asdict, dataclass
+from itertools import cycle
 from pathlib import Path
 from typing import Self
 
 from replication.backends.registry import load_backend
 from replication.cluster.control import ControlClient
+from replication.cluster.cores import choose_cores, cores_kept_awake
 from replication.cluster.process import ForkServerProcess, NodeProcess
 from replication.host.config import (
     CONFIG_FILE,
@@ -78,6 +80,7 @@ class ClusterSpec:
     spares: tuple[NodeId, ...] = ()  # non-members, started only by ``start_node``
     probes: bool = False  # nodes measure message latency
     progress: bool = False  # nodes record their replication progress
+    cpu_share: float = 1.0  # of one core, for each node; 1: no limit
 
     @property
     def all_nodes(self) -> tuple[NodeId, ...]:
@@ -114,6 +117,7 @@ class Cluster:
         self.failed = asyncio.Event()
         self._zygote: ForkServerProcess | None = None
         self._resources = ExitStack()  # the zygote and the ports
+        self._cores: dict[NodeId, int] = {}  # of CPU-limited nodes
         self._paused: set[NodeId] = set()
         self._starting: set[NodeId] = set()  # restarted, and not yet ready for calls
         self._processes = {
@@ -139,6 +143,10 @@ class Cluster:
         have elected a leader yet: see ``wait_until_serving``.
         """
         nodes = self.spec.all_nodes
+        if self.spec.cpu_share < 1:
+            cores = choose_cores(len(nodes) * self.spec.cpu_share)
+            self._resources.enter_context(cores_kept_awake(cores))
+            self._cores = dict(zip(nodes, cycle(cores), strict=False))
         ports = ReservedPorts(2 * len(nodes))
         self._resources.callback(ports.release)
         # Start the zygote early: its imports take as long as the rest of the startup.
@@ -187,6 +195,8 @@ class Cluster:
             probes=spec.probes,
             progress=spec.progress,
             client_addresses=self.endpoints,
+            cpu_share=spec.cpu_share,
+            core=self._cores.get(node),
         )
         path = folder / CONFIG_FILE
         path.touch(mode=0o600)  # it holds the secret

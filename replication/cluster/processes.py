@@ -434,5 +434,6 @@ class PlannedProcessSystem(ProcessSystem):
             plan.spares,
             probes=promises.partial_quorums,
             progress=True,
+            cpu_share=plan.cpu_share,
         )
         super().__init__(spec)

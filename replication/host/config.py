@@ -128,6 +128,8 @@ class NodeConfig:
     probes: bool = False  # send probes that measure message latency
     progress: bool = False  # record replication progress in PROGRESS_FILE
     client_addresses: Mapping[str, str] = field(default_factory=dict)  # by node, for redirects
+    cpu_share: float = 1.0  # of one core; 1: no limit
+    core: int | None = None  # the only core that it runs on; None: any
 
     @property
     def members(self) -> tuple[str, ...]:
@@ -173,6 +175,8 @@ class NodeConfig:
                 yield f"{name} is {address!r}, expected host:port"
         if self.sync not in (SYNC_ALWAYS, SYNC_OFF):
             yield f"sync is {self.sync!r}, expected {SYNC_ALWAYS!r} or {SYNC_OFF!r}"
+        if not 0 < self.cpu_share <= 1:
+            yield f"cpu_share is {self.cpu_share}, expected more than 0 and at most 1"
         if not self.secret:
             yield "secret is empty, expected the cluster's shared secret"
         if ":" not in self.backend:

@@ -37,6 +37,8 @@ def main(config_path: str) -> int:
     _log_to_stderr(config.node)
     try:
         die_with_launcher()
+        if config.core is not None:
+            os.sched_setaffinity(0, [config.core])
         return uvloop.run(_serve(config))
     except Exception as error:
         return _log_exit_reason(error)

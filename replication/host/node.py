@@ -13,6 +13,7 @@ import logging
 import os
 from collections.abc import Mapping
 from pathlib import Path
+from time import monotonic_ns, process_time_ns
 from typing import Any, Protocol
 
 from google.protobuf.message import Message
@@ -24,6 +25,7 @@ from replication.host.links import Link
 from replication.host.progress import ProgressLog
 from replication.host.store import Store
 from replication.node.admission import check_admission
+from replication.node.cpu_limit import CpuLimit
 from replication.node.events import event_record
 from replication.protocol import (
     Core,
@@ -134,6 +136,7 @@ class HostNode:
         self._last_sent: tuple[Message | None, bytes] = (None, b"")
         self._status_due = False
         self._stopping = False
+        self._cpu_limit: CpuLimit | None = None
         self._drained: asyncio.Future[None] = self._loop.create_future()
         self.failed: asyncio.Future[BaseException] = self._loop.create_future()
         self.serving = False
@@ -161,6 +164,17 @@ class HostNode:
             self._poll_status_and_compaction()
         except Exception as error:
             self.fail(error)
+
+    def limit_cpu(self, share: float) -> None:
+        """From now on, delay turns so that the process uses at most ``share`` of one core."""
+        self._cpu_limit = CpuLimit(share, monotonic_ns(), process_time_ns()) if share < 1 else None
+
+    def cpu_wait_s(self) -> float:
+        """Return how long further work has to wait because of the CPU limit, if there is one."""
+        if self._cpu_limit is None:
+            return 0
+        # Event loops round to whole milliseconds; the rest is left for the next wait.
+        return self._cpu_limit.wait_ns(monotonic_ns(), process_time_ns()) // 1_000_000 / 1000
 
     def now_ns(self) -> int:
         """Return the node's monotonic time in ns, the clock on which deadlines are given."""
@@ -191,8 +205,7 @@ class HostNode:
         since_ns = self.now_ns() if since_ns is None else since_ns
         self._submitted.append((request_id, Request(body, deadline_ns), since_ns))
         if not self._is_turn_scheduled:
-            self._is_turn_scheduled = True
-            self._loop.call_soon(self._run_turn)
+            self._schedule_turn()
 
     def receive(self, sender: NodeId, message: Message) -> None:
         """Queue a peer's message for the core, or drop it if the inbox is full."""
@@ -203,8 +216,7 @@ class HostNode:
             return
         self._messages.append((sender, message))
         if not self._is_turn_scheduled:
-            self._is_turn_scheduled = True
-            self._loop.call_soon(self._run_turn)
+            self._schedule_turn()
 
     def perform(self, effects: list[Effect]) -> None:
         """Perform effects that a core produced on its own, outside of a call from this node.
@@ -262,6 +274,13 @@ class HostNode:
 
     # ---- turns -----------------------------------------------------------------------------
 
+    def _schedule_turn(self) -> None:
+        self._is_turn_scheduled = True
+        if wait_s := self.cpu_wait_s():
+            self._loop.call_later(wait_s, self._run_turn)
+        else:
+            self._loop.call_soon(self._run_turn)
+
     def _run_turn(self) -> None:
         """Pass all queued messages and operations to the core, and perform its effects."""
         if self._halted:
@@ -271,14 +290,14 @@ class HostNode:
         core, perform, now = self.core, self.executor.perform, self.clock.now
         messages, self._messages = self._messages, []
         submitted, self._submitted = self._submitted, []
+        cpu_share = 1.0 if self._cpu_limit is None else self._cpu_limit.share
         try:
             for sender, message in messages:
                 perform(core.receive(now(), sender, message))
             for request_id, request, since_ns in submitted:
                 instant = now()
-                refused = check_admission(
-                    instant.monotonic_ns - since_ns, request.deadline_ns - instant.monotonic_ns
-                )
+                left_ns = request.deadline_ns - instant.monotonic_ns
+                refused = check_admission(instant.monotonic_ns - since_ns, left_ns, cpu_share)
                 if refused is None:
                     perform(core.submit(instant, request_id, request))
                 else:

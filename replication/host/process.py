@@ -153,6 +153,7 @@ class HostProcess:
             self._tasks.append(asyncio.create_task(probing))
         await self._listener.start_serving()
         await self._server.start()
+        self.node.limit_cpu(self._config.cpu_share)
 
     @property
     def connected(self) -> bool:

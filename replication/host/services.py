@@ -350,6 +350,9 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
     async def Status(
         self, _request: control_pb2.StatusRequest, _context: _Context
     ) -> control_pb2.StatusResponse:
+        if wait_s := self._node.cpu_wait_s():
+            # Frequent polls would otherwise use up a small CPU share, and delay the turns forever.
+            await asyncio.sleep(wait_s)
         node = self._node
         host = control_pb2.HostStatus(
             pid=os.getpid(),

@@ -11,13 +11,14 @@ from replication.errors import Overloaded
 QUEUE_DELAY_NS_MAX = 75_000_000  # a quarter of Raft's shortest election timeout
 
 
-def check_admission(waited_ns: int, left_ns: int) -> Overloaded | None:
+def check_admission(waited_ns: int, left_ns: int, cpu_share: float = 1.0) -> Overloaded | None:
     """Return the error with which to reject an operation, or None to admit it.
 
     ``waited_ns`` is the time since the client sent it, ``left_ns`` the time until its deadline.
+    A node with a ``cpu_share`` of less than one core allows a proportionally longer wait.
     """
     if left_ns <= 0:
         return Overloaded("the deadline passed before the operation was begun")
-    if waited_ns > QUEUE_DELAY_NS_MAX:
+    if waited_ns * cpu_share > QUEUE_DELAY_NS_MAX:
         return Overloaded(f"the node is behind: the operation waited {waited_ns // 1_000_000} ms")
     return None

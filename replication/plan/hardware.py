@@ -5,13 +5,13 @@ nanoseconds), disks, processors and clocks.
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, fields, replace
 from enum import StrEnum
 from math import exp, log
 from random import Random
 from typing import TypeAlias
 
-from replication.protocol import MILLISECOND_NS
+from replication.protocol import MILLISECOND_NS, CpuCosts
 
 Sampler: TypeAlias = Callable[[], int]
 
@@ -118,20 +118,21 @@ class DiskSettings:
 class ProcessorSettings:
     """The CPU costs, queue limits and startup times of a simulated, single-threaded node.
 
-    CPU time is charged per turn (one iteration of the event loop), per peer message and per client
-    request.
+    CPU time is charged per turn (one iteration of the event loop), peer message, client request,
+    stored entry and logged event. A cost of None is the protocol's own (``Backend.cpu_costs``). The
+    defaults are fitted to real nodes by ``tests/benchmarks/simulator_costs.py``.
 
     A turn begins ``turn_ns`` after its first input arrives and handles all inputs received by then.
-    Its effects are emitted when it ends, and new inputs wait until then, so a node saturates at a
-    request rate of ``1 / request_ns``. ``requests_max`` bounds the operations accepted but not yet
-    answered, ``messages_max`` the frames waiting for a turn. Peers close a connection that accepts
-    no data for ``stall_ns``, and connect to a started or restarted process within ``reconnect_ns``;
-    messages sent in between are lost.
+    Its effects are emitted when it ends, and new inputs wait until then, so a node can saturate.
+    ``requests_max`` bounds the operations accepted but not yet answered, ``messages_max`` the
+    frames waiting for a turn. Peers close a connection that accepts no data for ``stall_ns``, and
+    connect to a started or restarted process within ``reconnect_ns``; messages sent in between are
+    lost.
     """
 
     turn_ns: int = 100 * MICROSECOND_NS
-    message_ns: int = 10 * MICROSECOND_NS
-    request_ns: int = 150 * MICROSECOND_NS
+    message_ns: int | None = None
+    request_ns: int | None = None
     requests_max: int = 8192
     messages_max: int = 16_384
     stall_ns: int = 500 * MILLISECOND_NS
@@ -140,6 +141,30 @@ class ProcessorSettings:
     start_jitter_ns: int = 100 * MILLISECOND_NS
     start_spread_ns: int = 5 * MILLISECOND_NS  # all members start within this interval
     requests_first: bool = False  # a real node reads its sockets in any order
+    entry_ns: int | None = None
+    event_ns: int = 71 * MICROSECOND_NS
+    cpu_share: float = 1.0  # of one core; a plan sets it from ``cluster.cpu_share``
+    # A node with a CPU share also pays for waking up with cold caches, and for reading its sockets
+    # while it waits. This is charged to the share for each turn, and adds no latency of its own.
+    throttling_ns: int = 1_430 * MICROSECOND_NS
+
+    def costs_of(self, defaults: CpuCosts) -> CpuCosts:
+        """Return a protocol's costs: those that are stated here, and otherwise ``defaults``."""
+        stated = {cost.name: getattr(self, cost.name) for cost in fields(CpuCosts)}
+        return replace(defaults, **{name: ns for name, ns in stated.items() if ns is not None})
+
+
+# The starting point of a scenario that states a cost for a turn, a message or a request, but none
+# for entries and events. It does not change with the fitted defaults, so that the file keeps its
+# meaning.
+UNFITTED_PROCESSOR = ProcessorSettings(
+    turn_ns=100 * MICROSECOND_NS,
+    throttling_ns=0,
+    message_ns=10 * MICROSECOND_NS,
+    request_ns=150 * MICROSECOND_NS,
+    entry_ns=0,
+    event_ns=0,
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ from replication.history import OperationKind
 from replication.node.message_kinds import normalize_message_kind
 from replication.plan.faults import ALL_TARGETS, parse_target
 from replication.plan.hardware import (
+    UNFITTED_PROCESSOR,
     CheckSettings,
     ClockSettings,
     ConstantDelay,
@@ -446,6 +447,9 @@ def build_simulation_settings(table: SimulationTable) -> SimulationSettings:
     default = SimulationSettings()
     network = table.network
     given = {f"{name}_ns": ns for name, ns in table.processor if type(ns) is int}
+    stated = {name for name, value in table.processor if value is not None}
+    is_fitted = stated & {"entry", "event"} or not stated & {"turn", "message", "request"}
+    processor = default.processor if is_fitted else UNFITTED_PROCESSOR
     return SimulationSettings(
         network=replace(
             default.network,
@@ -459,9 +463,7 @@ def build_simulation_settings(table: SimulationTable) -> SimulationSettings:
             bandwidth_bytes_per_second=network.bandwidth,
         ),
         disk=replace(default.disk, commit=_build_delay(table.disk.commit, default.disk.commit)),
-        processor=replace(
-            default.processor, requests_first=table.processor.requests_first, **given
-        ),
+        processor=replace(processor, requests_first=table.processor.requests_first, **given),
         clock=ClockSettings(table.clock.offset, table.clock.drift_ppm),
         checks=CheckSettings(table.checks.auxiliary_invariants, Liveness(table.checks.liveness)),
     )

@@ -10,7 +10,7 @@ from replication.backends.registry import LIKE
 from replication.compat import with_old_keywords, with_old_members
 from replication.errors import ConfigError
 from replication.history import OperationKind
-from replication.plan.hardware import SimulationSettings
+from replication.plan.hardware import UNFITTED_PROCESSOR, SimulationSettings
 from replication.plan.model import (
     BackendChoice,
     DiskEffect,
@@ -71,6 +71,7 @@ class Plan:
     omitted_faults: tuple[PlannedFault, ...] | None = None  # None: this is not a control run
     estimated_operations: int = field(default=0, compare=False)  # of one side
     conflict_retries: int = 0  # of each read-modify-write
+    cpu_share: float = 1.0  # of one core, for each built-in node; 1: no limit
 
     def for_real_processes(self) -> "Plan":
         """Return this plan, adapted to run on real processes instead of in a simulation.
@@ -78,7 +79,7 @@ class Plan:
         Only a simulation can set the CPU speed of nodes. If the scenario sets it, the expectations
         on metrics are dropped and a caveat is added.
         """
-        if self.room.processor.request_ns == SimulationSettings().processor.request_ns:
+        if not self.assumes_request_cost:
             return self
         return replace(
             self,
@@ -87,8 +88,14 @@ class Plan:
             ),
             remark="This scenario sets the CPU speed of each node, which only a simulation can do. "
             "Here the nodes share one machine's cores, so more nodes lower the throughput: "
-            "don't use these rates to compare designs.",
+            "don't use these rates to compare designs. To give real nodes independent CPU "
+            "budgets, set cluster.cpu_share.",
         )
+
+    @property
+    def assumes_request_cost(self) -> bool:
+        """Whether the scenario sets a CPU time per request of its own."""
+        return self.room.processor.request_ns not in (None, UNFITTED_PROCESSOR.request_ns)
 
     @property
     def closed_loop(self) -> bool:

@@ -134,6 +134,7 @@ def read_scenario(
         faults=parts.build_faults(document),
         timing=Timing(run.warmup, run.duration, run.settle, run.operation_timeout),
         sync=document.cluster.sync,
+        cpu_share=document.cluster.cpu_share,
         backends={family: backends[family].choice for family in Family},
         expectations=expectations,
         workload=parts.build_workload(document),

@@ -44,6 +44,7 @@ from replication.protocol import VALUE_BYTES_MAX, Family
 NODES_MAX = 1000  # in a simulation
 PROCESSES_MAX = 51  # nodes per side when each node is a real process
 SPARES_MAX = 10
+CPU_SHARE_MIN = 0.01
 DRIFT_PPM_MAX = 200_000
 CLIENTS_MAX = 10_000  # one request in flight each: enough for 3,000/s between the farthest regions
 KEYS_MAX = 100_000
@@ -136,6 +137,11 @@ class ClusterSection(Section):
     )
     sync: Literal["always", "off"] = schema_field(
         "always", "whether writes are synced to disk before they are acknowledged"
+    )
+    cpu_share: Fraction = schema_field(
+        1.0,
+        "share of one core for each built-in node; default timers are longer in proportion",
+        ge=CPU_SHARE_MIN,
     )
     leader: NonEmptyText = schema_field(
         "raft", "system on the leader side: a backend name, or module:attribute"
@@ -544,8 +550,16 @@ class ProcessorTable(Section):
     """``simulation.processor``: the cost of each step on a node's single thread."""
 
     turn: Duration | None = schema_field(None, "CPU time per event loop iteration", "100us")
-    message: Duration | None = schema_field(None, "CPU time per message from a peer", "10us")
-    request: Duration | None = schema_field(None, "CPU time per client request", "150us")
+    message: Duration | None = schema_field(
+        None, "CPU time per message from a peer; default: by protocol", "148us"
+    )
+    request: Duration | None = schema_field(
+        None, "CPU time per client request; default: by protocol", "13us"
+    )
+    entry: Duration | None = schema_field(
+        None, "CPU time per stored entry; default: by protocol", "16us"
+    )
+    event: Duration | None = schema_field(None, "CPU time per event that a node logs", "71us")
     start: Duration | None = schema_field(None, "startup time of a restarted process", "350ms")
     start_jitter: Duration | None = schema_field(None, "maximum random extra startup time", "100ms")
     start_spread: Duration | None = schema_field(

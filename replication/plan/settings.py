@@ -12,6 +12,7 @@ from replication.plan.placement import add_region_placement_settings
 from replication.plan.problems import Path, Problems, format_path
 from replication.plan.reference import settings_schema
 from replication.plan.schema import Document
+from replication.plan.units import duration_text
 from replication.plan.validation import read_table
 from replication.promises import Promises
 from replication.protocol import Backend, Family, Settings
@@ -69,6 +70,7 @@ def _read_backend(
         if runs:
             names = setting_names(backend.settings_type)
             own = add_region_placement_settings(document, family, own, names, path, problems)
+            own = {**_slowed_timers(backend, document.cluster.cpu_share, problems), **own}
         settings = read_settings(backend, own, path, members, problems)
         if settings is not None:
             choice = BackendChoice(
@@ -81,6 +83,27 @@ def _read_backend(
         if other_backend is not None:
             read_settings(other_backend, table, (family.value, other), None, problems)
     return chosen
+
+
+def _slowed_timers(backend: Backend, cpu_share: float, problems: Problems) -> dict[str, str]:
+    """Return the backend's default durations, lengthened for nodes with this share of a core.
+
+    Heartbeats then take the same part of a node's CPU time as on a whole core. A model keeps the
+    timeouts of its product. A backend that cannot be limited is added to ``problems``.
+    """
+    if cpu_share == 1:
+        return {}
+    if backend.create is None or backend.hosted or backend.program:
+        problem = f"only built-in nodes can be limited to a share of a core, not {backend.title}"
+        problems.add(("cluster", "cpu_share"), problem)
+        return {}
+    # A whole factor keeps the ratios between the timers, which their validation relies on.
+    factor = round(1 / cpu_share)
+    return {
+        setting.name.removesuffix("_ns"): duration_text(setting.default * factor)
+        for setting in fields(backend.settings_type)
+        if setting.name.endswith("_ns") and isinstance(setting.default, int) and not backend.model
+    }
 
 
 def _find_backend(

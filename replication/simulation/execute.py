@@ -136,6 +136,7 @@ def make_world(
     sim_settings = replace(
         sim_settings,
         disk=replace(sim_settings.disk, sync=sim_settings.disk.sync and plan.sync != "off"),
+        processor=replace(sim_settings.processor, cpu_share=plan.cpu_share),
     )
     if recorder is not None:
         assert backend.create is not None, "real databases are never simulated"

@@ -16,10 +16,20 @@ from google.protobuf.message import Message
 from replication.errors import Indefinite, Overloaded, Unreachable
 from replication.node.admission import check_admission
 from replication.node.clock import ClockFault, FaultyClock
+from replication.node.cpu_limit import CpuLimit
 from replication.node.messages import wrap_event
 from replication.node.progress import Progress, ReportsProgress, get_progress_reporter
 from replication.plan.workload import named_rng
-from replication.protocol import Core, Effect, Instant, Membership, NodeId, Persist, Request
+from replication.protocol import (
+    Core,
+    Effect,
+    Instant,
+    Membership,
+    NodeId,
+    Observe,
+    Persist,
+    Request,
+)
 from replication.simulation.auxiliary import NodeChecker
 from replication.simulation.disk import Disk
 from replication.simulation.effects import VirtualEffectQueue
@@ -72,6 +82,7 @@ class VirtualNode:
         self.dropped = 0  # peer messages dropped because of a full inbox or a long pause
         self.timeline, self.events, self.watcher = world.timeline, world.events, world.watcher
         self._settings = settings.processor
+        self.costs = settings.processor.costs_of(world.spec.backend.cpu_costs)
         self._rng = named_rng(seed, f"host:{name}")
         self._world = world
         self._performer: VirtualEffectQueue | None = None
@@ -92,6 +103,8 @@ class VirtualNode:
         self._next_request = 1
         self._turn_due = False
         self._busy_until_ns = 0
+        share = self._settings.cpu_share
+        self._cpu_limit = CpuLimit(share, self.timeline.now_ns, self.busy_ns) if share < 1 else None
         self._wake_ns: int | None = None  # on the core's clock
         self._alarm_ns: int | None = None  # when the timer fires, in true virtual time
         self._resumed = False
@@ -333,7 +346,7 @@ class VirtualNode:
                 for sender, messages in frames:
                     for message in messages:
                         effects += core.receive(instant, sender, message)
-                        cost_ns += settings.message_ns
+                        cost_ns += self.costs.message_ns
             if self._requests:
                 cost_ns = self._submit_requests(core, instant, effects, cost_ns)
             if due:
@@ -355,7 +368,7 @@ class VirtualNode:
             if self._auxiliary is not None:
                 self._auxiliary.requests.append((number, request.body))
             effects += core.submit(instant, number, request)
-            cost_ns += self._settings.request_ns
+            cost_ns += self.costs.request_ns
         return cost_ns
 
     def _reject_if_overdue(
@@ -367,9 +380,8 @@ class VirtualNode:
         in this event loop iteration.
         """
         now_ns = self.timeline.now_ns + cost_ns
-        refused = check_admission(
-            now_ns - since_ns, request.deadline_ns - self.clock.monotonic_ns_at(now_ns)
-        )
+        left_ns = request.deadline_ns - self.clock.monotonic_ns_at(now_ns)
+        refused = check_admission(now_ns - since_ns, left_ns, self._settings.cpu_share)
         if refused is None:
             return False
         self.refused += 1
@@ -387,8 +399,17 @@ class VirtualNode:
         led_before: Leadership | None,
     ) -> None:
         effects += core.flush(instant)
-        self.busy_ns += self._settings.turn_ns + cost_ns
+        settings = self._settings
+        for effect in effects:
+            if type(effect) is Persist:
+                cost_ns += self.costs.entry_ns * len(effect.writes)
+            elif type(effect) is Observe:
+                cost_ns += settings.event_ns
+        self.busy_ns += settings.turn_ns + cost_ns
         self._busy_until_ns = leave_ns = self.timeline.now_ns + cost_ns
+        if self._cpu_limit is not None:
+            self.busy_ns += settings.throttling_ns
+            self._busy_until_ns += self._cpu_limit.wait_ns(leave_ns, self.busy_ns)
         if self._auxiliary is not None:
             self._auxiliary.stepped(core, instant, frames, effects)
         if self.watcher is not None:

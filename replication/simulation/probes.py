@@ -56,7 +56,7 @@ class LatencyProbes:
             return
         begin_ns, end_ns = node.last_sync
         probe = peer_pb2.Probe(decided_ns=world.now_ns, sync_begin_ns=begin_ns, sync_end_ns=end_ns)
-        leave_ns = world.now_ns + world.settings.processor.request_ns
+        leave_ns = world.now_ns + node.costs.request_ns
         node.after_writes(partial(self._send_probe, route, probe, leave_ns))
 
     def _send_probe(

@@ -5,6 +5,7 @@ side form their own group. The side with most nodes is called the majority, so t
 the same names for both compared systems.
 """
 
+import math
 from collections.abc import Collection, Sequence
 from itertools import groupby
 from operator import attrgetter
@@ -124,12 +125,22 @@ def driver_lag_fraction(view: View) -> float | None:
 
 
 def throughput_per_s(view: View) -> float:
-    """Return acknowledged operations per second between warm-up and the end of the load."""
+    """Return acknowledged operations per second between warm-up and the end of the load.
+
+    In a closed loop, whole batches of clients can finish just before or after an edge of that
+    interval. There an operation counts with the part of its duration that lies in the interval.
+    """
     history = view.history
     duration_ns = history.load_end_ns - history.measure_start_ns
     if duration_ns <= 0:
         return 0.0
     ended = view.columns.complete
+    if history.closed_loop:
+        begun, ended = view.columns.invoke[view.columns.ok], ended[view.columns.ok]
+        ended = np.maximum(ended, begun + 1)
+        edges = history.measure_start_ns, history.load_end_ns
+        parts = (np.clip(ended, *edges) - np.clip(begun, *edges)) / (ended - begun)
+        return math.fsum(parts.tolist()) * 1e9 / duration_ns
     inside = view.columns.ok & (ended > history.measure_start_ns) & (ended <= history.load_end_ns)
     return int(np.count_nonzero(inside)) * 1e9 / duration_ns
 

@@ -1,0 +1,72 @@
+"""Keeps the cores of CPU-limited nodes from going idle (``cluster.cpu_share``).
+
+Such nodes sleep most of the time. A core that wakes from an idle state is slow at first, and in a
+virtual machine the same work then takes up to twice the CPU time, by a varying amount. A busy loop
+with the scheduling policy SCHED_IDLE prevents that, and yields to every other process.
+
+``python cores.py CORE...`` runs these loops until its standard input is closed.
+"""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from math import ceil
+from pathlib import Path
+
+CORES_MIN = 2
+UTILISATION_MAX = 0.5  # of the chosen cores, so that the nodes rarely wait for each other
+# Linux accepts one unprivileged change of an autogroup per interval, on the whole machine.
+AUTOGROUP_INTERVAL_S = 0.1
+AUTOGROUP_ATTEMPTS = 10
+
+
+def choose_cores(total_share: float) -> list[int]:
+    """Return the cores for nodes whose shares add up to ``total_share``, or all if too few."""
+    return sorted(os.sched_getaffinity(0))[: max(CORES_MIN, ceil(total_share / UTILISATION_MAX))]
+
+
+@contextmanager
+def cores_kept_awake(cores: Sequence[int]) -> Iterator[None]:
+    """Run a busy loop at the lowest priority on each of ``cores``."""
+    command = [sys.executable, "-I", "-S", __file__, *map(str, cores)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, start_new_session=True):
+        yield
+
+
+def _lower_session_priority() -> None:
+    """Give this session the lowest priority, if the kernel divides the CPU among sessions first."""
+    for _ in range(AUTOGROUP_ATTEMPTS):
+        try:
+            Path("/proc/self/autogroup").write_text("19", encoding="ascii")
+        except BlockingIOError:
+            time.sleep(AUTOGROUP_INTERVAL_S)
+            continue
+        except OSError:
+            pass  # the kernel has no autogroups
+        return
+
+
+def _run_busy_loops(cores: Sequence[int]) -> None:
+    _lower_session_priority()
+    parent, loops = os.getpid(), []
+    for core in cores:
+        if pid := os.fork():
+            loops.append(pid)
+            continue
+        os.sched_setaffinity(0, [core])
+        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+        while os.getppid() == parent:
+            pass
+        os._exit(0)
+    sys.stdin.read()
+    for pid in loops:
+        os.kill(pid, signal.SIGKILL)
+        os.waitpid(pid, 0)
+
+
+if __name__ == "__main__":
+    _run_busy_loops([int(core) for core in sys.argv[1:]])

@@ -29,6 +29,7 @@ class Model:
     outage: tuple[float, float] | None = None
     derived: bool = False  # True: ``outage`` is derived from documented timeouts, not quoted
     any_replica_reads: bool = False  # whether default reads go to any replica, not to the leader
+    measured: str = ""  # the row of the real system in the database results, if it has one
 
     @property
     def outage_description(self) -> str:

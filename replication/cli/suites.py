@@ -28,7 +28,7 @@ from replication.suite.cases import Request, plan_cases
 from replication.suite.compose import compose
 from replication.suite.execute import SuiteProgress, execute
 from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
-from replication.suite.results import Results, StoredCase, results_to_json
+from replication.suite.results import Results, results_to_json, start_results
 from replication.suite.schema import SEEDS_MAX
 
 HAS_REAL_PROCESSES = is_linux()
@@ -46,16 +46,7 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
         click.echo("warning: --full has no effect on a suite; its report has every table", err=True)
     if options["control"] and path:
         click.echo("warning: --control has no effect: a suite defines its control runs", err=True)
-    results = Results(
-        suite,
-        request.command,
-        {
-            case.id: StoredCase(
-                case.family, case.system, case.label, case.generic, case.unavailable
-            )
-            for case in cases
-        },
-    )
+    results = start_results(suite, request.command, cases)
     if command != "simulate" and not request.real:
         results.warnings.append(NOT_LINUX_WARNING)
     if request.overrides:

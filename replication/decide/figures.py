@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 from math import inf
 
+from replication.backends.measured import LOSS, OUTAGE, Measurement, find_measurement
 from replication.backends.models import load_models
 from replication.decide.candidates import Candidate, longest_round_trip_ms, node_names
-from replication.decide.measured import LOSS, OUTAGE, Measurement, find_measurement
 from replication.decide.needs import Needs
 from replication.decide.partition import isolated_nodes, summarize_partition
 from replication.decide.products import Product, results_row

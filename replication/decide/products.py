@@ -8,9 +8,9 @@ from pathlib import Path
 from tomllib import loads
 from typing import Any
 
+from replication.backends.measured import OUTAGE, find_measurement
 from replication.backends.registry import load_backend
 from replication.decide.candidates import Candidate, read_quorum, write_quorum
-from replication.decide.measured import OUTAGE, find_measurement
 from replication.decide.needs import Needs
 from replication.engines.engine import Engine, SyncPolicy
 from replication.portability import shell_join

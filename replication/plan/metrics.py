@@ -56,6 +56,7 @@ class MetricGroup(StrEnum):
     REPAIR = "Replication and repair"
     COST = "Resource usage"
     UPDATES = "Conflicts and updates"
+    SERVICE = "Failed or slow requests"
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +104,10 @@ class Metric:
 BY_REGION = "regions.*."
 _DEFAULT_PLACEHOLDERS = {"window": "during the fault", "region": "the slowest region"}
 DURING_FAULTS = "windows.during"  # the window of all faults together, and of all clients
+# A slower request counts like a failed one. It is far above the latency within one data centre,
+# and below every timeout. Between regions it can be exceeded without a fault.
+SLOW_REQUEST_NS = 50_000_000
+SLOW_REQUEST = f"failed or took over {SLOW_REQUEST_NS // 1_000_000} ms"
 
 _RATE, _NUMBER, _LEVEL = Unit.RATE, Unit.NUMBER, Unit.LEVEL
 _MORE, _NEITHER = PreferredDirection.MORE, PreferredDirection.NEITHER
@@ -389,6 +394,15 @@ METRICS: tuple[Metric, ...] = (
          "updates.lost_elements_share"),
         ("lost-increments-share", "increments lost, percentage of acknowledged",
          "updates.lost_increments_share"),
+    ),
+    *_define_metrics(
+        MetricGroup.SERVICE,
+        ("fault-failed-or-slow", f"requests that {SLOW_REQUEST} {{window}}",
+         f"{DURING_FAULTS}.failed_or_slow_share", *_MAIN),
+        ("baseline-failed-or-slow", f"requests that {SLOW_REQUEST} before the fault",
+         "windows.before.failed_or_slow_share"),
+        ("after-failed-or-slow", f"requests that {SLOW_REQUEST} after the fault",
+         "windows.after.failed_or_slow_share"),
     ),
 )  # fmt: skip
 

@@ -7,7 +7,8 @@
     load        finds, reads and validates suite files; builds a suite from a list of scenarios
     cases       what to run for each variant of each experiment, or why it cannot run
     execute     runs the cases, in the simulator and on real processes
-    results     the runs of a suite, their file, and the evaluation of claims
+    results     the runs of a suite, their file, and the evaluation of conditions
+    claims      the verdict on a claim, from its own setup and its counter-experiments
     compose     the report: conclusion, overview table and one section for each topic
     terminal    the same results as text, printed as they finish
 

@@ -9,10 +9,12 @@ from replication.backends.registry import load_backend
 from replication.batch.sweeps import CONTROL_OVERRIDE
 from replication.errors import ConfigError
 from replication.plan.plan import Plan
+from replication.plan.redundancy import redundancy
 from replication.plan.scenario import Scenario
+from replication.promises import Promises
 from replication.protocol import Family
 from replication.simulation.execute import require_simulatable
-from replication.suite.schema import ExperimentTable, Suite, VariantTable
+from replication.suite.schema import Design, ExperimentTable, Suite, VariantTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +39,10 @@ class Case:
     label: str
     scenario: Scenario | None = None
     control: Scenario | None = None
+    choices: Sequence[Scenario] = ()  # the scenario with each of the experiment's choices
+    redundancy: str = ""  # "3 nodes, 3 copies, tolerates 1 failure"
+    designs: Sequence[Design] = ()  # of the system
+    relative_to: str = ""  # the id of the case that its ratios divide by
     simulate: bool = False
     measure: bool = False
     generic: bool = False  # it runs without the variant's settings, which this system lacks
@@ -81,7 +87,7 @@ def _plan_case(
         return replace(case, unavailable="--side excludes this side")
     chosen = [f"cluster.{family}={request.systems[family]}"] if family in request.systems else []
     source = variant.scenario or experiment.scenario
-    common = [*experiment.set, *chosen, *request.overrides]
+    common = [*experiment.set, *experiment.choices[:1], *chosen, *request.overrides]
     specific = f"{family}.{variant.requires}."
     portable = [entry for entry in variant.set if not entry.startswith(specific)]
     scenario = load_scenario(source, [*common, *portable], [family])
@@ -99,8 +105,28 @@ def _plan_case(
     control = None
     if experiment.control and scenario.plan.faults:
         control = load_scenario(source, [*scenario.overrides, CONTROL_OVERRIDE], [family])
-    case = replace(case, scenario=scenario, control=control)
-    return _choose_execution(case, scenario.plan, experiment, variant, request)
+    before, after = experiment.set, scenario.overrides[len(experiment.set) + 1 :]
+    plan = scenario.plan
+    case = replace(
+        case,
+        scenario=scenario,
+        control=control,
+        choices=[load_scenario(source, [*before, c, *after], [family]) for c in experiment.choices],
+        relative_to=variant.relative_to and f"{experiment.name}.{variant.relative_to}",
+        redundancy=str(redundancy(plan, family)),
+        designs=_designs(backend.promises(plan.backends[family].settings, len(plan.nodes))),
+    )
+    return _choose_execution(case, plan, experiment, variant, request)
+
+
+def _designs(promises: Promises) -> list[Design]:
+    """Return the designs that a system with these guarantees belongs to."""
+    belongs: dict[Design, bool] = {
+        "single-leader": promises.has_leader,
+        "consensus": promises.one_order and promises.durable,
+        "quorum": promises.n > 0 and not promises.one_order,
+    }
+    return [design for design, is_member in belongs.items() if is_member]
 
 
 def _choose_execution(

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from replication.report.documents import charts, timelines
 from replication.report.documents.conflicts import conflict_blocks, key_history_blocks
@@ -19,13 +20,16 @@ from replication.report.documents.model import (
     Table,
     text_cell,
 )
+from replication.report.documents.products import products_table
 from replication.report.documents.series import Series
 from replication.report.documents.tables import (
+    column_head,
     metric_label,
     series_by_row,
     series_cell,
     value_line,
 )
+from replication.suite.claims import Outcome, Trial, claims_about_the_systems, judge_claim
 from replication.suite.references import Reference, parse_condition, parse_text, references_in
 from replication.suite.results import Results
 from replication.suite.schema import SIDES, ChartTable, ClaimTable, ResultTable, SectionTable
@@ -109,15 +113,17 @@ def overview_table(results: Results) -> Table:
 def _side_columns(results: Results) -> list[str]:
     """Return the headings of a table that has a column for each side."""
     kinds = {"leader": "Leader-based", "leaderless": "Leaderless"}
-    return ["", *(f"{kinds[side]}: {results.system(side)}" for side in SIDES)]
+    cases = [results.main_case(side) for side in SIDES]
+    return ["", *(column_head(f"{kinds[c.family]}: {c.system}", c.redundancy) for c in cases)]
 
 
 def overview_row(section: SectionTable, results: Results) -> list[Cell]:
     """Return a section's title, and for each side its claims, their outcome and its results."""
     row: list[Cell] = [[[Span(section.title, "", f"#{_anchor(section.title)}")]]]
     shown = [result for result in section.result if result.overview]
+    tested = claims_about_the_systems(section.claim, results)
     for side in SIDES:
-        claims = [_claim_line(claim, results) for claim in section.claim if claim.side == side]
+        claims = [line for c in tested if c.side == side for line in _claim_lines(c, results)]
         lines = [
             [
                 Span(f"{_result_label(result, series, results)}: "),
@@ -141,19 +147,34 @@ def _qualifier(series: Series, results: Results) -> str:
     return series.label if series.system == results.system(series.family) else series.name
 
 
-def _claim_line(claim: ClaimTable, results: Results) -> Line:
+def _claim_lines(claim: ClaimTable, results: Results) -> Iterator[Line]:
+    """Yield a claim with its verdict, then a line for each condition that it turned out to need."""
     if not claim.holds:
-        return [Span(claim.text), Span(" (from documentation, not tested)", "note")]
-    outcomes = results.evaluate(claim.holds)
-    if outcomes is None:
-        verdict = Span("Not tested.", "unclear")
-    elif all(outcomes):
-        verdict = Span("Held.", "held")
-    elif any(outcomes):
-        verdict = Span(f"Held in only {sum(outcomes)} of {len(outcomes)} runs.", "unclear")
-    else:
-        verdict = Span("Did not hold.", "failed")
-    return [Span("Claim: ", "note"), Span(f"{claim.text} "), verdict]
+        yield [Span(claim.text), Span(" (from documentation, not tested)", "note")]
+        return
+    verdict = judge_claim(claim, results)
+    line = [Span("Claim: ", "note"), Span(f"{claim.text} ")]
+    if verdict.outcome is Outcome.NOT_TESTED:
+        yield [*line, Span("Not tested.", "unclear")]
+        return
+    if verdict.outcome is Outcome.DID_NOT_HOLD:
+        line.append(Span(f"Did not hold{_in_some_runs(verdict.own)}. ", "failed"))
+    elif verdict.outcome is Outcome.HELD:
+        line.append(Span("Held. ", "held"))
+    line += fill_text(claim.evidence, results) or ()
+    yield [*line[:-1], replace(line[-1], text=line[-1].text.rstrip())]
+    for counter, trial in verdict.conditions:
+        lead = "Only if" if verdict.outcome is Outcome.ONLY_IF else "And it cannot hold unless"
+        evidence = fill_text(counter.evidence, results) or ()
+        refuted = [Span(f" (refuted{some})", "note")] if (some := _in_some_runs(trial)) else []
+        condition = Span(f"{lead} {counter.only_if}.", "unclear")
+        yield [condition, *([Span(" "), *evidence] if evidence else []), *refuted]
+    if missing := sum(not trial.rounds for _, trial in verdict.counters):
+        yield [Span(f"Not run: {missing} of {len(claim.counter)} counter-experiments.", "note")]
+
+
+def _in_some_runs(trial: Trial) -> str:
+    return f" in {trial.refuted} of {trial.rounds} runs" if trial.refuted < trial.rounds else ""
 
 
 def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
@@ -188,7 +209,7 @@ def _generated_blocks(section: SectionTable, all_series: Sequence[Series]) -> It
             yield series_by_row(all_series, columns)
 
 
-def _chart(chart: ChartTable, all_series: Sequence[Series]) -> Chart | None:
+def _chart(chart: ChartTable, all_series: Sequence[Series]) -> Chart | Table | None:
     title = chart.title or (metric_label(chart.metric) if chart.metric else "")
     match chart.kind:
         case "bars":
@@ -204,7 +225,7 @@ def _chart(chart: ChartTable, all_series: Sequence[Series]) -> Chart | None:
         case "availability":
             return charts.availability_chart(title, all_series)
         case "products":
-            return charts.products_chart(title, all_series)
+            return products_table(title, all_series)
 
 
 def _results_table(wanted: Sequence[ResultTable], results: Results) -> Table:
@@ -253,9 +274,12 @@ def cases_of_section(section: SectionTable, results: Results) -> set[str]:
     ]
     references = [
         *(r for text in (*section.text, *section.note) for r in references_in(text)),
-        *(r for claim in section.claim for c in claim.holds for r in parse_condition(c).references),
+        *(r for claim in section.claim for t in claim.evidence_texts for r in references_in(t)),
+        *(r for c in section.claim for t in c.conditions for r in parse_condition(t).references),
     ]
-    return {*results.suite.case_ids(selectors), *(reference.case_id for reference in references)}
+    # A ratio or a shared control run may come from any variant of the same experiment.
+    named = [*selectors, *(reference.case_id for reference in references)]
+    return {*results.suite.case_ids([name.partition(".")[0] for name in named])}
 
 
 def _anchor(title: str) -> str:

@@ -2,19 +2,25 @@
 
 Every run has one side. The leaderless runs of an experiment come last, so that their faults can
 target the same nodes as in its first leader-based run of that seed.
+
+The two runs of a ratio are measured at the same time if their nodes have CPU shares. The speed of a
+shared machine varies from second to second, and that then affects both alike.
 """
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
+from itertools import product
 from pathlib import Path
 
 from replication import api
 from replication.analysis.findings import RunFindings
 from replication.batch import sweeps
-from replication.batch.workers import open_workers, submit_in_order
+from replication.batch.workers import Workers, open_workers, submit_in_order
 from replication.errors import ReplicationError
+from replication.plan.plan import Plan
+from replication.plan.scenario import Scenario
 from replication.protocol import Family
 from replication.suite.cases import Case, Request
 from replication.suite.results import RUNS, Results, Role
@@ -36,6 +42,15 @@ class _Job:
     seed: int
     real: bool
     control: bool = False
+    choice: int = 0  # the position in the experiment's choices, if it has any
+    is_pair: bool = False  # its two cases run at the same time
+
+    def scenario(self, case: Case) -> Scenario:
+        """Return the scenario that this job runs for one of its cases."""
+        chosen = case.choices[self.choice] if case.choices else case.scenario
+        scenario = case.control if self.control else chosen
+        assert scenario is not None, "only cases with a scenario are in a job"
+        return scenario
 
     @property
     def role(self) -> Role:
@@ -85,19 +100,22 @@ def execute(
             results.warnings.append(BUSY_WARNING)
             tracker.skip_measurements()
         else:
-            results.add_run(case.id, job.role, Path(outcome.folder or "").name, outcome)
+            for served in _sharing_control(case, cases) if job.control else [case]:
+                if served.measure or not job.real:
+                    results.add_run(served.id, job.role, Path(outcome.folder or "").name, outcome)
         tracker.finish(job, case)
 
     simulations = [job for job in jobs if not job.real]
     with open_workers(workers, len(simulations)) as pool:
-        work = partial(_simulate_job, runs=folder / RUNS)
+        work = partial(_run_job, runs=folder / RUNS)
         for job, outcomes in submit_in_order(pool, work, simulations):
             for case, outcome in zip(job.cases, outcomes.result(), strict=True):
                 record(job, case, outcome)
-    for job in jobs:
-        if job.real:
+    with open_workers(2, 2 * sum(job.is_pair for job in jobs)) as pool:
+        for job in (job for job in jobs if job.real):
             wanted = (case for case in job.cases if tracker.is_waiting(job, case))
-            for case, outcome in _run_cases(job, wanted, folder / RUNS):
+            run = partial(_run_at_once, pool) if job.is_pair else _run_cases
+            for case, outcome in run(job, wanted, folder / RUNS):
                 record(job, case, outcome)
     return errors
 
@@ -106,19 +124,61 @@ def _jobs(cases: Sequence[Case], request: Request, suite: Suite) -> Iterator[_Jo
     """Yield all simulations in the order of the experiments, then all runs on real processes."""
     for real in (False, True):
         for experiment in suite.experiment:
-            seed_count = 1 if real else experiment.seeds or suite.seeds
+            seed_count = 1 if real else len(experiment.choices) or experiment.seeds or suite.seeds
             seeds = request.seeds or range(1, seed_count + 1)
+            runs = [(seed, (seed - 1) % (len(experiment.choices) or 1)) for seed in seeds]
+            if request.seeds and not real:
+                runs = [*product(seeds, range(len(experiment.choices) or 1))]
             ids = suite.case_ids([experiment.name])
             chosen = [c for c in cases if c.id in ids and (c.measure if real else c.simulate)]
             chosen.sort(key=lambda case: case.family is Family.LEADERLESS)
-            yield from (_Job(chosen, seed, real) for seed in seeds if chosen)
-            # A control run is simulated if possible: real processes take several times as long.
-            controls = [case for case in chosen if case.control and case.simulate != real]
+            pairs = _pairs(chosen) if real else []
+            single = [case for case in chosen if not any(case in pair for pair in pairs)]
+            for seed, choice in runs:
+                yield from (_Job(pair, seed, real, choice=choice, is_pair=True) for pair in pairs)
+                yield from [_Job(single, seed, real, choice=choice)] if single else ()
+            # A control run is obtained in the same way as the runs that it is compared with.
+            controls = [c for c in chosen if c.control and _sharing_control(c, chosen)[0] is c]
             yield from (_Job(controls, seeds[0], real, control=True) for _ in controls[:1])
 
 
-def _simulate_job(job: _Job, runs: Path) -> list[RunFindings | str]:
+def _pairs(cases: Sequence[Case]) -> list[tuple[Case, Case]]:
+    """Return disjoint pairs of a case and one relative to it, with CPU shares and no faults."""
+    limited = {
+        case.id: case
+        for case in cases
+        if case.scenario and case.scenario.plan.cpu_share < 1 and not case.scenario.plan.faults
+    }
+    return [
+        (limited.pop(case.relative_to), limited.pop(case.id))
+        for case in cases
+        if case.id in limited and case.relative_to in limited
+    ]
+
+
+def _sharing_control(case: Case, cases: Sequence[Case]) -> list[Case]:
+    """Return the cases of the same experiment that differ from ``case`` only in their faults."""
+
+    def without_faults(other: Case) -> tuple[object, Plan] | None:
+        if other.control is None:
+            return None
+        plan = other.control.plan
+        identity = other.id.partition(".")[0], other.family, plan.control_windows(other.family)
+        return identity, replace(plan, name="", title="", scenario={}, omitted_faults=())
+
+    return [other for other in cases if without_faults(other) == without_faults(case)]
+
+
+def _run_job(job: _Job, runs: Path) -> list[RunFindings | str]:
     return [outcome for _, outcome in _run_cases(job, iter(job.cases), runs)]
+
+
+def _run_at_once(
+    pool: Workers, job: _Job, cases: Iterator[Case], runs: Path
+) -> list[tuple[Case, RunFindings | str]]:
+    """Run each case in a worker of its own; return it with its findings or its error message."""
+    started = [(c, pool.executor.submit(_run_job, replace(job, cases=[c]), runs)) for c in cases]
+    return [(case, future.result()[0]) for case, future in started]
 
 
 def _run_cases(
@@ -127,9 +187,7 @@ def _run_cases(
     """Yield each case with its findings, or with the error message if its run failed."""
     affected_nodes: sweeps.FaultTargets = {}
     for case in cases:
-        scenario = case.control if job.control else case.scenario
-        assert scenario is not None, "only cases with a scenario are in a job"
-        sides = (case.family,)
+        scenario, sides = job.scenario(case), (case.family,)
         verb = "run" if job.real else "simulate"
         command = sweeps.format_reproduce_command(verb, scenario, sides, str(job.seed))
         planned = sweeps.PlannedRun(scenario, job.seed, sides, command, 0)
@@ -185,7 +243,7 @@ class _Tracker:
             name = case.id.partition(".")[0]
             activity = f"measuring {name} on {case.system}" if job.real else f"simulating {name}"
         real_s = sum(
-            case.scenario.plan.timing.duration_ns / 1e9 + _REAL_OVERHEAD_S
+            (case.scenario.plan.timing.duration_ns / 1e9 + _REAL_OVERHEAD_S) / (1 + job.is_pair)
             for job, case in self._waiting
             if job.real and case.scenario
         )

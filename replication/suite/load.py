@@ -12,9 +12,11 @@ from replication.plan.load import find_suite
 from replication.plan.problems import Problems, did_you_mean
 from replication.plan.scenario import Scenario
 from replication.plan.validation import read_table
+from replication.report.documents.series import RATIO
 from replication.suite.references import Reference, parse_condition, references_in
 from replication.suite.schema import (
     ChartTable,
+    ClaimTable,
     ExperimentTable,
     SectionTable,
     Suite,
@@ -119,6 +121,13 @@ def _check_experiments(suite: Suite, problems: Problems) -> None:
             _check_name(variant.name, earlier, here.at("variant", position))
             if "side" not in variant.model_fields_set:
                 here.at("variant", position).add_missing("side", '"leader" or "leaderless"')
+            others = [other.name for other in experiment.variant if other is not variant]
+            if variant.relative_to and variant.relative_to not in others:
+                hint = did_you_mean(variant.relative_to, others)
+                problem = f'the experiment has no other variant "{variant.relative_to}"{hint}'
+                here.at("variant", position).add("relative_to", problem)
+        if experiment.choices and experiment.seeds is not None:
+            here.add("seeds", "an experiment with choices runs once for each; remove seeds")
         for source in {variant.scenario or experiment.scenario for variant in experiment.variants}:
             if not source:
                 here.add_missing("scenario", "the name or file of a scenario")
@@ -149,6 +158,8 @@ def _check_report(suite: Suite, problems: Problems) -> None:
     experiments = {experiment.name: experiment for experiment in suite.experiment}
     case_ids = suite.case_ids(list(experiments))
 
+    relative = {f"{e.name}.{v.name}" for e in suite.experiment for v in e.variant if v.relative_to}
+
     def check(here: Problems, key: str, texts: Sequence[str], parse: _Parser) -> None:
         for text in texts:
             try:
@@ -162,12 +173,14 @@ def _check_report(suite: Suite, problems: Problems) -> None:
                     here.add(key, f'there is no variant "{reference.case_id}"{hint}')
                 elif reference.control and not experiments[reference.case_id.split(".")[0]].control:
                     here.add(key, f"{reference.case_id} has no control run; set control = true")
+                elif reference.metric.startswith(RATIO) and reference.case_id not in relative:
+                    here.add(key, f"{reference.case_id} has no ratio; set its relative_to")
                 check_metric(here, key, reference.metric)
 
     def check_metric(here: Problems, key: str, metric: str) -> None:
         if not metric:
             here.add_missing(key, "the name of a metric")
-        elif problem := measure_problem(metric):
+        elif problem := measure_problem(metric.removeprefix(RATIO)):
             here.add(key, problem)
 
     def check_selectors(here: Problems, selectors: list[str]) -> None:
@@ -178,6 +191,21 @@ def _check_report(suite: Suite, problems: Problems) -> None:
                 hint = did_you_mean(selector, [*experiments, *case_ids])
                 here.add("of", f'there is no experiment or variant "{selector}"{hint}')
 
+    def check_claim(here: Problems, claim: ClaimTable) -> None:
+        check(here, "holds", claim.holds, _condition_references)
+        check(here, "evidence", [claim.evidence], references_in)
+        if claim.counter and not claim.holds:
+            here.add_missing("holds", "the conditions of the claim in its own setup")
+        for position, counter in enumerate(claim.counter):
+            there = here.at("counter", position)
+            check(there, "holds", counter.holds, _condition_references)
+            check(there, "evidence", [counter.evidence], references_in)
+            if not counter.holds:
+                there.add_missing("holds", "a list of conditions")
+            if not counter.only_if:
+                there.add_missing("only_if", 'the words that follow "Only if"')
+
+    check(problems, "introduction", [suite.introduction], references_in)
     for index, conclusion in enumerate(suite.conclusion):
         here = problems.at("conclusion", index)
         check(here, "text", [conclusion.text], references_in)
@@ -194,12 +222,13 @@ def _check_report(suite: Suite, problems: Problems) -> None:
         for metric in section.columns.values():
             check_metric(here, "columns", metric)
         for position, claim in enumerate(section.claim):
-            check(here.at("claim", position), "holds", claim.holds, _condition_references)
+            check_claim(here.at("claim", position), claim)
         for position, result in enumerate(section.result):
             check_selectors(here.at("result", position), result.of)
             check_metric(here.at("result", position), "metric", result.metric)
         for position, chart in enumerate(section.chart):
-            check_selectors(here.at("chart", position), chart.of)
+            if chart.of or chart.kind != "products":
+                check_selectors(here.at("chart", position), chart.of)
             if chart.metric or chart.kind in ("bars", "nodes"):
                 check_metric(here.at("chart", position), "metric", chart.metric)
 

@@ -2,6 +2,7 @@
 
     crash.leader.write-outage             experiment, variant, and a metric's name or path
     crash.leader.control.write-outage     the same metric in the control run
+    scaling.seven.ratio.throughput        the metric, divided by that of the variant ``relative_to``
     scaling.seven.throughput > 1.5 * scaling.three.throughput
     crash.leader.lost-writes = 0
 

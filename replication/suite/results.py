@@ -1,20 +1,21 @@
 """The runs of a suite, their file ``suite.json``, and the evaluation of conditions on them."""
 
 import json
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Literal
 
 from replication.analysis.findings import RunFindings, Verdict
-from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError, check_format
 from replication.report import run_directory
 from replication.report.documents.series import Figure, Run, Series
+from replication.suite.cases import Case
 from replication.suite.references import Reference, parse_condition
 from replication.suite.schema import Suite
 
-FORMAT = 1
+FORMAT = 2
 RUNS = "runs"  # the subfolder that holds the individual runs
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
 
@@ -29,6 +30,9 @@ class StoredCase:
     generic: bool  # it ran without the variant's settings, which this system lacks
     unavailable: str
     runs: dict[Role, list[str]] = field(default_factory=dict)
+    redundancy: str = ""
+    designs: Sequence[str] = ()
+    fixed_system: bool = False  # the variant names its own system, whichever the user chose
 
 
 @dataclass(slots=True)
@@ -46,6 +50,12 @@ class Results:
             case_id: Series(case.family, case.system, case.label, unavailable=case.unavailable)
             for case_id, case in self.cases.items()
         }
+        for experiment in self.suite.experiment:
+            for variant in experiment.variants:
+                case_id = f"{experiment.name}.{variant.name}"
+                series = self.series[case_id]
+                series.redundancy = self.cases[case_id].redundancy
+                series.relative_to = self.series.get(f"{experiment.name}.{variant.relative_to}")
 
     def add_run(self, case_id: str, role: Role, folder_name: str, findings: RunFindings) -> None:
         """Add a finished run of one side."""
@@ -62,10 +72,21 @@ class Results:
         """Return the series that experiment names or case ids select."""
         return [self.series[case_id] for case_id in self.suite.case_ids(selectors)]
 
+    def main_case(self, side: str) -> StoredCase:
+        """Return a case of the system that the user chose for one side, with its usual redundancy.
+
+        If the suite has no case on that side, the result is a placeholder.
+        """
+        cases = [case for case in self.cases.values() if case.family == side]
+        cases = [case for case in cases if not case.fixed_system] or cases
+        counts = Counter(case.redundancy for case in cases if case.redundancy)
+        placeholder = StoredCase(side, side.title(), "", generic=False, unavailable="")
+        same_system = (case for case in cases if case.system == cases[0].system)
+        return max(same_system, key=lambda case: counts[case.redundancy], default=placeholder)
+
     def system(self, side: str) -> str:
         """Return the title of the system on one side."""
-        titles = (series.system for series in self.series.values() if series.family == side)
-        return next(titles, side.title())
+        return self.main_case(side).system
 
     def figure(self, reference: Reference) -> Figure | None:
         """Return the value and spread that a reference denotes; None if no run has it."""
@@ -121,8 +142,8 @@ class Results:
         def value(reference: Reference, measured: bool, index: int) -> float | None:
             series = self.series[reference.case_id]
             runs = series.runs if measured else series.simulated or series.measured
-            runs = series.controls if reference.control else runs
-            return metric_value(runs[index % len(runs)].side, reference.metric)
+            runs = series.controls_for(runs[0]) if reference.control else runs
+            return series.value(runs[index % len(runs)], reference.metric)
 
         def holds(measured: bool, index: int) -> bool:
             for condition in parsed:
@@ -133,6 +154,24 @@ class Results:
             return True
 
         return [holds(*each_round) for each_round in rounds]
+
+
+def start_results(suite: Suite, command: str, cases: Sequence[Case]) -> Results:
+    """Return the results of a suite before its first run."""
+    stored = {
+        case.id: StoredCase(
+            case.family,
+            case.system,
+            case.label,
+            case.generic,
+            case.unavailable,
+            redundancy=case.redundancy,
+            designs=case.designs,
+            fixed_system=case.fixed_system,
+        )
+        for case in cases
+    }
+    return Results(suite, command, stored)
 
 
 def results_to_json(results: Results) -> str:

@@ -10,6 +10,8 @@ Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
 Side = Literal["leader", "leaderless"]
 SIDES: tuple[Side, ...] = ("leader", "leaderless")
 SEEDS_MAX = 20
+# One leader for all keys; replicas that agree on one order of a key's writes; N, R and W.
+Design = Literal["single-leader", "consensus", "quorum"]
 
 
 class VariantTable(Section):
@@ -22,6 +24,7 @@ class VariantTable(Section):
     set: list[str] = Field(default_factory=list)  # applied last, after the user's ``--set``
     requires: str = ""  # the only system that has the settings of this variant
     real: bool | None = None  # replaces the experiment's ``real``
+    relative_to: str = ""  # the variant by whose values the metrics ``ratio.METRIC`` are divided
 
 
 class ExperimentTable(Section):
@@ -34,6 +37,8 @@ class ExperimentTable(Section):
     simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
     seeds: int | None = Field(default=None, ge=1, le=SEEDS_MAX)  # replaces the suite's ``seeds``
     control: bool = False  # it also runs once without its faults
+    # One run for each of these overrides replaces the seeds, such as one for each pair of nodes.
+    choices: list[str] = Field(default_factory=list, max_length=SEEDS_MAX)
     variant: list[VariantTable] = Field(default_factory=list)
 
     @property
@@ -42,12 +47,33 @@ class ExperimentTable(Section):
         return self.variant or [VariantTable(name=side, side=side) for side in SIDES]
 
 
+class CounterTable(Section):
+    """``[[section.claim.counter]]``: an attempt to refute a claim in another setup."""
+
+    holds: list[str] = Field(default_factory=list)  # the claim, as conditions on that setup
+    only_if: str = ""  # what the claim needs if a condition fails; it continues "Only if"
+    evidence: str = ""  # the measurements that show it
+
+
 class ClaimTable(Section):
     """``[[section.claim]]``: a statement about one side, and the conditions that test it."""
 
     side: Side = "leader"
     text: str = ""
     holds: list[str] = Field(default_factory=list)  # if empty, the claim is not tested by runs
+    about: Design | None = None  # it is left out for a system of another design
+    evidence: str = ""  # the measurements that decide it in its own setup
+    counter: list[CounterTable] = Field(default_factory=list)
+
+    @property
+    def conditions(self) -> list[str]:
+        """The conditions of the claim and of its counter-experiments."""
+        return [*self.holds, *(text for counter in self.counter for text in counter.holds)]
+
+    @property
+    def evidence_texts(self) -> list[str]:
+        """The texts with measurements, of the claim and of its counter-experiments."""
+        return [self.evidence, *(counter.evidence for counter in self.counter)]
 
 
 class ResultTable(Section):

@@ -4,7 +4,7 @@ import json
 from math import inf
 from pathlib import Path
 
-from replication.decide import measured
+from replication.backends import measured
 from replication.decide.candidates import candidates
 from replication.decide.figures import Provenance, product_losses, product_outages
 from replication.decide.needs import Needs

@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from replication.decide import measured
+from replication.backends import measured
+from replication.backends.measured import LOSS, OUTAGE, Measurement
 from replication.decide.candidates import Candidate, candidates
 from replication.decide.explain import headline, recommended_products
-from replication.decide.measured import LOSS, OUTAGE, Measurement
 from replication.decide.needs import Needs
 from replication.decide.page import terminal_lines
 from replication.decide.recommend import Advice, advise

@@ -3,7 +3,7 @@
 A part lies between ``<!-- generated: NAME -->`` and ``<!-- end -->``, and NAME is a key of
 ``PARTS``. ``tests/test_docs.py`` fails when a part is out of date. It also writes
 ``scenarios/README.md``, which ``replication settings --format md`` prints, the lab pages, and
-``replication/decide/measured.json``, the figures that ``decide`` takes from the database results.
+``replication/backends/measured.json``, the figures that ``decide`` takes from the database results.
 
 With ``--measure`` it also reruns the simulations of the parts that begin with ``<!-- measured:``.
 No test compares these: any change of a protocol may change them a little.
@@ -33,11 +33,12 @@ from replication import api
 from replication.analysis import findings
 from replication.analysis.checks import CHECKS
 from replication.analysis.headline import template
+from replication.backends import measured
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE, installed_backends, load_backend
 from replication.batch.sweeps import CONTROL_OVERRIDE
 from replication.cli import GROUPS, main
-from replication.decide import figures, measured
+from replication.decide import figures
 from replication.decide.candidates import candidates
 from replication.decide.needs import Needs
 from replication.decide.products import load_products

@@ -7,7 +7,13 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import metric_value, path_segment
-from replication.plan.metrics import DURING_FAULTS, Metric, metrics_in_template
+from replication.plan.metrics import (
+    DURING_FAULTS,
+    SLOW_REQUEST,
+    SLOW_REQUEST_NS,
+    Metric,
+    metrics_in_template,
+)
 from replication.wording import amounts
 
 SUCCESS_RATE_MIN = 0.9  # a lower success rate during a fault is always reported
@@ -36,8 +42,27 @@ def describe_no_outage(side: SideFindings, outages: Sequence[Metric], template: 
         for kind in kinds
         if (unserved := metric_value(side, f"unserved-{kind}s")) and round(unserved)
     ]
-    failed = f"; {' and '.join(failures)} failed or timed out" if failures else ""
-    return f"{side.title} had no {subject}{failed}."
+    clauses = [f"{side.title} had no {subject}"]
+    clauses += [f"{' and '.join(failures)} failed or timed out"] if failures else []
+    if affected := _failed_or_slow_clause(side):
+        clauses.append(affected)
+    elif not failures:
+        clauses.append(f"none of its {' or '.join(f'{kind}s' for kind in kinds)} failed")
+    return f"{'; '.join(clauses)}."
+
+
+def _failed_or_slow_clause(side: SideFindings) -> str:
+    """Return a clause on the requests during the fault, or "" if the fault made none slow.
+
+    Failures alone are left to the caller's own clause.
+    """
+    during, before = (metric_value(side, f"{w}-failed-or-slow") for w in ("fault", "baseline"))
+    slowest_ms = max(metric_value(side, f"{kind}-max") or 0 for kind in ("read", "write"))
+    if not during or during <= (before or 0) or slowest_ms * 1e6 <= SLOW_REQUEST_NS:
+        return ""
+    requests = metric_value(side, f"{DURING_FAULTS}.requests")
+    fraction = amounts.format_percentage(during)
+    return f"during the fault, {fraction} of {requests:,.0f} requests {SLOW_REQUEST}"
 
 
 def _operation_kinds(outages: Sequence[Metric]) -> list[str]:

@@ -9,6 +9,9 @@ A request that a crash, pause or partition blocks may still succeed within its t
 fault has ended. It is *late*, and does not count as acknowledged during the fault. Otherwise an
 isolated minority would seem available for the last ``operation_timeout`` of every partition.
 
+A request is *failed or slow* unless it was served within ``SLOW_REQUEST_NS`` of its due time,
+retries included. Unlike an outage, this shows a fault that affects only some clients or keys.
+
 A control run has no faults, and is measured in the windows that they would have had.
 """
 
@@ -24,7 +27,7 @@ from replication.analysis.metrics.latency import (
     region_clients,
 )
 from replication.analysis.metrics.leadership import disables_nodes
-from replication.analysis.metrics.outages import normal_latency_ns
+from replication.analysis.metrics.outages import normal_latency_ns, served_mask
 from replication.analysis.metrics.staleness import stale_reads
 from replication.analysis.records.windows import (
     AFTER,
@@ -38,6 +41,7 @@ from replication.analysis.records.windows import (
 from replication.analysis.verdicts import versions_identify_writes
 from replication.analysis.view import FAIL, UNKNOWN, Mask, View, by_invocation
 from replication.history import FaultRecord, Operation
+from replication.plan.metrics import SLOW_REQUEST_NS
 
 Interval = tuple[int, int]  # [start, end) in nanoseconds
 Groups = dict[str, list[str]]  # clients by the name of their group
@@ -145,6 +149,8 @@ class _FaultWindowMetricsCalculator:
         for interval in blocking:
             outlasted = self._due_in([interval]) & (requests.complete > interval[1])
             self._late |= requests.ok & overdue & outlasted
+        is_slow = requests.complete - requests.intended > SLOW_REQUEST_NS
+        self._failed_or_slow = is_slow | ~view.cached(served_mask)
         self._stale: Mask | None = None
         self._conflicting: Mask | None = None
         if view.cached(versions_identify_writes):
@@ -169,6 +175,7 @@ class _FaultWindowMetricsCalculator:
                 selected = self._due_in(intervals) & self._requests.client_mask(clients)
                 if period == BEFORE:
                     selected &= self._requests.complete < intervals[-1][1]
+                due, affected = _count_true(selected), _count_true(selected & self._failed_or_slow)
                 yield WindowMetrics(
                     window_name(period, name, fault),
                     fault,
@@ -185,6 +192,9 @@ class _FaultWindowMetricsCalculator:
                         if self._conflicting is None
                         else _count_true(selected & self._conflicting)
                     ),
+                    requests=due,
+                    failed_or_slow=affected,
+                    failed_or_slow_share=affected / due if due else None,
                 )
 
     def _outcomes(self, selected: Mask) -> RequestMetrics:

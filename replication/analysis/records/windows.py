@@ -43,3 +43,6 @@ class WindowMetrics:
     writes: RequestMetrics
     stale_reads: int | None = None  # stale reads in the window; None: the workload can't show them
     conflicts: int | None = None  # writes in the window that became a sibling of an earlier one
+    requests: int | None = None  # reads and writes that were due in the window
+    failed_or_slow: int | None = None  # requests that failed or were not served within 50 ms
+    failed_or_slow_share: float | None = None  # those as a fraction of the requests, 0 to 1

@@ -5,14 +5,13 @@ from collections.abc import Sequence
 
 from replication.analysis.metrics.lookup import format_metric, path_segment
 from replication.analysis.records.windows import DURING, window_name
-from replication.backends.models import load_models
 from replication.plan.metrics import Unit, find_metric
 from replication.report.documents import plot
-from replication.report.documents.model import Cell, Chart, Span, Table, text_cell
+from replication.report.documents.model import Chart, Table, text_cell
 from replication.report.documents.series import Series
-from replication.report.documents.tables import series_by_row, value_line
+from replication.report.documents.tables import needs_control, series_by_row, value_line
 from replication.report.svg import LinearScale
-from replication.wording.amounts import MILLISECOND_NS, SECOND_NS, format_duration_ns
+from replication.wording.amounts import MILLISECOND_NS, format_duration_ns
 
 LOSS_METRICS = ("lost-writes", "lost-updates", "lww-discarded", "lost-elements", "lost-increments")
 BarRow = tuple[str, Series, str]  # the label of a bar, its series and its metric
@@ -29,7 +28,7 @@ def bar_chart(title: str, rows: Sequence[BarRow]) -> Chart | None:
             label,
             "loss" if metric in LOSS_METRICS else series.family,
             figure.median.value,
-            figure.text,
+            figure.text + _control_note(series, metric),
             [sample.value for sample in figure.spread] if len(figure.spread) > 1 else (),
         )
         for label, series, metric, figure in present
@@ -44,6 +43,11 @@ def bar_chart(title: str, rows: Sequence[BarRow]) -> Chart | None:
         caption += f" Dots: the individual {' and '.join(sorted(spreads))} runs."
     html = plot.draw_bars(bars, 1 if is_percentage else None)
     return Chart(title, html, Table(["", "Value"], data), caption)
+
+
+def _control_note(series: Series, metric: str) -> str:
+    control = series.control_figure(metric) if needs_control(metric) else None
+    return "" if control is None else f" (no fault: {control.text})"
 
 
 def describe_provenance(all_series: Sequence[Series]) -> str:
@@ -68,32 +72,6 @@ def availability_chart(title: str, all_series: Sequence[Series]) -> Chart | None
         if not groups:
             rows.append((series.name, series, "fault-writes-acknowledged"))
     return bar_chart(title, rows)
-
-
-def products_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
-    """Return the write downtime of each series next to the failover times of products."""
-    own = bar_chart(title, [(series.name, series, "write-outage") for series in all_series])
-    if own is None:
-        return None
-    bars = [
-        plot.Bar(series.name, series.family, figure.median.value, figure.text)
-        for series in all_series
-        if (figure := series.figure("write-outage"))
-    ]
-    rows = list(own.data.rows)
-    documented = [(model.outage, model) for model in load_models().values() if model.outage]
-    for (shortest_s, longest_s), model in sorted(documented, key=lambda entry: entry[0][1]):
-        text = f"{shortest_s:g} to {longest_s:g} s" if shortest_s else f"up to {longest_s:g} s"
-        bars.append(plot.Bar(model.system, "documented", longest_s * SECOND_NS, text))
-        source = "derived from its documented timeouts" if model.derived else "documented"
-        cell: Cell = [[Span(text), Span(f" ({source})", "note", tooltip=model.source)]]
-        rows.append([text_cell(model.system), cell])
-    caption = (
-        f"Coloured bars: {describe_provenance(all_series)}. Grey bars: products with "
-        "their default settings, from their documentation or derived from their documented "
-        "timeouts; they were not run."
-    )
-    return Chart(title, plot.draw_bars(bars), Table(["", "Write downtime"], rows), caption)
 
 
 def nodes_chart(title: str, all_series: Sequence[Series], metric: str) -> Chart | None:

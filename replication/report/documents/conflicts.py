@@ -2,9 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
-from replication.analysis.metrics.lookup import metric_value
 from replication.report.documents import timelines
 from replication.report.documents.charts import LOSS_METRICS
 from replication.report.documents.model import (
@@ -15,7 +13,6 @@ from replication.report.documents.model import (
     Paragraph,
     Span,
     Table,
-    plain_text,
     text_cell,
 )
 from replication.report.documents.series import Series
@@ -47,23 +44,6 @@ _METRICS = (
     ("Result: percentage of acknowledged increments missing", "lost-increments-share"),
 )
 
-# For each count, the words that follow it and the metric that fills them in.
-_DENOMINATORS = {
-    "refused-conflicts": ("of {} writes", "requested-writes"),
-    "other-write-failures": ("of {} writes", "requested-writes"),
-    "baseline-conflicts": ("of {} writes", "windows.before.writes.due"),
-    "fault-conflicts": ("of {} writes", "windows.during.writes.due"),
-    "after-conflicts": ("of {} writes", "windows.after.writes.due"),
-    "sibling-sets": ("in {} acknowledged writes", "acknowledged-writes"),
-    "sibling-sets-resolved": ("of {} sibling sets", "sibling-sets"),
-    "siblings-left": ("of {} keys", "compared-keys"),
-    "lost-updates": ("of {} acknowledged writes", "acknowledged-writes"),
-    "lww-discarded": ("of {} acknowledged writes", "acknowledged-writes"),
-    "lost-writes": ("of {} acknowledged writes", "acknowledged-writes"),
-    "lost-elements": ("of {} items", "acknowledged-updates"),
-    "lost-increments": ("of {} increments", "acknowledged-updates"),
-}
-
 _MISSING = ("lost-elements", "lost-increments")  # stated even if they are 0
 _OUTCOMES = (
     ("refused because of a conflict:", "refused-conflicts"),
@@ -86,32 +66,9 @@ def conflict_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
     yield Bullets([_outcome(series) for series in all_series])
     if ran := [series for series in all_series if series.runs]:
         yield from filter(None, [timelines.conflicts_chart("Conflicts over time", all_series)])
-        yield _table_with_denominators(ran)
+        yield series_by_column(ran, _METRICS)
         if any(series.figure("lost-updates") for series in ran):
             yield Paragraph([Span(_LOSS_NOTE)], "small")
-
-
-def _table_with_denominators(ran: Sequence[Series]) -> Table:
-    table = series_by_column(ran, _METRICS)
-    rows = []
-    for heading, *cells in table.rows:
-        if metric := dict(_METRICS).get(plain_text(heading[0])):
-            cells = [
-                [[number, *_denominator(series, metric), *notes]]
-                for series, [[number, *notes]] in zip(ran, cells, strict=True)
-            ]
-        rows.append([heading, *cells])
-    return replace(table, rows=rows)
-
-
-def _denominator(series: Series, metric: str) -> Line:
-    """Return words such as " of 110 items", from the run that gave the count ``metric``."""
-    figure = series.figure(metric)
-    if figure is None or metric not in _DENOMINATORS:
-        return []
-    template, total_metric = _DENOMINATORS[metric]
-    total = metric_value(figure.median.run.side, total_metric)
-    return [Span(" " + template.format(f"{total:,.0f}"))] if total else []
 
 
 def _outcome(series: Series) -> Line:
@@ -119,7 +76,7 @@ def _outcome(series: Series) -> Line:
     if not series.runs:
         return [Span(f"{series.name}: not run: {series.unavailable}.")]
     parts: list[Line] = [
-        [Span(f"{label} "), figure.number(), *_denominator(series, metric)]
+        [Span(f"{label} "), figure.number(), Span(figure.denominator())]
         for label, metric in _OUTCOMES
         if (figure := series.figure(metric)) and (figure.median.value or metric in _MISSING)
     ]

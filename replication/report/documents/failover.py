@@ -1,17 +1,21 @@
-"""The blocks of a failover report for one fault: downtime, data loss, steps and client errors."""
+"""The blocks of a failover report for one fault: what clients saw, downtime and data loss."""
 
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.metrics.lookup import path_segment
 from replication.analysis.records.service import FailoverStep, StepName
+from replication.plan.metrics import SLOW_REQUEST
 from replication.report.documents import charts, timelines
 from replication.report.documents.model import Block, Bullets, Heading, Line, Paragraph, Span
 from replication.report.documents.series import Series
-from replication.report.documents.tables import series_by_column
+from replication.report.documents.tables import metric_label, series_by_column
 from replication.wording.amounts import format_duration_ns
 
 _STEPS = (StepName.DETECTED, StepName.ELECTED, StepName.REDIRECTED, StepName.FIRST_WRITE)
+_MAIN_METRIC = "fault-failed-or-slow"
 _CLIENT_METRICS = (
+    *((metric_label(name), name) for name in ("baseline-failed-or-slow", _MAIN_METRIC)),
+    (metric_label("after-failed-or-slow"), "after-failed-or-slow"),
     ("Write downtime (RTO)", "write-outage"),
     ("Read downtime", "read-outage"),
     ("Acknowledged writes lost (RPO)", "lost-writes"),
@@ -20,6 +24,7 @@ _CLIENT_METRICS = (
     ("Requests that failed", "failed-operations"),
     ("Requests that timed out (outcome unknown)", "unknown-operations"),
     ("Stale reads", "stale-reads"),
+    ("Write latency during the fault, median", "fault-write-p50"),
     ("Write latency during the fault, p99", "fault-write-p99"),
     ("Log entries that the old leader discarded", "dropped-entries"),
 )
@@ -30,14 +35,14 @@ def failover_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
     yield Bullets([_outcome(series) for series in all_series])
     if not any(series.runs for series in all_series):
         return
+    has_loss = any(f.spread[-1].value for s in all_series if (f := s.figure("lost-writes")))
     drawn = [
         charts.bar_chart(
-            "Write downtime (RTO): the longest time in which no write was acknowledged",
-            [(series.name, series, "write-outage") for series in all_series],
+            metric_label(_MAIN_METRIC), [(s.name, s, _MAIN_METRIC) for s in all_series]
         ),
         charts.bar_chart(
             "Data loss (RPO): acknowledged writes that were lost",
-            [(series.name, series, "lost-writes") for series in all_series],
+            [(series.name, series, "lost-writes") for series in all_series if has_loss],
         ),
         charts.bar_chart("Timeline: from the fault to each step", [*_step_rows(all_series)]),
     ]
@@ -46,9 +51,7 @@ def failover_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
     if any(series.runs[0].side.client_groups for series in all_series if series.runs):
         title = "Writes acknowledged during the fault, by the location of the client"
         yield from filter(None, [charts.availability_chart(title, all_series)])
-    yield from filter(
-        None, [timelines.writes_chart("Writes over time", all_series, "write-outage")]
-    )
+    yield from filter(None, [timelines.writes_chart("Writes over time", all_series, _MAIN_METRIC)])
     yield series_by_column(all_series, _CLIENT_METRICS)
 
 
@@ -71,22 +74,23 @@ def _outcome(series: Series) -> Line:
     """Return one sentence on the availability and the data loss of a system."""
     if not series.runs:
         return [Span(f"{series.name}: not run: {series.unavailable}.")]
-    outage, acknowledged, lost = map(
-        series.figure, ("write-outage", "fault-writes-acknowledged", "lost-writes")
-    )
+    affected, outage, lost = map(series.figure, (_MAIN_METRIC, "write-outage", "lost-writes"))
     parts: list[Line] = []
+    if affected:
+        parts.append([affected.number(), Span(f"{affected.denominator()} {SLOW_REQUEST}")])
+        if control := series.control_figure(_MAIN_METRIC):
+            parts[-1] = [
+                *parts[-1],
+                Span(", against "),
+                control.number(),
+                Span(" without the fault"),
+            ]
+        elif before := series.figure("baseline-failed-or-slow"):
+            parts[-1] = [*parts[-1], Span(", against "), before.number(), Span(" before the fault")]
     if outage:
         parts.append([Span("no writes for " if outage.median.value else ""), outage.number()])
-    if acknowledged:
-        parts.append(
-            [
-                acknowledged.number(),
-                Span(" of the writes during the fault succeeded, with retries"),
-            ]
-        )
     if lost:
-        noun = "write" if lost.median.value == 1 else "writes"
-        parts.append([lost.number(), Span(f" acknowledged {noun} lost")])
+        parts.append([lost.number(), Span(f"{lost.denominator()} lost")])
     spans = [span for part in parts for span in (Span("; "), *part)][1:]
     return [Span(f"{series.name}: "), *spans, Span(f" ({series.runs[0].provenance}).", "note")]
 

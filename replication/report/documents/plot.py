@@ -43,7 +43,7 @@ class Bar:
     """One row of a bar chart."""
 
     label: str
-    colour: str  # a CSS class: "leader", "leaderless", "loss" or "documented"
+    colour: str  # a CSS class: "leader", "leaderless" or "loss"
     value: float
     text: str  # the formatted value
     dots: Sequence[float] = ()  # the values of the individual runs

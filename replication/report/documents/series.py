@@ -5,10 +5,14 @@ Headlines, tables and charts all take their numbers from ``Series.figure``, so t
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.analysis.metrics.lookup import NO_OUTAGE, format_metric, metric_value
+from replication.report.documents.denominators import describe_denominator, describe_unserved
 from replication.report.documents.model import Span
+
+RATIO = "ratio."  # before a metric: its value divided by that of the series ``relative_to``
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,11 +50,15 @@ class Figure:
     @property
     def text(self) -> str:
         """The formatted median."""
-        return format_metric(self.metric, self.median.value)
+        return self._format(self.median)
 
     def number(self) -> Span:
         """Return the median as a link to its run."""
         return self._link(self.median, bold=True)
+
+    def denominator(self) -> str:
+        """Return what the median is a part of, such as " of 443 reads"; "" if it is no part."""
+        return describe_denominator(self.metric, self.median.run.side)
 
     def provenance_and_spread(self) -> list[Span]:
         """Return a note such as "measured; simulated 310 ms to 520 ms"."""
@@ -70,8 +78,15 @@ class Figure:
     def _link(self, sample: Sample, bold: bool = False) -> Span:
         run = sample.run
         tooltip = f"{run.provenance}: {run.command}"
-        text = format_metric(self.metric, sample.value)
+        text = self._format(sample)
+        if bold and text == NO_OUTAGE:
+            text += describe_unserved(self.metric, run.side)
         return Span(text, "strong" if bold else "note", run.href, tooltip)
+
+    def _format(self, sample: Sample) -> str:
+        if self.metric.startswith(RATIO):
+            return f"{sample.value:.2f}\N{MULTIPLICATION SIGN}"
+        return format_metric(self.metric, sample.value)
 
 
 @dataclass(slots=True)
@@ -85,6 +100,8 @@ class Series:
     simulated: list[Run] = field(default_factory=list)
     controls: list[Run] = field(default_factory=list)  # the same experiment without its faults
     unavailable: str = ""  # why the system has no runs
+    redundancy: str = ""  # "3 nodes, 3 copies, tolerates 1 failure"
+    relative_to: "Series | None" = None
 
     @property
     def name(self) -> str:
@@ -98,23 +115,47 @@ class Series:
 
     def figure(self, metric: str) -> Figure | None:
         """Return the median and spread of a metric; None if no run has the metric."""
-        samples = _samples(self.runs, metric)
+        samples = self._samples(self.runs, metric)
+        if not samples and metric.startswith(RATIO):
+            samples = self._samples(self.simulated, metric)  # only this series was measured
         if not samples:
             return None
-        spread = samples if len(samples) > 1 else _samples(self.simulated, metric) or samples
+        spread = samples if len(samples) > 1 else self._samples(self.simulated, metric) or samples
         return Figure(metric, samples[(len(samples) - 1) // 2], spread)
 
     def control_figure(self, metric: str) -> Figure | None:
         """Return a metric of the control runs; None if there is none with that metric."""
-        return Series(self.family, self.system, simulated=self.controls).figure(metric)
+        controls = self.controls_for(self.runs[0]) if self.runs else self.controls
+        return Series(self.family, self.system, simulated=controls).figure(metric)
+
+    def controls_for(self, run: Run) -> list[Run]:
+        """Return the control runs that were obtained in the same way as ``run``, or else all."""
+        alike = [other for other in self.controls if other.side.simulated == run.side.simulated]
+        return alike or self.controls
+
+    def value(self, run: Run, metric: str) -> float | None:
+        """Return a metric of one of the runs; None if the run lacks it.
+
+        A ratio divides by the run at the same position, which was obtained in the same way.
+        """
+        value = metric_value(run.side, metric.removeprefix(RATIO))
+        if value is None or not metric.startswith(RATIO):
+            return value
+        other = self.relative_to or Series(self.family, self.system)
+        pairs = chain(
+            zip(self.measured, other.measured, strict=False),
+            zip(self.simulated, other.simulated, strict=False),
+        )
+        partner = next((theirs for ours, theirs in pairs if ours is run), None)
+        divisor = partner and metric_value(partner.side, metric.removeprefix(RATIO))
+        return value / divisor if divisor else None
 
     def typical_run(self, metric: str) -> Run:
         """Return the run that has the median of ``metric``, or else the first run."""
         figure = self.figure(metric)
         return self.runs[0] if figure is None else figure.median.run
 
-
-def _samples(runs: Sequence[Run], metric: str) -> list[Sample]:
-    values = ((metric_value(run.side, metric), run) for run in runs)
-    samples = [Sample(value, run) for value, run in values if value is not None]
-    return sorted(samples, key=lambda sample: sample.value)
+    def _samples(self, runs: Sequence[Run], metric: str) -> list[Sample]:
+        values = ((self.value(run, metric), run) for run in runs)
+        samples = [Sample(value, run) for value, run in values if value is not None]
+        return sorted(samples, key=lambda sample: sample.value)

@@ -2,17 +2,24 @@
 
 from collections.abc import Sequence
 
-from replication.plan.metrics import find_metric
+from replication.plan.metrics import find_metric, metric_path
 from replication.report.documents.model import Cell, Line, Span, Table, text_cell
-from replication.report.documents.series import Series
+from replication.report.documents.series import RATIO, Series
 
 LabelledMetric = tuple[str, str]  # the label to print, and the name or path of the metric
 
 
 def metric_label(metric: str) -> str:
     """Return the catalogue's label of a metric, capitalised, or its path if it has none."""
+    if metric.startswith(RATIO):
+        return f"{metric_label(metric.removeprefix(RATIO))}, ratio"
     known = find_metric(metric)
     return metric if known is None else known.label[0].upper() + known.label[1:]
+
+
+def needs_control(metric: str) -> bool:
+    """Return whether a metric is always shown next to its value without the fault."""
+    return metric_path(metric).endswith("failed_or_slow_share")
 
 
 def value_line(series: Series, metric: str, *, with_control: bool = False) -> Line:
@@ -23,17 +30,23 @@ def value_line(series: Series, metric: str, *, with_control: bool = False) -> Li
     if figure is None:
         return [Span(_missing_reason(series, metric), "note")]
     notes = figure.provenance_and_spread()
-    control = series.control_figure(metric) if with_control else None
+    control = series.control_figure(metric) if with_control or needs_control(metric) else None
     is_unremarkable = control and control.text == figure.text and control.median.value in (0, 1)
-    if control is not None and not is_unremarkable:
+    if control is not None and (needs_control(metric) or not is_unremarkable):
         number = control.number()
         source = control.median.run.provenance
         said = "" if source == figure.median.run.provenance else f", {source}"
         notes += [
             Span(f"; without the fault{said}: ", "note"),
-            Span(number.text, "note", number.href, number.tooltip),
+            Span(control.text, "note", number.href, number.tooltip),
         ]
-    return [figure.number(), Span(" (", "note"), *notes, Span(")", "note")]
+    return [
+        figure.number(),
+        Span(f"{figure.denominator()} "),
+        Span("(", "note"),
+        *notes,
+        Span(")", "note"),
+    ]
 
 
 def _missing_reason(series: Series, metric: str) -> str:
@@ -43,9 +56,15 @@ def _missing_reason(series: Series, metric: str) -> str:
 
 
 def series_cell(series: Series) -> Cell:
-    """Return the name of a series, with its configuration on a second line."""
+    """Return the name of a series, with its redundancy and configuration on further lines."""
     configuration = series.runs[0].side.configuration if series.runs else ""
-    return [[Span(series.name)], *([[Span(configuration, "note")]] if configuration else [])]
+    notes = filter(None, (series.redundancy, configuration))
+    return [[Span(series.name)], *([Span(note, "note")] for note in notes)]
+
+
+def column_head(name: str, redundancy: str) -> str:
+    """Return the heading of a column: a system's name and, if it is known, its redundancy."""
+    return f"{name} ({redundancy})" if redundancy else name
 
 
 def series_by_row(all_series: Sequence[Series], metrics: Sequence[LabelledMetric]) -> Table:
@@ -68,6 +87,5 @@ def series_by_column(all_series: Sequence[Series], metrics: Sequence[LabelledMet
         if any(series.figure(metric) for series in ran)
     ]
     settings = [text_cell(series.runs[0].side.configuration, "note") for series in ran]
-    return Table(
-        ["", *(series.name for series in ran)], [[text_cell("Settings"), *settings], *rows]
-    )
+    heads = [column_head(series.name, series.redundancy) for series in ran]
+    return Table(["", *heads], [[text_cell("Settings"), *settings], *rows])

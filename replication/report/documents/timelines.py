@@ -61,7 +61,10 @@ def typical_conflict_run(series: Series) -> Run:
     for metric in ("lost-elements", "lost-increments", "lww-discarded", "lost-updates"):
         if (figure := series.figure(metric)) and figure.median.value:
             return figure.median.run
-    return series.typical_run("sibling-sets")
+    # The median run lost nothing, so the run that is shown must not either.
+    lossless = [run for run in series.runs if not run.side.conflicts.losses_over_time]
+    runs = Series(series.family, series.system, simulated=lossless or series.runs)
+    return runs.typical_run("sibling-sets")
 
 
 def _by_bucket(side: SideFindings, counts: Iterable[tuple[int, int]]) -> Counter[int]:

@@ -1,0 +1,46 @@
+"""The table of products: their write downtime after the same fault, a machine failure."""
+
+from collections.abc import Iterator, Sequence
+
+from replication.backends.measured import OUTAGE, find_measurement
+from replication.backends.models import load_models
+from replication.report.documents.model import Cell, Span, Table, text_cell
+from replication.report.documents.series import Series
+from replication.report.documents.tables import value_line
+from replication.wording.amounts import format_duration_ns
+
+_SCENARIO = "real-machine-failure"
+_OUR_ROWS = {"Raft (ours)": "raft", "Dynamo (ours)": "dynamo"}
+# The database results have no count of failed requests to put next to a downtime of 0.
+_NO_DOWNTIME = "never for all clients at once; single requests may have failed"
+
+
+def products_table(title: str, all_series: Sequence[Series]) -> Table:
+    """Return a row for each product, in alphabetical order and with the source of its figure.
+
+    A figure from the database results takes precedence over the product's documentation. The rows
+    of ``all_series`` come last and name their own faults, which need not be a machine failure.
+    """
+    rows = [row for name, key in _OUR_ROWS.items() for row in _measured_row(name, key)]
+    for model in sorted(load_models().values(), key=lambda model: model.system.casefold()):
+        if measured := [*_measured_row(model.system, model.measured)]:
+            rows += measured
+        elif model.outage:
+            span, _, source = model.outage_description.partition(", ")
+            origin = "derived from its documented timeouts" if model.derived else source
+            cited: Cell = [[Span(origin, "note", tooltip=model.source)]]
+            rows.append([text_cell(model.system), text_cell(span), cited])
+    for series in all_series:
+        faults = "; ".join(fault.words for run in series.runs[:1] for fault in run.side.faults)
+        own_fault = text_cell(f"this suite, with its own fault: {faults or 'none'}", "note")
+        rows.append([text_cell(series.name), [value_line(series, OUTAGE)], own_fault])
+    return Table(["System", title or "Write downtime after a machine failure", "Source"], rows)
+
+
+def _measured_row(name: str, key: str) -> Iterator[list[Cell]]:
+    """Yield the table row for the row ``key`` of the database results, if it has this fault."""
+    worst = find_measurement(key, OUTAGE)
+    if worst is not None and worst.scenario == _SCENARIO:
+        downtime = f"up to {format_duration_ns(worst.value)}" if worst.value else _NO_DOWNTIME
+        source = f"measured, version {worst.version}, {worst.runs} runs"
+        yield [text_cell(name), text_cell(downtime), text_cell(source, "note")]

@@ -1,0 +1,40 @@
+"""Runs a part of a built-in suite."""
+
+from dataclasses import replace
+
+from replication.plan.load import find_suite
+from replication.report.run_directory import SUITE_FILE
+from replication.suite.cases import Request, plan_cases
+from replication.suite.execute import execute
+from replication.suite.load import load_suite
+from replication.suite.results import results_to_json, start_results
+
+
+def part_of_suite(name, selectors):
+    """Return a suite with only the selected variants, those that they are relative to, no text."""
+    suite = load_suite(find_suite(name))
+    wanted, experiments = suite.case_ids(selectors), []
+    for experiment in suite.experiment:
+        chosen = [v for v in experiment.variants if f"{experiment.name}.{v.name}" in wanted]
+        names = {name for variant in chosen for name in (variant.name, variant.relative_to)}
+        if variants := [variant for variant in experiment.variants if variant.name in names]:
+            experiments.append(experiment.model_copy(update={"variant": variants}))
+    return suite.model_copy(update={"experiment": experiments, "section": [], "conclusion": []})
+
+
+def plan_suite(suite, overrides=(), **systems):
+    """Return the cases of a suite as ``simulate`` plans them."""
+    return plan_cases(suite, Request("", False, systems, overrides))
+
+
+def run_suite(suite, folder, overrides=(), seeds=(), measure_only=False, **systems):
+    """Simulate a suite in this process, or only measure it; store and return its results."""
+    request = Request("", measure_only, systems, overrides, seeds)
+    cases = [
+        replace(case, simulate=case.simulate and not measure_only)
+        for case in plan_cases(suite, request)
+    ]
+    results = start_results(suite, request.command, cases)
+    assert execute(results, cases, request, folder, 1, lambda progress: None) == []
+    (folder / SUITE_FILE).write_text(results_to_json(results), encoding="utf-8")
+    return results

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator, Mapping
 from importlib.util import find_spec
+from itertools import product
 from keyword import iskeyword
 from pathlib import Path
 
@@ -278,10 +279,11 @@ def _validate_suite(path: Path, overrides: tuple[str, ...]) -> str:
     suite = load_suite(path)
     problems: list[str] = []
     for experiment in suite.experiment:
-        for variant in experiment.variants:
+        choices = [[choice] for choice in experiment.choices] or [[]]
+        for variant, choice in product(experiment.variants, choices):
             # A variant's settings may exist only in the system that it requires.
             system = [f"cluster.{variant.side}={variant.requires}"] if variant.requires else []
-            settings = [*experiment.set, *overrides, *system, *variant.set]
+            settings = [*experiment.set, *choice, *overrides, *system, *variant.set]
             try:
                 source = variant.scenario or experiment.scenario
                 load_scenario(source, settings, [Family(variant.side)])
@@ -289,7 +291,7 @@ def _validate_suite(path: Path, overrides: tuple[str, ...]) -> str:
                 place = f"{path.name}: {experiment.name}.{variant.name}"
                 problems += (f"{place}: {problem}" for problem in error.problems)
     if problems:
-        raise ConfigError(problems)
+        raise ConfigError([*dict.fromkeys(problems)])
     return suite.title
 
 

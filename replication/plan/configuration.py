@@ -40,6 +40,8 @@ def _configuration_phrases(plan: Plan, family: Family, backend: Backend) -> Iter
     level = plan.consistency(family, OperationKind.GET) or promises.read_level
     if level in _NOTABLE_LEVELS:
         yield f"{level} reads"
+    if plan.cpu_share < 1:
+        yield f"{plan.cpu_share:g} of a core per node"
 
 
 def _format_timeout_range(election: Election) -> str:

@@ -77,6 +77,8 @@ def _describe_cluster(plan: Plan) -> str:
     names = "one node, n1" if size == 1 else f"{size} nodes, n1 to {plan.nodes[-1]}"
     if plan.spares:
         names += f", and spare nodes {', '.join(plan.spares)}"
+    if plan.cpu_share < 1:
+        names += f", each limited to {plan.cpu_share:g} of a core"
     whose = "Each side has"
     if len(plan.families) == 1:
         whose = f"Only the {plan.families[0].value} side is run: it has"

@@ -27,6 +27,11 @@ from replication.plan.unused_settings import SettingPath, unused_setting_warning
 from replication.plan.validation import read_document
 from replication.protocol import Family
 
+ASSUMED_COSTS_CAVEAT = (
+    "Throughput follows from this scenario's own CPU costs, in which storing a write is free. "
+    "Without them, the simulator uses costs that are fitted to real nodes."
+)
+
 
 @dataclass(frozen=True, slots=True)
 class Scenario:
@@ -161,6 +166,8 @@ def read_scenario(
         cautions=tuple(parts.fairness_warnings(document, leader.promises)),
         estimated_operations=estimate_operations(document),
     )
+    if plan.assumes_request_cost and plan.room.processor.entry_ns == 0:
+        plan = replace(plan, remark=f"{plan.remark} {ASSUMED_COSTS_CAVEAT}".lstrip())
     if run.control:
         plan = plan.as_control()
     apart = tuple(table.name for table in document.variant if table.apart)

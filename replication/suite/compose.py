@@ -67,7 +67,9 @@ def _warnings(results: Results) -> Iterator[Block]:
         yield Paragraph([Span(text), Span(f"seed {run.side.seed}", "", run.href)], "warning")
 
 
-def fill_text(text: str, results: Results, *, is_neutral: bool = False) -> Line | None:
+def fill_text(
+    text: str, results: Results, *, is_neutral: bool = False, with_denominators: bool = False
+) -> Line | None:
     """Return a text with its references replaced by linked numbers.
 
     Return None if the text is empty, or refers to a result that does not exist or that was
@@ -76,12 +78,14 @@ def fill_text(text: str, results: Results, *, is_neutral: bool = False) -> Line 
     """
     line: list[Span] = []
     sources: set[str] = set()
+    simulated = results.needs_simulated_runs(references_in(text))
     for kind, part in parse_text(text):
         if isinstance(part, Reference):
-            figure = results.figure(part)
+            figure = results.figure(part, simulated=simulated)
             if figure is None or (results.cases[part.case_id].generic and not is_neutral):
                 return None
             line.append(figure.number())
+            line += [Span(figure.denominator())] if with_denominators else []
             sources.add(figure.median.run.provenance)
         elif kind == "system":
             line.append(Span(results.system(part)))
@@ -161,14 +165,16 @@ def _claim_lines(claim: ClaimTable, results: Results) -> Iterator[Line]:
         line.append(Span(f"Did not hold{_in_some_runs(verdict.own)}. ", "failed"))
     elif verdict.outcome is Outcome.HELD:
         line.append(Span("Held. ", "held"))
-    line += fill_text(claim.evidence, results) or ()
+    line += fill_text(claim.evidence, results, with_denominators=True) or ()
     yield [*line[:-1], replace(line[-1], text=line[-1].text.rstrip())]
     for counter, trial in verdict.conditions:
-        lead = "Only if" if verdict.outcome is Outcome.ONLY_IF else "And it cannot hold unless"
-        evidence = fill_text(counter.evidence, results) or ()
-        refuted = [Span(f" (refuted{some})", "note")] if (some := _in_some_runs(trial)) else []
-        condition = Span(f"{lead} {counter.only_if}.", "unclear")
-        yield [condition, *([Span(" "), *evidence] if evidence else []), *refuted]
+        evidence = [*(fill_text(counter.evidence, results, with_denominators=True) or ())]
+        if some := _in_some_runs(trial):
+            evidence.append(Span(f" (refuted{some})", "note"))
+        if verdict.outcome is Outcome.ONLY_IF:
+            yield [Span(f"Only if {counter.only_if}.", "unclear"), Span(" "), *evidence]
+        elif evidence:  # a claim that is false in its own setup has no condition
+            yield evidence
     if missing := sum(not trial.rounds for _, trial in verdict.counters):
         yield [Span(f"Not run: {missing} of {len(claim.counter)} counter-experiments.", "note")]
 

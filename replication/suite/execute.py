@@ -124,17 +124,15 @@ def _jobs(cases: Sequence[Case], request: Request, suite: Suite) -> Iterator[_Jo
     """Yield all simulations in the order of the experiments, then all runs on real processes."""
     for real in (False, True):
         for experiment in suite.experiment:
-            seed_count = 1 if real else len(experiment.choices) or experiment.seeds or suite.seeds
+            seed_count = 1 if real or experiment.choices else experiment.seeds or suite.seeds
             seeds = request.seeds or range(1, seed_count + 1)
-            runs = [(seed, (seed - 1) % (len(experiment.choices) or 1)) for seed in seeds]
-            if request.seeds and not real:
-                runs = [*product(seeds, range(len(experiment.choices) or 1))]
+            choices = range(1 if real else len(experiment.choices) or 1)
             ids = suite.case_ids([experiment.name])
             chosen = [c for c in cases if c.id in ids and (c.measure if real else c.simulate)]
             chosen.sort(key=lambda case: case.family is Family.LEADERLESS)
             pairs = _pairs(chosen) if real else []
             single = [case for case in chosen if not any(case in pair for pair in pairs)]
-            for seed, choice in runs:
+            for seed, choice in product(seeds, choices):
                 yield from (_Job(pair, seed, real, choice=choice, is_pair=True) for pair in pairs)
                 yield from [_Job(single, seed, real, choice=choice)] if single else ()
             # A control run is obtained in the same way as the runs that it is compared with.

@@ -3,7 +3,7 @@
 import json
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Literal
 
@@ -88,9 +88,18 @@ class Results:
         """Return the title of the system on one side."""
         return self.main_case(side).system
 
-    def figure(self, reference: Reference) -> Figure | None:
-        """Return the value and spread that a reference denotes; None if no run has it."""
+    def needs_simulated_runs(self, references: Sequence[Reference]) -> bool:
+        """Return whether only the simulator has runs for all of these references."""
+        involved = [self.series[reference.case_id] for reference in references]
+        return all(s.simulated for s in involved) and not all(s.measured for s in involved)
+
+    def figure(self, reference: Reference, *, simulated: bool = False) -> Figure | None:
+        """Return the value and spread that a reference denotes; None if no run has it.
+
+        With ``simulated``, measured runs are left out.
+        """
         series = self.series[reference.case_id]
+        series = replace(series, measured=[]) if simulated else series
         return (series.control_figure if reference.control else series.figure)(reference.metric)
 
     def violations(self) -> list[tuple[Series, Run]]:
@@ -123,8 +132,8 @@ class Results:
     def evaluate(self, conditions: Sequence[str]) -> list[bool] | None:
         """Return whether all conditions hold, once for each round of runs; None if untestable.
 
-        A round is the runs of one seed, either simulated or measured. A case without a run of that
-        kind takes part with a run of the other kind.
+        A round is the runs of one seed, either simulated or measured. A measured run is compared
+        with a simulated one only if its system has no simulation.
         """
         parsed = [parse_condition(condition) for condition in conditions]
         references = [reference for condition in parsed for reference in condition.references]
@@ -133,7 +142,7 @@ class Results:
         involved = [self.series[reference.case_id] for reference in references]
         rounds = [
             (measured, index)
-            for measured in (True, False)
+            for measured in ((False,) if self.needs_simulated_runs(references) else (True, False))
             for index in range(
                 max((len(s.measured if measured else s.simulated) for s in involved), default=0)
             )

@@ -57,6 +57,9 @@ SignedDuration: TypeAlias = Annotated[int, BeforeValidator(parse_signed_duration
 Rate: TypeAlias = Annotated[float, BeforeValidator(parse_rate), PlainSerializer(rate_text)]
 Bandwidth: TypeAlias = Annotated[int, BeforeValidator(parse_bandwidth)]
 Fraction: TypeAlias = Annotated[float, Field(ge=0, le=1), BeforeValidator(parse_fraction)]
+CpuShare: TypeAlias = Annotated[
+    float, Field(ge=CPU_SHARE_MIN, le=1), BeforeValidator(parse_fraction)
+]
 NonEmptyText: TypeAlias = Annotated[str, Field(min_length=1)]
 
 
@@ -138,10 +141,9 @@ class ClusterSection(Section):
     sync: Literal["always", "off"] = schema_field(
         "always", "whether writes are synced to disk before they are acknowledged"
     )
-    cpu_share: Fraction = schema_field(
+    cpu_share: CpuShare = schema_field(
         1.0,
         "share of one core for each built-in node; default timers are longer in proportion",
-        ge=CPU_SHARE_MIN,
     )
     leader: NonEmptyText = schema_field(
         "raft", "system on the leader side: a backend name, or module:attribute"

@@ -18,6 +18,8 @@ from replication.promises import Promises
 from replication.protocol import Backend, Family, Settings
 
 FindBackend: TypeAlias = Callable[[str], Backend]
+# A longer duration is a retention period, such as that of hints, and costs no CPU time.
+TIMER_NS_MAX = 60_000_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +104,8 @@ def _slowed_timers(backend: Backend, cpu_share: float, problems: Problems) -> di
     return {
         setting.name.removesuffix("_ns"): duration_text(setting.default * factor)
         for setting in fields(backend.settings_type)
-        if setting.name.endswith("_ns") and isinstance(setting.default, int) and not backend.model
+        if setting.name.endswith("_ns") and isinstance(setting.default, int)
+        if setting.default <= TIMER_NS_MAX and not backend.model
     }
 
 

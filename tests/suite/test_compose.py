@@ -11,8 +11,10 @@ import pytest
 
 from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.backends.measured import find_measurement
 from replication.cli.suites import print_results
 from replication.report.documents.model import Bullets, Chart, Paragraph, Table, plain_text
+from replication.report.documents.products import products_table
 from replication.report.run_directory import read_findings
 from replication.suite.compose import compose, conclusion_lines, fill_text, overview_table
 from replication.suite.references import references_in
@@ -42,8 +44,20 @@ def test_headline_table_and_chart_show_the_number_of_the_linked_run(finished):
     assert headline.text == format_metric("write-outage", metric_value(side, "write-outage"))
     assert headline in overview_table(results).rows[0][1][-1]
     chart = next(block for block in compose(results).blocks if isinstance(block, Chart))
-    assert chart.data.rows[0][1][0][0] == headline
-    assert re.search(r'"bar-value">(.*?)<', chart.html)[1] == headline.text
+    main = results.series["crash.leader"].figure("fault-failed-or-slow").number()
+    side = read_findings((folder / main.href).parent).sides["leader"]
+    assert main.text == format_metric("fault-failed-or-slow", side.windows[1].failed_or_slow_share)
+    assert chart.data.rows[0][1][0][0] == main
+    assert re.search(r'"bar-value">(.*?)<', chart.html)[1] == f"{main.text} (no fault: 0 %)"
+
+
+def test_products_are_listed_with_our_measurements_of_one_fault():
+    rows = {plain_text(row[0][0]): row for row in products_table("", []).rows}
+    for name, row in {"etcd": "etcd", "ZooKeeper": "zookeeper", "Raft (ours)": "raft"}.items():
+        worst = find_measurement(row, "write-outage")
+        assert worst.scenario == "real-machine-failure"
+        assert format_metric("write-outage", worst.value) in plain_text(rows[name][1][0])
+    assert plain_text(rows["Amazon RDS Multi-AZ"][2][0]) == "documented"
 
 
 def test_every_value_links_to_a_report_that_exists(finished):

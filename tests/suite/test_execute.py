@@ -32,7 +32,7 @@ def compare(suite_file, monkeypatch, change=lambda side: None):
 
 def test_a_measured_value_is_labelled_and_has_the_simulated_one_next_to_it(suite_file, monkeypatch):
     result, started = compare(suite_file, monkeypatch)
-    assert (result.exit_code, started) == (0, ["Raft", "Dynamo"])
+    assert (result.exit_code, started) == (0, ["Raft", "Dynamo"] * 2), "with their control runs"
     assert "(measured; simulated " in result.stdout
     assert "s left: measuring crash on Raft" in result.stderr
 

@@ -1,0 +1,102 @@
+"""``cluster.cpu_share`` and the simulator's CPU costs."""
+
+import os
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from replication import api
+from replication.cluster.cpu_contention import process_tree
+from replication.errors import ConfigError
+from replication.history.files import read_history
+from replication.node.admission import QUEUE_DELAY_NS_MAX, check_admission
+from replication.node.cpu_limit import BURST_NS, CpuLimit
+from replication.plan.hardware import UNFITTED_PROCESSOR, ProcessorSettings
+from replication.protocol import CpuCosts, Family
+
+SMALL = ["run.duration=1500ms", "run.warmup=500ms", "workload.clients=30", "workload.keys.count=30"]
+
+
+@pytest.mark.parametrize("share", [0.01, 0.3])
+def test_a_node_that_waits_as_told_uses_its_share_and_no_more(share):
+    rng, now_ns, used_ns = Random(1), 10**12, 7
+    limit, start_ns = CpuLimit(share, now_ns, used_ns), now_ns
+    for _ in range(200):
+        work_ns = rng.randrange(3_000_000)
+        now_ns, used_ns = now_ns + work_ns, used_ns + work_ns
+        now_ns += limit.wait_ns(now_ns, used_ns)
+    assert used_ns / (now_ns - start_ns) == pytest.approx(share, rel=1e-4)
+
+
+def test_an_idle_node_saves_up_only_a_short_burst():
+    limit = CpuLimit(0.1, 0, 0)
+    assert limit.wait_ns(10**12, 0) == 0
+    assert limit.wait_ns(10**12, 10_000_000) == 100_000_000 - BURST_NS
+
+
+def test_the_queue_may_be_longer_in_proportion():
+    assert check_admission(9 * QUEUE_DELAY_NS_MAX, 1, 0.1) is None
+    assert check_admission(11 * QUEUE_DELAY_NS_MAX, 1, 0.1) is not None
+
+
+def test_default_timers_are_longer_in_proportion_and_stated_ones_stay():
+    plan = api.load_scenario("steady", ["cluster.cpu_share=10%", "raft.heartbeat=70ms"]).plan
+    raft, dynamo = (plan.backends[family].settings for family in Family)
+    assert (raft.heartbeat_ns, raft.election_timeout_min_ns) == (70_000_000, 3_000_000_000)
+    assert dynamo.write_timeout_ns == 5_000_000_000
+
+
+@pytest.mark.parametrize("leader", ["raft", "sharded", "primary_backup", "multi_leader"])
+@pytest.mark.parametrize("leaderless", ["dynamo", "epaxos"])
+def test_every_built_in_system_accepts_the_smallest_share(leader, leaderless):
+    systems = [f"cluster.leader={leader}", f"cluster.leaderless={leaderless}"]
+    assert api.load_scenario("steady", ["cpu_share=1%", *systems]).plan.cpu_share == 0.01
+
+
+@pytest.mark.parametrize(
+    "overrides",
+    [
+        ["cpu_share=0"],
+        ["cpu_share=1.5"],
+        ["cpu_share=0.001"],
+        ["cpu_share=0.5", "cluster.leader=etcd"],
+    ],
+)
+def test_a_share_that_cannot_be_honoured_is_refused(overrides):
+    with pytest.raises(ConfigError, match=r"cluster\.cpu_share"):
+        api.load_scenario("steady", overrides)
+
+
+@pytest.mark.parametrize(
+    ("stated", "expected"),
+    [
+        ("{}", ProcessorSettings().costs_of(CpuCosts())),
+        ('{start="5ms"}', CpuCosts()),
+        ('{message="1ms"}', CpuCosts(UNFITTED_PROCESSOR.request_ns, 1_000_000, 0)),
+        ('{message="1ms",entry="2ms"}', CpuCosts(message_ns=1_000_000, entry_ns=2_000_000)),
+    ],
+)
+def test_a_scenario_that_states_costs_without_entries_keeps_the_unfitted_others(stated, expected):
+    plan = api.load_scenario("steady", [f"simulation.processor={stated}"]).plan
+    assert plan.room.processor.costs_of(CpuCosts()) == expected
+
+
+def test_simulated_throughput_is_proportional_to_the_share():
+    scenario = api.load_scenario("write-throughput:3-nodes", SMALL)
+    rows = api.sweep(scenario, {"cpu_share": [0.05, 0.1]}, families=["leader"], workers=1)
+    assert rows[1]["throughput"] / rows[0]["throughput"] == pytest.approx(2, rel=0.1)
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_saturated_real_nodes_stay_within_their_share_and_leave_no_process(tmp_path):
+    before = {*process_tree(os.getpid())}
+    scenario = api.load_scenario("write-throughput:3-nodes", SMALL)
+    findings = api.run(scenario, ["leaderless"], 1, tmp_path)
+    history = read_history(Path(findings.folder, "leaderless"))
+    elapsed_s = max(event.time_ns for event in history.events) / 1e9
+    assert findings.sides["leaderless"].operations["ok"] > 0
+    # The start of a node is not limited. Without any limit, a node would use over 0.4 of a core.
+    assert max(history.node_cpu_seconds.values()) < 0.15 + 0.05 * elapsed_s
+    assert {*process_tree(os.getpid())} <= before

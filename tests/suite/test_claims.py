@@ -1,0 +1,163 @@
+"""Verdicts on claims, and what a suite needs for them: ratios, choices and control runs."""
+
+import pytest
+
+from replication.errors import ConfigError
+from replication.report.documents.model import plain_text
+from replication.suite.claims import Outcome, Trial, judge_claim
+from replication.suite.compose import overview_table
+from replication.suite.load import load_suite
+from replication.suite.results import read_results
+from replication.suite.schema import ClaimTable, CounterTable
+from tests.support.harness.small_suite import SCENARIO, invoke
+
+SUITE = """
+suite = 1
+
+[[experiment]]
+name = "crash"
+scenario = "crash.toml"
+control = true
+choices = ["fault[1].target=n1", "fault[1].target=n2"]
+variant = [
+  { name = "w2", side = "leaderless", requires = "dynamo", set = ["w=2"] },
+  { name = "paused", side = "leaderless", set = ["w=2", "fault[1].kind=pause"] },
+  { name = "w3", side = "leaderless", relative_to = "w2", set = ["w=3"] },
+]
+
+[[section]]
+title = "Failover"
+result = [{ metric = "fault-failed-or-slow", of = ["crash.w3"] }]
+
+[[section.claim]]
+side = "leaderless"
+text = "Writes go on."
+holds = ["crash.w2.fault-writes-acknowledged > 0.9"]
+
+[[section.claim.counter]]
+holds = ["crash.w3.ratio.fault-writes-acknowledged > 0.9"]
+only_if = "W < N"
+evidence = "W = N acknowledged {crash.w3.fault-writes-acknowledged}."
+"""
+TRUE, FALSE = "crash.w2.lost-writes = 0", "crash.w2.lost-writes > 0"
+
+
+def write(folder, text=SUITE):
+    (folder / "crash.toml").write_text(SCENARIO)
+    (folder / "mine.toml").write_text(text)
+    return folder / "mine.toml"
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("claims")
+    result = invoke("simulate", write(folder), "--out", folder / "runs", "--workers", 1)
+    assert result.exit_code == 0, result.output
+    return folder / "runs" / "latest"
+
+
+@pytest.fixture
+def results(folder):
+    return read_results(folder)
+
+
+def claim(own, *counters):
+    return ClaimTable(holds=[own], counter=[CounterTable(holds=[c], only_if=c) for c in counters])
+
+
+@pytest.mark.parametrize(
+    ("conditions", "outcome", "needs"),
+    [
+        ([TRUE, TRUE], Outcome.HELD, []),
+        ([TRUE, TRUE, FALSE], Outcome.ONLY_IF, [FALSE]),
+        ([FALSE, TRUE], Outcome.DID_NOT_HOLD, []),
+        (["crash.w2.elected > 0", TRUE], Outcome.NOT_TESTED, []),
+        ([TRUE, "crash.w2.elected > 0"], Outcome.HELD, []),
+    ],
+)
+def test_the_verdict_follows_from_the_claim_and_its_counter_experiments(
+    results, conditions, outcome, needs
+):
+    verdict = judge_claim(claim(*conditions), results)
+    assert (verdict.outcome, [c.only_if for c, _ in verdict.conditions]) == (outcome, needs)
+
+
+def test_one_contradicting_run_refutes_a_claim(results):
+    results.series["crash.w2"].simulated[1].side.conflicts.lost_count = 1
+    verdict = judge_claim(claim(TRUE), results)
+    assert (verdict.outcome, verdict.own) == (Outcome.DID_NOT_HOLD, Trial(1, 2))
+
+
+def test_a_variant_without_its_settings_is_no_counter_experiment(results):
+    results.cases["crash.w2"].generic = True
+    assert judge_claim(claim(TRUE, FALSE), results).counters[0][1] == Trial(0, 0)
+
+
+def test_the_overview_has_the_condition_the_denominator_the_control_and_the_copies(results):
+    table = overview_table(results)
+    _, condition, figure = map(plain_text, table.rows[0][2])
+    window = results.series["crash.w3"].typical_run("fault-failed-or-slow").side.windows[1]
+    assert condition.startswith("Only if W < N. W = N acknowledged 0 % of ")
+    assert f"100 % of {window.requests} requests" in figure
+    assert "without the fault: 0 %" in figure
+    assert "3 copies, tolerates 1 failure" in table.columns[2]
+
+
+def test_each_choice_runs_once_with_the_same_seed(results):
+    sides = [run.side for run in results.series["crash.w2"].simulated]
+    assert [(side.seed, side.faults[0].nodes) for side in sides] == [(1, ["n1"]), (1, ["n2"])]
+
+
+def test_variants_that_differ_only_in_their_faults_share_a_control_run(results):
+    w2, paused, w3 = ([run.href for run in s.controls] for s in results.series.values())
+    assert len(w2) == len(w3) == 1
+    assert w2 == paused != w3
+
+
+def test_a_ratio_divides_runs_of_the_same_choice(results):
+    base, other = results.series["crash.w2"], results.series["crash.w3"]
+    assert [other.value(run, "ratio.throughput") for run in other.runs] == [
+        ours.side.throughput_per_s / theirs.side.throughput_per_s
+        for ours, theirs in zip(other.runs, base.runs, strict=True)
+    ]
+    assert base.figure("ratio.throughput") is None
+
+
+def test_a_measured_run_is_not_compared_with_a_simulated_one(results):
+    series = results.series["crash.w2"]
+    series.measured.append(series.simulated[0])
+    assert len(results.evaluate([TRUE])) == 3
+    assert len(results.evaluate([TRUE, "crash.w3.lost-writes = 0"])) == 2
+
+
+def test_no_outage_never_stands_alone(results):
+    figure = results.series["crash.paused"].figure("write-outage")
+    writes = figure.median.run.side.availability["writes"]
+    writes.unserved = 7
+    assert figure.number().text == f"no outage, 7 of {writes.due} writes failed"
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "place"),
+    [
+        ('relative_to = "w2"', 'relative_to = "w22"', "variant[3].relative_to"),
+        ('relative_to = "w2"', 'relative_to = "w3"', "variant[3].relative_to"),
+        ('relative_to = "w2", ', "", "counter[1].holds"),
+        ('only_if = "W < N"', "", "counter[1].only_if"),
+        ("{crash.w3.fault", "{crash.w4.fault", "counter[1].evidence"),
+        ('holds = ["crash.w2.fault-writes-acknowledged > 0.9"]', "", "claim[1].holds"),
+        ('text = "Writes', 'about = "ring"\ntext = "Writes', "claim[1].about"),
+        ("control = true", "seeds = 2", "experiment[1].seeds"),
+        ("suite = 1", 'suite = 1\nintroduction = "{n1, n2}"', "introduction"),
+    ],
+)
+def test_an_error_names_its_place(tmp_path, old, new, place):
+    assert old in SUITE
+    with pytest.raises(ConfigError) as raised:
+        load_suite(write(tmp_path, SUITE.replace(old, new)))
+    assert place in raised.value.problems[0]
+
+
+def test_validate_checks_every_choice(tmp_path):
+    result = invoke("validate", write(tmp_path, SUITE.replace("target=n2", "target=n9")))
+    assert (result.exit_code, "n9" in result.stderr) == (2, True)

@@ -1,0 +1,121 @@
+"""The built-in suites are fair, and each of their claims can come out the other way."""
+
+import pytest
+
+from replication import api
+from replication.analysis.metrics.lookup import metric_value
+from replication.plan.load import find_suite
+from replication.plan.redundancy import redundancy
+from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
+from replication.suite.load import load_suite
+from replication.suite.references import parse_condition
+from replication.suite.results import start_results
+from tests.support.harness.suites import part_of_suite, plan_suite, run_suite
+from tests.support.published import FIGURES
+
+COMPARISON = load_suite(find_suite("comparison"))
+CLAIMS = [claim for section in COMPARISON.section for claim in section.claim if claim.holds]
+ASYNCHRONOUS = ["cluster.leader=primary_backup", "leader.primary_backup.mode=async"]
+DISTANT_CLIENTS = ["simulation.network.client_delay=20ms"]
+# For the beginning of each claim, settings under which its verdict is another one.
+OTHER_VERDICT = {
+    "With a leader, more": ["cluster.leader=sharded", "run.duration=5s", "run.warmup=3500ms"],
+    "Without a leader there": ["simulation.processor.request=300us", "workload.clients=42"],
+    "Reads from followers": DISTANT_CLIENTS,
+    "A read waits": DISTANT_CLIENTS,
+    "A leader gives": ["leader.raft.default_read=local", "workload.route=reads-at-home"],
+    "W + R > N": ["cluster.nodes=5", "leaderless.dynamo.n=5"],
+    "A leader means": ["workload.update.leader=put"],
+    "Without a leader, concurrent": ["workload.clients=1", "workload.arrival.rate=10/s"],
+    "A failing leader": ["raft.election_timeout_min=3s", "raft.election_timeout_max=4s"],
+    "No failover": ["leaderless.dynamo.w=3"],
+    "A leader is less": ["leaderless.dynamo.heartbeat=5ms"],
+    "A replica that missed": ["hints=off", "read_repair=off", "anti_entropy=0s"],
+    "For data": ASYNCHRONOUS,
+    "For writes": ["leaderless.dynamo.n=1"],
+    "Leaderless consensus": ['workload.placement=["n1"]'],
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["comparison", "failover", "conflicts"])
+def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_clients(name):
+    suite = load_suite(find_suite(name))
+    cases = {case.id: case for case in plan_suite(suite)}
+    assert [case.id for case in cases.values() if case.unavailable] == []
+    for experiment in suite.experiment:
+        setups = {"leader": set(), "leaderless": set()}
+        tolerated = {"leader": set(), "leaderless": set()}
+        for case in map(cases.get, suite.case_ids([experiment.name])):
+            plan = case.scenario.plan
+            found = redundancy(plan, case.family)
+            setups[case.family].add((found.nodes, found.copies, plan.clients, plan.cpu_share))
+            tolerated[case.family].add(found.failures)
+        assert setups["leaderless"] <= setups["leader"], experiment.name
+        # LOCAL_QUORUM gives up tolerance for availability, which is that experiment's subject.
+        assert tolerated["leader"] & tolerated["leaderless"] or experiment.name == "nine"
+
+
+def test_every_claim_has_a_counter_experiment_and_a_setting_that_changes_its_verdict():
+    assert all(claim.counter for claim in CLAIMS)
+    assert len(CLAIMS) == len(OTHER_VERDICT)
+    assert all(
+        claim.text.startswith(start) for claim, start in zip(CLAIMS, OTHER_VERDICT, strict=True)
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("claim", "start"), [*zip(CLAIMS, OTHER_VERDICT, strict=False)], ids=OTHER_VERDICT
+)
+def test_a_setting_changes_the_verdict(claim, start, tmp_path):
+    [published] = (line for line in FIGURES.read_text("utf-8").splitlines() if claim.text in line)
+    needed = [r.case_id for text in claim.holds for r in parse_condition(text).references]
+    results = run_suite(part_of_suite("comparison", needed), tmp_path, OTHER_VERDICT[start], [1])
+    outcome = judge_claim(claim.model_copy(update={"counter": []}), results).outcome
+    assert outcome is (Outcome.HELD if "Did not hold" in published else Outcome.DID_NOT_HOLD)
+
+
+@pytest.mark.parametrize(
+    ("systems", "kept", "left_out"),
+    [
+        ({"leaderless": "epaxos"}, "No failover", "W + R > N"),
+        ({"leaderless": "like:cassandra"}, "W + R > N", None),
+        ({"leader": "sharded"}, "Reads from followers", "With a leader, more"),
+        ({"leader": "multi_leader"}, "W + R > N", "A leader means"),
+    ],
+)
+def test_a_system_is_tested_only_against_claims_about_its_design(systems, kept, left_out):
+    suite = part_of_suite("comparison", ["idle"])
+    results = start_results(suite, "", plan_suite(suite, **systems))
+    texts = [claim.text for claim in claims_about_the_systems(CLAIMS, results)]
+    assert any(text.startswith(kept) for text in texts)
+    assert left_out is None or not any(text.startswith(left_out) for text in texts)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("case_id", ["designs.raft", "regions.raft"])
+def test_the_leader_is_in_each_region_once(case_id, tmp_path):
+    runs = run_suite(part_of_suite("comparison", [case_id]), tmp_path).series[case_id].runs
+    assert sorted(run.side.leader_regions[0] for run in runs) == ["eu-west", "us-east", "us-west"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("variant", ["raft", "dynamo"])
+def test_the_crash_under_load_runs_at_80_percent_of_the_capacity(variant):
+    source = f"crash-under-load:{variant}"
+    saturating = ["fault=[]", 'workload.arrival={kind="closed",think="0s"}', "run.duration=2500ms"]
+    rows = api.sweep(
+        api.load_scenario(source, saturating), {"workload.clients": [24, 48, 96]}, workers=1
+    )
+    rate = api.load_scenario(source).plan.workload.arrival.rate_per_s
+    assert rate / max(row["throughput"] for row in rows) == pytest.approx(0.8, abs=0.03)
+
+
+@pytest.mark.long
+def test_storing_every_write_on_every_node_gains_little(tmp_path):
+    results = run_suite(part_of_suite("comparison", ["scaling.everywhere7"]), tmp_path)
+    series = results.series["scaling.everywhere7"]
+    # Real nodes gain about 1.15. With a free store, the simulator would predict 2.1.
+    assert 0.85 < series.figure("ratio.throughput").median.value < 1.4
+    assert metric_value(series.runs[0].side, "writes-acknowledged") == 1

@@ -373,7 +373,7 @@ class Session:
         self._error = result
         if result.definite:
             return self._on_definite_error(now_ns, node, result)
-        if not self._follows_leader:
+        if not self._follows_leader and self.client.tracks_timeouts:
             assert self._operation is not None, "an operation is in progress"
             # The adapter of a real database reports a node's silence as this error.
             if isinstance(result, Indefinite) and result.code == "TIMEOUT":
@@ -387,7 +387,8 @@ class Session:
         assert node is not None, "an attempt is outstanding"
         self._timeouts += 1
         self._failure_detector.suspect(now_ns, node, self._leader_cache.terms())
-        self._slow_nodes.record_silence(now_ns, node)
+        if self.client.tracks_timeouts:
+            self._slow_nodes.record_silence(now_ns, node)
         self._error = Indefinite("TIMEOUT", f"no answer from {node} in time")
         return self._on_indeterminate_error(now_ns, node)
 

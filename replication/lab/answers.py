@@ -26,8 +26,11 @@ from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.catalogue import FORMAT, Question
 from replication.lab.legacy_answers import (
+    LAST_FORMAT_WITH_TOLERANCE,
+    UNFITTED_COSTS,
     metric_range_in_earlier_release,
     overrides_of_earlier_release,
+    with_earlier_clients,
 )
 from replication.plan.load import load_scenario
 from replication.plan.metrics import find_metric, is_fraction, metric_label, unit_ns
@@ -55,10 +58,9 @@ def check_answer(
     format version of the student's ``lab.lock``.
 
     ``folder`` is the lab's directory, which may have its own scenarios. Labs of format 1 ask for
-    predictions, so an answer may also be a table with a range or a verdict. Before format 3, an
+    predictions, so an answer may also be a table with a range or a verdict. Before format 4, an
     answer may also be a value that an earlier release could have shown.
     """
-    may_guess = lock_format == _PREDICTION_FORMAT
     if (folder / question.scenario.partition(":")[0]).is_file():
         question = msgspec.structs.replace(question, scenario=str(folder / question.scenario))
     answer = answers.get(question.name)
@@ -66,20 +68,33 @@ def check_answer(
         answer = answer.strip()
     if not answer and not isinstance(answer, int | float):
         return f"{question.name} has no answer yet{_typo_hint(question.name, answers)}"
-    if question.needs:
-        return _check_chosen_side(question, answer, seed)
-    if question.write:
-        return _check_violation_writes(question, answer, seed, 1 if may_guess else 2)
-    if isinstance(answer, dict) and may_guess:
-        return _check_prediction(question, answer, seed)
-    problem = _check_measurement(question, answer, seed)
+    if lock_format < FORMAT and not _check_against_run(
+        question, answer, seed, lock_format, UNFITTED_COSTS
+    ):
+        return None
+    problem = _check_against_run(question, answer, seed, lock_format)
     if (
         problem
-        and lock_format < FORMAT
+        and lock_format <= LAST_FORMAT_WITH_TOLERANCE
+        and not (question.needs or question.write)
         and _matches_earlier_release(question, answer, seed, lock_format)
     ):
         return None
     return problem
+
+
+def _check_against_run(
+    question: Question, answer: object, seed: int, lock_format: int, *overrides: str
+) -> str | None:
+    """Compare an answer with the run that has these ``overrides``; return an error, or None."""
+    may_guess = lock_format == _PREDICTION_FORMAT
+    if question.needs:
+        return _check_chosen_side(question, answer, seed, *overrides)
+    if question.write:
+        return _check_violation_writes(question, answer, seed, 1 if may_guess else 2, *overrides)
+    if isinstance(answer, dict) and may_guess:
+        return _check_prediction(question, answer, seed, *overrides)
+    return _check_measurement(question, answer, seed, *overrides)
 
 
 def _metric_name(question: Question) -> str:
@@ -121,10 +136,12 @@ def _matches_earlier_release(
     )
 
 
-def _check_measurement(question: Question, answer: object, seed: int) -> str | None:
+def _check_measurement(
+    question: Question, answer: object, seed: int, *overrides: str
+) -> str | None:
     """Compare a measured answer with the run; return an error message, or None if it matches."""
     name = _metric_name(question)
-    side, _ = analyse_side(question.scenario, question.side, seed)
+    side, _ = analyse_side(question.scenario, question.side, seed, *overrides)
     reported = format_metric(name, metric_value(side, name))
     if _normalize_number(answer) == _normalize_number(reported):
         return None
@@ -152,7 +169,9 @@ def _normalize_number(value: object) -> str:
     return re.sub(r"[\s,_]", "", str(value)).casefold()
 
 
-def _check_prediction(question: Question, answer: Mapping[str, Any], seed: int) -> str | None:
+def _check_prediction(
+    question: Question, answer: Mapping[str, Any], seed: int, *overrides: str
+) -> str | None:
     """Compare a predicted range or verdict with the run; return an error, or None if it holds."""
     for key, value in answer.items():
         if key not in _PREDICTION_KEYS:
@@ -176,7 +195,7 @@ def _check_prediction(question: Question, answer: Mapping[str, Any], seed: int) 
             f"{question.name}: give a range with the bounds above and below, "
             f"at most a factor of {question.spread} apart"
         )
-    side, _ = analyse_side(question.scenario, question.side, seed)
+    side, _ = analyse_side(question.scenario, question.side, seed, *overrides)
     [result] = judge(plan.expectations, {question.side: side})
     if result.verdict is Verdict.VALID:
         return None
@@ -209,7 +228,9 @@ def _plan_with_expectations(scenario: str, expect: Sequence[Mapping[str, Any]]) 
     ).plan
 
 
-def _check_chosen_side(question: Question, answer: object, seed: int) -> str | None:
+def _check_chosen_side(
+    question: Question, answer: object, seed: int, *overrides: str
+) -> str | None:
     """Check that the student chose a cluster that meets the question's requirements.
 
     The answer is "leader" or "leaderless". Returns an error message, or None if it is correct.
@@ -220,7 +241,7 @@ def _check_chosen_side(question: Question, answer: object, seed: int) -> str | N
     plan = _plan_with_expectations(
         question.scenario, [{**need, "side": family} for need in question.needs]
     )
-    side, _ = analyse_side(question.scenario, family, seed)
+    side, _ = analyse_side(question.scenario, family, seed, *overrides)
     for result in judge(plan.expectations, {family: side}):
         if result.verdict is not Verdict.VALID:
             requirement = f"the service requires that {result.words}"
@@ -229,7 +250,7 @@ def _check_chosen_side(question: Question, answer: object, seed: int) -> str | N
 
 
 def _check_violation_writes(
-    question: Question, answer: object, seed: int, min_writes: int
+    question: Question, answer: object, seed: int, min_writes: int, *overrides: str
 ) -> str | None:
     """Check that the write ids in ``answer`` all belong to one violation found in the run.
 
@@ -243,7 +264,7 @@ def _check_violation_writes(
             f"{question.name} is {format_for_message(given)}, "
             f"expected {min_writes} writes of one violation"
         )
-    side, history = analyse_side(question.scenario, question.side, seed)
+    side, history = analyse_side(question.scenario, question.side, seed, *overrides)
     by_index = {operation.index: operation.write_id for operation in history.operations}
     for witness in side.findings[question.check].witnesses:
         if named <= {by_index[index] for index in witness.operations}:
@@ -271,6 +292,8 @@ def _simulate_side(
     scenario: str, overrides: tuple[str, ...], seed: int, family: Family
 ) -> SimulationResult:
     plan = make_plan(load_scenario(scenario, overrides), seed)
+    if UNFITTED_COSTS in overrides:
+        plan = with_earlier_clients(plan)
     resolved = None
     # A fault on the leader targets the same node on the leaderless side, so that side needs both.
     if family != Family.LEADER and any("leader" in fault.targets.values() for fault in plan.faults):

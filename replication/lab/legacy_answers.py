@@ -1,10 +1,12 @@
-"""Grades answers that a student copied from a run of an earlier release (lock formats 1 and 2).
+"""Grades answers that a student copied from a run of an earlier release (lock formats 1 to 3).
 
-The definition of an outage, Dynamo's coordinator and Dynamo's clients differ from those releases,
-so the same seed gives different numbers. Leader-based runs still have the same history, once the
-scenario has the settings of that release.
+``UNFITTED_COSTS`` and ``with_earlier_clients`` reproduce the runs of format 3. In formats 1 and 2,
+the definition of an outage, Dynamo's coordinator and Dynamo's clients differ further, so the same
+seed gives different numbers. Leader-based runs still have the same history, once the scenario has
+the settings of that release.
 """
 
+from dataclasses import replace
 from math import sqrt
 
 import numpy as np
@@ -14,7 +16,12 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.view import View
 from replication.history import History
 from replication.plan.metrics import find_metric, is_fraction, unit_ns
+from replication.plan.plan import Plan
 from replication.protocol import Family
+
+# Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
+UNFITTED_COSTS = "simulation.processor.turn=100us"
+LAST_FORMAT_WITH_TOLERANCE = 2  # of ``lab.lock``
 
 # Tolerances for the leaderless side; guide.md states them.
 OUTAGE_TOLERANCE_NS = 200_000_000
@@ -33,7 +40,13 @@ _EARLIER_DEFAULTS = {
 
 def overrides_of_earlier_release(scenario: str, lock_format: int) -> tuple[str, ...]:
     """Return the overrides that make ``scenario`` run as in the release with this lock format."""
-    return _EARLIER_DEFAULTS.get((lock_format, scenario), ())
+    return (UNFITTED_COSTS, *_EARLIER_DEFAULTS.get((lock_format, scenario), ()))
+
+
+def with_earlier_clients(plan: Plan) -> Plan:
+    """Return ``plan`` with clients that keep using a node that answers with timeouts."""
+    clients = tuple(replace(client, tracks_timeouts=False) for client in plan.clients)
+    return replace(plan, clients=clients)
 
 
 def metric_range_in_earlier_release(

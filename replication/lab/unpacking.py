@@ -22,6 +22,7 @@ from replication.lab.catalogue import (
     find_lab,
     find_task,
 )
+from replication.lab.legacy_answers import LAST_FORMAT_WITH_TOLERANCE
 from replication.lab.student_toml import read_student_toml
 
 FILE_BYTES_MAX = 1_000_000
@@ -193,8 +194,10 @@ def infer_task(folder: Path) -> tuple[Task | str, str]:
         notes.append(f"no {LOCK}: assumed to be {task.lab} of {task.student}")
     if asks and task.accepts_predictions:
         notes.append("started with an earlier version, so predictions are accepted as answers")
-    elif asks and task.format < FORMAT:
+    elif asks and task.format <= LAST_FORMAT_WITH_TOLERANCE:
         notes.append("started with an earlier version, so its numbers are graded with a tolerance")
+    elif asks and task.format < FORMAT:
+        notes.append("started with an earlier version, so that version's numbers are accepted too")
     return task, "; ".join(notes)
 
 

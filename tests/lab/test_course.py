@@ -70,6 +70,14 @@ def measured_answer(question: Question, lab: Lab, seed: int) -> str | list[str]:
     return format_metric(name, metric_value(side, name))
 
 
+@pytest.mark.parametrize("lab", CODING_LABS, ids=lambda lab: lab.name)
+def test_code_is_graded_with_fixed_cpu_costs(lab: Lab) -> None:
+    for part in (*lab.part, *(twist.part for twist in lab.twist)):
+        if part.scenario or part.swarm:
+            tables = checker.scenario_tables(lab, part, "solution", 1)
+            assert tables["simulation"]["processor"]["turn"] == "100us", part.name
+
+
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
 @pytest.mark.long
 def test_starter_scores_zero_without_crashing(lab: Lab, tmp_path: Path) -> None:

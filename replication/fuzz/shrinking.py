@@ -168,10 +168,15 @@ def scenarios_with_simpler_fault_timing(tables: Tables, fault: Tables) -> Iterat
 
 
 def without_simulation_setting(tables: Tables, table: str, key: str | None = None) -> Tables:
-    """Return the scenario without one ``[simulation]`` table, or without one key of that table."""
+    """Return the scenario without one ``[simulation]`` table, or without one key of that table.
+
+    CPU costs stay, because the scenario would otherwise depend on the fitted defaults.
+    """
     changed = deepcopy(tables)
     if key is None:
-        changed["simulation"].pop(table)
+        removed = changed["simulation"].pop(table)
+        if costs := {name: value for name, value in removed.items() if name in CPU_COST_KEYS}:
+            changed["simulation"][table] = costs
     else:
         changed["simulation"][table].pop(key)
     return changed
@@ -201,6 +206,7 @@ MARGIN_NS = 200 * MILLISECOND_NS  # load after the last event
 SETTLE_NS = 2_000 * MILLISECOND_NS
 SAMPLE_SEEDS = 12
 TRIES_MIN, TRIES_MAX = 3, 40
+CPU_COST_KEYS = ("turn", "message", "request", "entry", "event")  # of ``simulation.processor``
 SIMULATIONS_MAX = 3_000
 RATE_MIN = 10.0  # operations per second
 EMPTY_TRIES_FACTOR = 4
@@ -509,10 +515,10 @@ class _ScenarioShrinker:
         self._shorten_load()
 
     def _simplify_environment(self) -> None:
-        """Try the scenario without its network, clock, disk and CPU settings, and on 3 nodes."""
+        """Try the scenario with the default network, clocks, disks and restarts, and on 3 nodes."""
         simulation = self.best.get("simulation", {})
         for table in ("network", "clock", "disk", "processor"):
-            if simulation.get(table):
+            if simulation.get(table, {}).keys() - CPU_COST_KEYS:
                 self._accept_if_failing(without_simulation_setting(self.best, table))
         for kind in ("loss", "duplicate", "reorder"):
             if self.best.get("simulation", {}).get("network", {}).get(kind):

@@ -103,5 +103,7 @@ def test_storm_finds_bugs_in_state_transfer_and_compare_and_set(
 )
 def test_regression_seeds_of_leave_with_hints_pass(seed: int, settings: dict[str, str]) -> None:
     drawn = [f"swarm.leaderless.dynamo.{name}=['{value}']" for name, value in settings.items()]
-    raw = load_scenario("leave-with-hints", drawn).plan.scenario
+    raw = load_scenario(
+        "leave-with-hints", [*drawn, "simulation.processor.turn=100us"]
+    ).plan.scenario
     assert find_failure(simulate_seed(raw, "leave-with-hints", seed, Family.LEADERLESS)) is None

@@ -265,6 +265,21 @@ def test_a_seed_that_does_not_fail_is_not_shrunk() -> None:
     assert shrink_seed(SHORT, "short", 1, Family.LEADER) is None
 
 
+def test_a_shrunk_scenario_keeps_its_cpu_costs() -> None:
+    raw = {**BROKEN, "simulation": {"processor": {"turn": "100us", "start_jitter": "99ms"}}}
+    results = run_seeds(raw, "broken", product(range(1, 50), [Family.LEADERLESS]))
+    seed = next(result.seed for result in results if result.failure)
+    shrunk = shrink_seed(raw, "broken", seed, Family.LEADERLESS)
+    assert shrunk is not None
+    assert tomllib.loads(shrunk.toml())["simulation"]["processor"] == {"turn": "100us"}
+
+
+@pytest.mark.parametrize("seed", range(1, 21))
+def test_every_seed_of_storm_has_fixed_cpu_costs(seed: int) -> None:
+    tables = draw_scenario(load_scenario("storm").plan.scenario, "storm", seed)
+    assert tomllib.loads(to_toml(tables))["simulation"]["processor"]["turn"] == "100us"
+
+
 def test_an_interrupted_search_keeps_the_smallest_so_far() -> None:
     reported: list[tuple[int, int, int]] = []
 

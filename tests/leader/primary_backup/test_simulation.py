@@ -16,6 +16,7 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
+from tests.support.scenarios import FIXED_COSTS
 
 pytestmark = pytest.mark.long  # it simulates many clusters
 
@@ -29,6 +30,7 @@ def fuzz_scenario(**settings: Any) -> Mapping[str, Any]:
     return {
         "title": "A swarm of primaries",
         "question": "Does anything break?",
+        "simulation": FIXED_COSTS,
         "run": {"settle": "3s", "operation_timeout": "600ms"},
         "cluster": {"leader": "primary_backup"},
         "leader": {"primary_backup": settings},

@@ -36,5 +36,6 @@ def test_the_fuzzer_seed_that_found_the_bug_passes(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     command = "fuzz transfers --side leader --leader sharded --seeds 98400258 --workers 1"
+    command += " --set simulation.processor.turn=100us"
     result = CliRunner().invoke(main, command.split())
     assert result.exit_code == 0, result.output[:500]

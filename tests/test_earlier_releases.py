@@ -3,6 +3,7 @@
 Each folder is named after the commit that its files were written for, or by.
 """
 
+import csv
 import json
 import sqlite3
 import tomllib
@@ -13,6 +14,7 @@ from shutil import copytree
 
 import pytest
 from click.testing import CliRunner
+from msgspec.structs import replace
 
 from leaderless.dynamo import DynamoSettings
 from replication import api, compat
@@ -21,7 +23,7 @@ from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
 from replication.host.store import MAGIC, recover_log
 from replication.lab.answers import check_answer
-from replication.lab.catalogue import find_lab, read_task
+from replication.lab.catalogue import Task, find_lab, read_task
 from replication.report.results_db import import_run
 from replication.report.run_directory import read_findings
 from replication.v1 import storage_pb2
@@ -31,6 +33,8 @@ EARLIER = Path(__file__).with_name("earlier")
 FIRST = EARLIER / "4dae28d"
 CARTS = {"4dae28d": "apples\npears\n"}  # ``kv put`` of later releases reads first
 SUBMISSIONS = EARLIER / "9aa0de6/labs"  # full marks in that release, named LAB-STUDENT
+UNFITTED = EARLIER / "3f521462"  # the last release before the simulator's CPU costs were fitted
+METRIC_DEFINITIONS = {"3f521462": 2}  # 1 in the other releases
 RELEASES = sorted(path for path in EARLIER.iterdir() if path.is_dir())
 
 
@@ -132,14 +136,14 @@ def test_the_views_of_a_database_keep_its_runs(release: Path, results: Path) -> 
     assert old == now, "it is the same run"
 
 
-def test_database_distinguishes_old_and_new_metric_definitions(
+def test_database_records_the_metric_definitions_of_each_run(
     release: Path, results: Path, tmp_path: Path
 ) -> None:
     import_run(results, "new", api.analyse(copytree(release / "run", tmp_path / "runs/run")))
     with closing(sqlite3.connect(results)) as database:
         for table in ("runs", "measures", "comparison", "failover_report", "conflict_report"):
             rows = database.execute(f"SELECT DISTINCT run = 'new', metric_definitions FROM {table}")
-            assert set(rows) == {(False, 1), (True, 2)}, table
+            assert set(rows) == {(False, METRIC_DEFINITIONS.get(release.name, 1)), (True, 2)}, table
 
 
 def test_backend_and_metrics_of_the_first_release_still_work(
@@ -170,9 +174,9 @@ def test_lab_started_with_an_earlier_release_gets_the_same_points(tmp_path: Path
     assert run_command("lab", "check", tmp_path / "lab").startswith("5 of 5 points")
 
 
-def answer_problems(folder: Path) -> list[str]:
-    """Return the problems with the answers of a submission."""
-    task = read_task(folder)
+def answer_problems(folder: Path, task: Task | None = None) -> list[str]:
+    """Return the problems with the answers of a submission; ``task`` replaces its lock."""
+    task = task or read_task(folder)
     lab = find_lab(task.lab)
     answers = tomllib.loads((folder / "answers.toml").read_text(encoding="utf-8"))
     return [
@@ -189,7 +193,7 @@ def answer_problems(folder: Path) -> list[str]:
 
 
 @pytest.mark.long
-@pytest.mark.rotating(core=["01-one-crash-bob"])
+@pytest.mark.rotating(core=["01-one-crash-bob", "06-table-cy"])
 @pytest.mark.parametrize("folder", sorted(EARLIER.glob("*/labs/*")), ids=lambda folder: folder.name)
 def test_numbers_copied_from_an_earlier_run_keep_their_points(folder: Path) -> None:
     assert answer_problems(folder) == []
@@ -226,6 +230,47 @@ def test_the_tolerance_for_earlier_runs_accepts_only_plausible_answers(
     [question] = [asked for part in lab.part for asked in part.question if asked.name == name]
     problem = check_answer(question, {name: answer}, lab.folder, task.experiment_seed, lock_format)
     assert (problem is None) is accepted, problem
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("submission", ["01-one-crash-ada", "06-table-cy", "10-choose-dee"])
+def test_answers_of_format_3_are_accepted_only_for_their_own_seed_and_format(
+    submission: str,
+) -> None:
+    folder = UNFITTED / "labs" / submission
+    task = read_task(folder)
+    assert answer_problems(folder, replace(task, student="mallory"))
+    assert answer_problems(folder, replace(task, format=4))
+
+
+@pytest.mark.long
+def test_answers_of_format_3_get_no_tolerance() -> None:
+    folder = UNFITTED / "labs/01-one-crash-ada"
+    task = read_task(folder)
+    lab = find_lab(task.lab)
+    questions = {question.name: question for part in lab.part for question in part.question}
+    answers = tomllib.loads((folder / "answers.toml").read_text(encoding="utf-8"))
+    wrong = {
+        "dynamo-order": int(answers["dynamo-order"]) + 1,
+        "raft-lost": 1,
+        "proof": [answers["proof"][0], "c1:9999"],
+    }
+    for name in wrong:
+        assert check_answer(questions[name], answers, lab.folder, task.experiment_seed, 3) is None
+        assert check_answer(questions[name], wrong, lab.folder, task.experiment_seed, 3)
+
+
+def test_report_opens_a_suite_of_format_1(tmp_path: Path) -> None:
+    folder = copytree(UNFITTED / "suite", tmp_path / "20261226T190703Z-tiny-1")
+    stored = json.loads((folder / "suite.json").read_text(encoding="utf-8"))
+    assert stored["format"] == 1
+    [run] = stored["cases"]["crash.leader"]["runs"]["simulated"]
+    # The sample's run is stored under another name, because Git ignores folders named "runs".
+    copytree(folder / "run", folder / "runs" / run)
+    assert stored["suite"]["section"][0]["claim"][0]["text"] in run_command("report", folder)
+    assert stored["suite"]["title"] in run_command("report", folder, "--format", "md")
+    [row] = csv.DictReader(run_command("report", folder, "--format", "csv").splitlines())
+    assert (row["experiment"], row["system"], row["verdict"]) == ("crash", "Raft", "valid")
 
 
 def test_files_of_a_later_release_are_rejected_with_their_format(tmp_path: Path) -> None:

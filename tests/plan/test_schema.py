@@ -14,6 +14,7 @@ from tests.support.scenarios import validation_errors
 TEMPLATE = """
 title = "Fractions"
 question = "Are percentages the same?"
+cluster = {{ cpu_share = {1} }}
 leader.raft.clock_drift_max = {0}
 leaderless.dynamo = {{ read_fanout = "digest", hedge_percentile = {2} }}
 simulation.network = {{ loss = {0}, duplicate = {0}, reorder = {0}, replay = {0} }}

@@ -33,7 +33,12 @@ EXACT = SimulationSettings(
     network=NetworkSettings(within=ConstantDelay(100 * US), clients=ConstantDelay(200 * US)),
     disk=DiskSettings(commit=ConstantDelay(1 * MS)),
     processor=ProcessorSettings(
-        turn_ns=10 * US, message_ns=1 * US, request_ns=5 * US, reconnect_ns=0
+        turn_ns=10 * US,
+        message_ns=1 * US,
+        request_ns=5 * US,
+        entry_ns=0,
+        event_ns=0,
+        reconnect_ns=0,
     ),
 )
 # From a client's put to the peer's turn: request, turn, disk sync, peer link, turn.

@@ -13,6 +13,8 @@ pytestmark = pytest.mark.long  # it simulates many clusters
 
 RAFT = "cluster.leader=tests.support.faulty.planted_raft"
 DYNAMO = "cluster.leaderless=tests.support.faulty.planted_dynamo"
+# The seeds below were chosen with these CPU costs.
+FIXED_COSTS = "simulation.processor.turn=100us"
 
 
 @pytest.mark.parametrize(
@@ -27,7 +29,7 @@ DYNAMO = "cluster.leaderless=tests.support.faulty.planted_dynamo"
         (
             "late-answers",
             [f"{DYNAMO}:reuses_request_numbers"],
-            6,
+            15,
             "An acknowledged write is durable",
         ),
         (
@@ -54,7 +56,7 @@ DYNAMO = "cluster.leaderless=tests.support.faulty.planted_dynamo"
 def test_a_planted_bug_is_found(
     schedule: str, settings: list[str], first_seed: int, check: str
 ) -> None:
-    raw = load_scenario(schedule, settings).plan.scenario
+    raw = load_scenario(schedule, [*settings, FIXED_COSTS]).plan.scenario
     family = Family.LEADER if RAFT in settings[0] else Family.LEADERLESS
     seeds = range(first_seed, first_seed + 20)
     results = run_seeds(raw, schedule, product(seeds, [family]))
@@ -103,7 +105,5 @@ def test_storm_finds_bugs_in_state_transfer_and_compare_and_set(
 )
 def test_regression_seeds_of_leave_with_hints_pass(seed: int, settings: dict[str, str]) -> None:
     drawn = [f"swarm.leaderless.dynamo.{name}=['{value}']" for name, value in settings.items()]
-    raw = load_scenario(
-        "leave-with-hints", [*drawn, "simulation.processor.turn=100us"]
-    ).plan.scenario
+    raw = load_scenario("leave-with-hints", [*drawn, FIXED_COSTS]).plan.scenario
     assert find_failure(simulate_seed(raw, "leave-with-hints", seed, Family.LEADERLESS)) is None

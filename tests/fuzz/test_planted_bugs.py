@@ -150,7 +150,7 @@ PLANTED = [
     ),
     transfers("forgets_locks", 1, "restart", "A snapshot equals the log that it stands for"),
     transfers("reads_past_locks", 10, "transfer", "money"),
-    transfers("loses_decisions", 1, "transfer", "money"),
+    transfers("loses_decisions", 8, "transfer", "Atomic commit"),
     PlantedBug(
         "tests.support.faulty.planted_dynamo:repair_overwrites",
         ("Version vectors only grow",),

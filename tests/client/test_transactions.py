@@ -228,7 +228,8 @@ def test_transactions_make_an_order_and_its_items_visible_atomically() -> None:
 def test_write_skew_depends_on_which_keys_the_client_checks(
     check: str, verdict: str, level: str
 ) -> None:
-    found = run_key_pairs("write-skew", Family.LEADER, f"workload.check={check}")
+    # The doctors race about three times per second, so a one-second run may have no write skew.
+    found = run_key_pairs("write-skew", Family.LEADER, f"workload.check={check}", "run.duration=3s")
     assert (found["on-call"].verdict, found["on-call"].promised) == (verdict, check == "all")
     assert (found["isolation"].verdict, found["isolation"].promised) == ("valid", True)
     assert level in found["isolation"].summary

@@ -10,6 +10,7 @@ from replication.analysis.records.data import PbsReport
 from replication.analysis.view import View
 from replication.history import History
 from replication.plan.hardware import (
+    UNFITTED_PROCESSOR,
     DiskSettings,
     ExponentialDelay,
     NetworkSettings,
@@ -54,8 +55,12 @@ def simulate_quorums(
     """Return a run without repair on links that take 5 ms on average and vary widely."""
     path = folder / "partial-quorums.toml"
     path.write_text(SCENARIO.format(r=r, w=w, seconds=seconds, rate=rate))
+    # The prediction assumes independent delays. With the fitted CPU costs, the rate that gives
+    # enough samples keeps the nodes busy for about half of the time, and messages queue.
     settings = SimulationSettings(
-        network=NetworkSettings(within=ExponentialDelay(0, 5 * MS)), disk=DiskSettings(sync=sync)
+        network=NetworkSettings(within=ExponentialDelay(0, 5 * MS)),
+        disk=DiskSettings(sync=sync),
+        processor=UNFITTED_PROCESSOR,
     )
     plan = make_plan(load_scenario(path), 3)
     return simulate(plan, Family.LEADERLESS, settings, invariants=False, closely=True).history

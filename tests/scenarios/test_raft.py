@@ -1,5 +1,6 @@
 """Raft through whole scenarios: retried writes, and leases under clock drift."""
 
+import re
 from typing import Any
 
 import pytest
@@ -67,8 +68,9 @@ def test_a_retried_write_takes_effect_once_with_sessions_and_twice_without() -> 
     assert once["linearizability"].verdict is Verdict.VALID
     assert once["durability"].counts["duplicated"] == 0
     assert twice["linearizability"].verdict is Verdict.VIOLATED
-    assert twice["durability"].counts["duplicated"] > 0
-    assert "writes took effect twice" in twice["durability"].summary
+    duplicated = twice["durability"].counts["duplicated"]
+    assert duplicated > 0
+    assert re.search(rf"\b{duplicated} writes? took effect twice", twice["durability"].summary)
     assert not twice["linearizability"].promised
     assert not twice["durability"].promised
     assert find_failure(without) is None

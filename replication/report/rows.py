@@ -41,7 +41,8 @@ _GROUP_NOTES = {
     "trip. Like a read, it then waits until the conflicting commands before it are executed.",
     MetricGroup.COST: "Totals over all nodes.",
 }
-_OPTIONAL_GROUPS = (MetricGroup.FAULTS, MetricGroup.CONSENSUS)  # not every run has values
+# Not every run has values for these.
+_OPTIONAL_GROUPS = (MetricGroup.FAULTS, MetricGroup.CONSENSUS, MetricGroup.SERVICE)
 _COMPARATIVES = {Unit.DURATION: ("longer", "shorter"), Unit.COUNT: ("more", "fewer")}
 
 
@@ -70,12 +71,16 @@ def headline_rows(columns: Columns, requested: Sequence[str]) -> list[Row]:
     if any(metric_value(side, "baseline-conflicts") for side in sides):
         windowed.add("siblings-left")  # these are not the fault's: there were conflicts before it
 
+    outage_requested = any((found := find_metric(name)) and found.is_outage for name in requested)
+
     def rank(metric: Metric) -> tuple[float, bool]:
         place: float = len(requested)
         if metric.name in requested:
             place = requested.index(metric.name)
         elif (whole_run := metric.name.removeprefix("fault-")) in requested and metric.is_primary:
             place = requested.index(whole_run) + 0.5
+        elif metric.name == "fault-failed-or-slow" and outage_requested:
+            place -= 0.5  # an outage alone misses a fault that affects only some requests
         return place, metric.subject is not MetricGroup.DATA
 
     shown: dict[str, list[Row]] = {}  # the rows of a metric's regions or sides count as one

@@ -4,7 +4,8 @@ Every run has one side. The leaderless runs of an experiment come last, so that 
 target the same nodes as in its first leader-based run of that seed.
 
 The two runs of a ratio are measured at the same time if their nodes have CPU shares. The speed of a
-shared machine varies from second to second, and that then affects both alike.
+shared machine varies from second to second, and that then affects both alike. Such saturated
+clusters are slow to simulate, so they are simulated only if they cannot be measured.
 """
 
 from collections import Counter
@@ -30,7 +31,7 @@ BUSY_WARNING = (
     "This machine was too busy for valid measurements, so the cells labelled "
     '"simulated" come from the simulator.'
 )
-_REAL_OVERHEAD_S = 2.0  # of a run on real processes: startup, final reads and analysis
+_REAL_OVERHEAD_S = 2.5  # of a run on real processes: startup, final reads and analysis
 _SIMULATION_S = 0.5  # a first estimate of one simulated run's share of the elapsed time
 
 
@@ -88,7 +89,10 @@ def execute(
     are not measured. After KeyboardInterrupt, ``results`` has the runs that had finished.
     """
     jobs = list(_jobs(cases, request, results.suite))
-    tracker = _Tracker(jobs, on_progress)
+    paired = {case.id for job in jobs if job.is_pair for case in job.cases}
+    fallbacks = [job for job in jobs if not job.real and {c.id for c in job.cases} <= paired]
+    jobs = [job for job in jobs if job.real or not {c.id for c in job.cases} <= paired]
+    tracker = _Tracker([*jobs, *fallbacks], on_progress)
     errors: list[str] = []
 
     def record(job: _Job, case: Case, outcome: RunFindings | str) -> None:
@@ -105,18 +109,24 @@ def execute(
                     results.add_run(served.id, job.role, Path(outcome.folder or "").name, outcome)
         tracker.finish(job, case)
 
-    simulations = [job for job in jobs if not job.real]
-    with open_workers(workers, len(simulations)) as pool:
-        work = partial(_run_job, runs=folder / RUNS)
-        for job, outcomes in submit_in_order(pool, work, simulations):
-            for case, outcome in zip(job.cases, outcomes.result(), strict=True):
-                record(job, case, outcome)
-    with open_workers(2, 2 * sum(job.is_pair for job in jobs)) as pool:
+    def simulate(simulations: Sequence[_Job]) -> None:
+        with open_workers(workers, len(simulations)) as pool:
+            work = partial(_run_job, runs=folder / RUNS)
+            for job, outcomes in submit_in_order(pool, work, simulations):
+                for case, outcome in zip(job.cases, outcomes.result(), strict=True):
+                    record(job, case, outcome)
+
+    simulate([job for job in jobs if not job.real])
+    with open_workers(2, len(paired)) as pool:
         for job in (job for job in jobs if job.real):
             wanted = (case for case in job.cases if tracker.is_waiting(job, case))
             run = partial(_run_at_once, pool) if job.is_pair else _run_cases
             for case, outcome in run(job, wanted, folder / RUNS):
                 record(job, case, outcome)
+    if all(results.series[case_id].measured for case_id in paired):
+        tracker.skip(fallbacks)
+    else:
+        simulate(fallbacks)
     return errors
 
 
@@ -132,9 +142,12 @@ def _jobs(cases: Sequence[Case], request: Request, suite: Suite) -> Iterator[_Jo
             chosen.sort(key=lambda case: case.family is Family.LEADERLESS)
             pairs = _pairs(chosen) if real else []
             single = [case for case in chosen if not any(case in pair for pair in pairs)]
+            # Only runs with faults depend on each other, through the nodes that they target.
+            has_faults = any(case.scenario and case.scenario.plan.faults for case in single)
+            groups = [single] if has_faults else [[case] for case in single]
             for seed, choice in product(seeds, choices):
                 yield from (_Job(pair, seed, real, choice=choice, is_pair=True) for pair in pairs)
-                yield from [_Job(single, seed, real, choice=choice)] if single else ()
+                yield from (_Job(group, seed, real, choice=choice) for group in groups if group)
             # A control run is obtained in the same way as the runs that it is compared with.
             controls = [c for c in chosen if c.control and _sharing_control(c, chosen)[0] is c]
             yield from (_Job(controls, seeds[0], real, control=True) for _ in controls[:1])
@@ -228,6 +241,11 @@ class _Tracker:
     def skip_measurements(self) -> None:
         """Drop the runs on real processes of all cases that have a simulation."""
         self._waiting = [(j, case) for j, case in self._waiting if not (j.real and case.simulate)]
+
+    def skip(self, jobs: Sequence[_Job]) -> None:
+        """Drop the runs of ``jobs``."""
+        self._waiting = [(j, case) for j, case in self._waiting if not any(j is k for k in jobs)]
+        self._report()
 
     def finish(self, job: _Job, case: Case) -> None:
         """Count one run as finished."""

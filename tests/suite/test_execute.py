@@ -6,10 +6,25 @@
 import pytest
 
 from replication import api
+from replication.batch.workers import open_workers
 from replication.cli import suites
+from replication.suite import execute
 from replication.suite.execute import BUSY_WARNING
 from replication.suite.results import read_results
 from tests.support.harness.small_suite import invoke
+
+PAIR = """
+suite = 1
+seeds = 1
+[[experiment]]
+name = "size"
+scenario = "crash.toml"
+set = ["fault=[]", "cluster.cpu_share=0.5"]
+variant = [
+  { name = "three", side = "leader" },
+  { name = "five", side = "leader", relative_to = "three", set = ["cluster.nodes=5"] },
+]
+"""
 
 
 def compare(suite_file, monkeypatch, change=lambda side: None):
@@ -79,3 +94,27 @@ def test_several_scenarios_give_one_report(suite_file):
         line for line in (runs / "latest/report.md").read_text().splitlines() if "## " in line
     ]
     assert headings == ["## What does a crash cost?", "## What does a pause cost?", "## Runs"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_a_pair_with_cpu_shares_is_simulated_only_if_it_cannot_be_measured(
+    suite_file, monkeypatch, is_busy
+):
+    suite_file.write_text(PAIR)
+    pairs, run_at_once = [], execute._run_at_once
+
+    def run_inline(_, job, cases, runs):
+        pairs.append([case.id for case in job.cases])
+        with open_workers(1, 1) as inline:
+            return run_at_once(inline, job, cases, runs)
+
+    def load(side):
+        side.machine.nodes_waited_share = float(is_busy)
+
+    monkeypatch.setattr(execute, "_run_at_once", run_inline)
+    assert compare(suite_file, monkeypatch, load)[0].exit_code == 0
+    series = read_results(suite_file.parent / "runs/latest").series["size.five"]
+    assert pairs == [["size.three", "size.five"]]
+    assert (len(series.measured), len(series.simulated)) == ((0, 1) if is_busy else (1, 0))
+    assert series.figure("ratio.throughput").median.value > 0

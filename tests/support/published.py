@@ -1,10 +1,10 @@
 """Publishes the results of the comparison, and checks that the published verdicts are current.
 
-    uv run python -m tests.support.published runs/latest           # after `replication compare`
-    uv run python -m tests.support.published runs/latest --check   # also after `simulate`
+    uv run python -m tests.support.published runs/latest [--check]
 
-The first form rewrites the README's table and the verdicts in ``docs/figures.md``. The second
-fails if the simulated verdicts differ from those, whatever they are.
+After `replication compare` it rewrites the README's table, and after `replication simulate` the
+verdicts in ``docs/figures.md``. With ``--check`` it fails if the verdicts differ from the published
+ones, whatever they are.
 """
 
 import argparse
@@ -90,9 +90,7 @@ def verdict_text(claim, results):
 
 
 def verdict_rows(results):
-    """Yield a table of the claims and their verdicts in the simulator."""
-    for series in results.series.values():
-        series.measured.clear()
+    """Yield a table of the claims and their verdicts."""
     rows = (
         [claim.text, verdict_text(claim, results)]
         for section in results.suite.section
@@ -118,8 +116,11 @@ def main():
     parser.add_argument("--check", action="store_true")
     options = parser.parse_args()
     results = read_results(options.folder)
-    if not options.check:
+    if any(series.measured for series in results.series.values()):
+        if options.check:
+            raise SystemExit("--check needs the results of `replication simulate`")
         README.write_text(with_part(README, "table", readme_rows(results)), encoding="utf-8")
+        return
     published = FIGURES.read_text(encoding="utf-8")
     current = with_part(FIGURES, "verdicts", verdict_rows(results))
     if not options.check:

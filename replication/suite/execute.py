@@ -134,7 +134,9 @@ def _jobs(cases: Sequence[Case], request: Request, suite: Suite) -> Iterator[_Jo
     """Yield all simulations in the order of the experiments, then all runs on real processes."""
     for real in (False, True):
         for experiment in suite.experiment:
-            seed_count = 1 if real or experiment.choices else experiment.seeds or suite.seeds
+            seed_count = (
+                1 if real else experiment.seeds or (1 if experiment.choices else suite.seeds)
+            )
             seeds = request.seeds or range(1, seed_count + 1)
             choices = range(1 if real else len(experiment.choices) or 1)
             ids = suite.case_ids([experiment.name])

@@ -126,8 +126,6 @@ def _check_experiments(suite: Suite, problems: Problems) -> None:
                 hint = did_you_mean(variant.relative_to, others)
                 problem = f'the experiment has no other variant "{variant.relative_to}"{hint}'
                 here.at("variant", position).add("relative_to", problem)
-        if experiment.choices and experiment.seeds is not None:
-            here.add("seeds", "an experiment with choices runs once for each; remove seeds")
         for source in {variant.scenario or experiment.scenario for variant in experiment.variants}:
             if not source:
                 here.add_missing("scenario", "the name or file of a scenario")

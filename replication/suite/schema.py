@@ -37,7 +37,7 @@ class ExperimentTable(Section):
     simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
     seeds: int | None = Field(default=None, ge=1, le=SEEDS_MAX)  # replaces the suite's ``seeds``
     control: bool = False  # it also runs once without its faults
-    # One run for each of these overrides replaces the seeds, such as one for each pair of nodes.
+    # Each seed, by default only one, runs with each of these overrides, such as each pair of nodes.
     choices: list[str] = Field(default_factory=list, max_length=SEEDS_MAX)
     variant: list[VariantTable] = Field(default_factory=list)
 

@@ -147,7 +147,6 @@ def test_no_outage_never_stands_alone(results):
         ("{crash.w3.fault", "{crash.w4.fault", "counter[1].evidence"),
         ('holds = ["crash.w2.fault-writes-acknowledged > 0.9"]', "", "claim[1].holds"),
         ('text = "Writes', 'about = "ring"\ntext = "Writes', "claim[1].about"),
-        ("control = true", "seeds = 2", "experiment[1].seeds"),
         ("suite = 1", 'suite = 1\nintroduction = "{n1, n2}"', "introduction"),
     ],
 )

@@ -5,6 +5,7 @@ import pytest
 from replication.errors import ConfigError
 from replication.plan.load import find_suite, list_scenarios, load_scenario, shipped_suites
 from replication.suite.load import load_suite, suite_of_scenarios
+from replication.suite.schema import SIDES
 from tests.support.harness.small_suite import SUITE
 
 
@@ -16,7 +17,10 @@ def test_the_comparison_has_the_eight_rows_with_a_claim_for_each_side():
         *("Write bottleneck", "Read performance", "Consistency", "Conflict handling", "Failover"),
         *("Complexity", "Example systems", "Use case", "Latency across regions"),
     ]
-    assert all(len(section.chart) == 1 and len(section.claim) == 2 for section in sections[:8])
+    assert all(
+        len(section.chart) == 1 and {c.side for c in section.claim} == {*SIDES}
+        for section in sections[:8]
+    )
 
 
 def test_suites_are_not_scenarios():

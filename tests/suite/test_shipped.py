@@ -17,10 +17,11 @@ COMPARISON = load_suite(find_suite("comparison"))
 CLAIMS = [claim for section in COMPARISON.section for claim in section.claim if claim.holds]
 ASYNCHRONOUS = ["cluster.leader=primary_backup", "leader.primary_backup.mode=async"]
 DISTANT_CLIENTS = ["simulation.network.client_delay=20ms"]
+COSTLY_REQUESTS = ["simulation.processor.request=300us"]
 # For the beginning of each claim, settings under which its verdict is another one.
 OTHER_VERDICT = {
-    "With a leader, more": ["cluster.leader=sharded", "run.duration=5s", "run.warmup=3500ms"],
-    "Without a leader there": ["simulation.processor.request=300us", "workload.clients=42"],
+    "A leader is a write": [*COSTLY_REQUESTS, "cluster.leader=sharded", "run.warmup=3500ms"],
+    "Without a leader there": [*COSTLY_REQUESTS, "workload.clients=42"],
     "Reads from followers": DISTANT_CLIENTS,
     "A read waits": DISTANT_CLIENTS,
     "A leader gives": ["leader.raft.default_read=local", "workload.route=reads-at-home"],
@@ -29,7 +30,8 @@ OTHER_VERDICT = {
     "Without a leader, concurrent": ["workload.clients=1", "workload.arrival.rate=10/s"],
     "A failing leader": ["raft.election_timeout_min=3s", "raft.election_timeout_max=4s"],
     "No failover": ["leaderless.dynamo.w=3"],
-    "A leader is less": ["leaderless.dynamo.heartbeat=5ms"],
+    "A leader is less complex in messages": ["leaderless.dynamo.heartbeat=5ms"],
+    "A leader is less complex in bytes": ["workload.value_bytes=10000"],
     "A replica that missed": ["hints=off", "read_repair=off", "anti_entropy=0s"],
     "For data": ASYNCHRONOUS,
     "For writes": ["leaderless.dynamo.n=1"],
@@ -81,7 +83,7 @@ def test_a_setting_changes_the_verdict(claim, start, tmp_path):
     [
         ({"leaderless": "epaxos"}, "No failover", "W + R > N"),
         ({"leaderless": "like:cassandra"}, "W + R > N", None),
-        ({"leader": "sharded"}, "Reads from followers", "With a leader, more"),
+        ({"leader": "sharded"}, "Reads from followers", "A leader is a write"),
         ({"leader": "multi_leader"}, "W + R > N", "A leader means"),
     ],
 )
@@ -96,7 +98,9 @@ def test_a_system_is_tested_only_against_claims_about_its_design(systems, kept, 
 @pytest.mark.long
 @pytest.mark.parametrize("case_id", ["designs.raft", "regions.raft"])
 def test_the_leader_is_in_each_region_once(case_id, tmp_path):
-    runs = run_suite(part_of_suite("comparison", [case_id]), tmp_path).series[case_id].runs
+    runs = (
+        run_suite(part_of_suite("comparison", [case_id]), tmp_path, seeds=[1]).series[case_id].runs
+    )
     assert sorted(run.side.leader_regions[0] for run in runs) == ["eu-west", "us-east", "us-west"]
 
 

@@ -80,7 +80,7 @@ class Figure:
         tooltip = f"{run.provenance}: {run.command}"
         text = self._format(sample)
         if bold and text == NO_OUTAGE:
-            text += describe_unserved(self.metric, run.side)
+            return Span(text + describe_unserved(self.metric, run.side), "", run.href, tooltip)
         return Span(text, "strong" if bold else "note", run.href, tooltip)
 
     def _format(self, sample: Sample) -> str:

@@ -67,8 +67,8 @@ def test_with_five_copies_on_both_sides_dynamo_sends_no_less_than_raft():
 
 def test_a_scenario_with_its_own_costs_keeps_its_result_and_says_that_it_is_assumed():
     settings = [
-        "processor.request=20ms",
-        "processor.message=1ms",
+        "simulation.processor.request=20ms",
+        "simulation.processor.message=1ms",
         "workload.mix={put=1}",
         "workload.clients=28",
     ]

@@ -26,7 +26,7 @@ OTHER_VERDICT = {
     "A read waits": DISTANT_CLIENTS,
     "A leader gives": ["leader.raft.default_read=local", "workload.route=reads-at-home"],
     "W + R > N": ["cluster.nodes=5", "leaderless.dynamo.n=5"],
-    "A leader means": ["workload.update.leader=put"],
+    "A leader means": ASYNCHRONOUS,
     "Without a leader, concurrent": ["workload.clients=1", "workload.arrival.rate=10/s"],
     "A failing leader": ["raft.election_timeout_min=3s", "raft.election_timeout_max=4s"],
     "No failover": ["leaderless.dynamo.w=3"],
@@ -34,7 +34,7 @@ OTHER_VERDICT = {
     "A leader is less complex in bytes": ["workload.value_bytes=10000"],
     "A replica that missed": ["hints=off", "read_repair=off", "anti_entropy=0s"],
     "For data": ASYNCHRONOUS,
-    "For writes": ["leaderless.dynamo.n=1"],
+    "For writes": ["cluster.nodes=7"],
     "Leaderless consensus": ['workload.placement=["n1"]'],
 }
 
@@ -51,7 +51,8 @@ def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_cli
         for case in map(cases.get, suite.case_ids([experiment.name])):
             plan = case.scenario.plan
             found = redundancy(plan, case.family)
-            setups[case.family].add((found.nodes, found.copies, plan.clients, plan.cpu_share))
+            clients = tuple((client.name, client.home) for client in plan.clients)
+            setups[case.family].add((found.nodes, found.copies, clients, plan.cpu_share))
             tolerated[case.family].add(found.failures)
         assert setups["leaderless"] <= setups["leader"], experiment.name
         # LOCAL_QUORUM gives up tolerance for availability, which is that experiment's subject.

@@ -19,7 +19,7 @@ SMALL = ["run.duration=1500ms", "run.warmup=500ms", "workload.clients=30", "work
 
 
 @pytest.mark.parametrize("share", [0.01, 0.3])
-def test_a_node_that_waits_as_told_uses_its_share_and_no_more(share):
+def test_a_throttled_node_uses_its_share_and_no_more(share):
     rng, now_ns, used_ns = Random(1), 10**12, 7
     limit, start_ns = CpuLimit(share, now_ns, used_ns), now_ns
     for _ in range(200):

@@ -1,0 +1,3 @@
+"""Leader-based systems."""
+
+import replication  # noqa: F401  (installs the aliases of modules that moved)

@@ -1,0 +1,3 @@
+"""Leaderless systems."""
+
+import replication  # noqa: F401  (installs the aliases of modules that moved)

@@ -15,14 +15,8 @@ from replication.batch import sweeps
 from replication.batch.workers import WorkerSpec, open_workers, submit_in_order
 from replication.compat import old_names
 from replication.errors import ConfigError, ReplicationError
-from replication.formats.loader import check_file
 from replication.history import History
 from replication.history.files import read_history
-from replication.maelstrom.simulate import (
-    check_plan_supported,
-    execute_sides,
-    uses_external_program,
-)
 from replication.plan.load import list_scenarios as list_scenarios
 from replication.plan.load import load_scenario as load_any_scenario
 from replication.plan.plan import Plan
@@ -40,6 +34,11 @@ from replication.report.run_file import (
 from replication.runner.disk_space import save_histories, writing_reports
 from replication.runner.execute import ProgressCallback
 from replication.simulation.execute import simulate_both
+from replication.simulation.sides import (
+    check_plan_supported,
+    execute_sides,
+    uses_external_program,
+)
 from replication.trace.rerun import add_trace_to_report
 
 
@@ -62,6 +61,8 @@ def check(
     ``timeout_s`` and ``all_objects`` have no effect: they are accepted for compatibility with the
     first release.
     """
+    from replication.checker.formats.loader import check_file
+
     return check_file(
         path,
         model=model,
@@ -125,16 +126,15 @@ def run(
     reports are the same as for ``compare``.
     """
     require_linux()
-    from replication.engines import run_process
-    from replication.engines.install import preflight
+    from replication.cluster.execute import check_prerequisites, execute_plan
 
     plan = make_plan(scenario, seed)
     families = plan.sides(families)
-    preflight.check_prerequisites(plan, families)
+    check_prerequisites(plan, families)
     run_directory.require_disk_space(runs)
     header = make_header(plan.for_real_processes(), installed_versions(), again, "compare")
     folder = make_folder(plan, header, runs)
-    histories = run_process.execute_plan(plan, families, folder, tell)
+    histories = execute_plan(plan, families, folder, tell)
     findings = _analyse_histories(replace(header, folder=folder.as_posix()), histories)
     with writing_reports(folder):
         run_directory.write_reports(folder, findings)

@@ -17,17 +17,31 @@ from typing import Any, Final, TypeVar, cast
 C = TypeVar("C", bound=type)
 F = TypeVar("F", bound=Callable[..., Any])
 
+_LEADER_ADAPTERS: Final = (
+    *("etcd", "galera", "galera_reset", "patroni", "postgresql", "postgresql_monitor"),
+    *("postgresql_reset", "postgresql_server", "postgresql_setup", "postgresql_switchover"),
+    *("postgresql_transactions", "redis", "redis_reset", "redis_server", "redis_switchover"),
+    *("zookeeper", "zookeeper_multi_read"),
+)
+
 # Old module -> current module. The submodules of a package move with it.
 MODULES: Final = {
+    **{f"leader.{name}": f"leader.databases.{name}" for name in _LEADER_ADAPTERS},
+    "leaderless.cassandra": "leaderless.databases.cassandra",
+    "leaderless.cassandra_tables": "leaderless.databases.cassandra_tables",
     "leader.raft.writes": "replication.values.writes",
     "replication.admission": "replication.node.admission",
-    "replication.advice": "replication.decide",
+    "replication.advice": "replication.addons.decide",
     "replication.amounts": "replication.wording.amounts",
     "replication.clock": "replication.node.clock",
     "replication.counters_and_sets": "replication.values.counters_and_sets",
+    "replication.decide": "replication.addons.decide",
+    "replication.engines.configuration": "replication.addons.engines.configuration",
+    "replication.engines.open_transactions": "replication.addons.engines.open_transactions",
     "replication.events": "replication.node.events",
-    "replication.exchange": "replication.formats",
+    "replication.exchange": "replication.checker.formats",
     "replication.extras": "replication.backends.packages",
+    "replication.formats": "replication.checker.formats",
     "replication.gate": "replication.node.link_faults",
     "replication.history_files": "replication.history.files",
     "replication.legs": "replication.history.delays",
@@ -35,7 +49,7 @@ MODULES: Final = {
     "replication.operations": "replication.node.messages",
     "replication.phrases": "replication.wording.phrases",
     "replication.plan.measures": "replication.plan.metrics",
-    "replication.programs": "replication.maelstrom",
+    "replication.programs": "replication.addons.maelstrom",
     "replication.run.execute": "replication.runner.execute",
     "replication.run.faults": "replication.runner.faults",
     "replication.run.load": "replication.runner.load",
@@ -54,11 +68,11 @@ MODULES: Final = {
 # Module -> old name in it -> "current module:current name".
 # The module needs ``__getattr__ = old_names(__name__)``.
 NAMES: Final = {
-    "leader.postgresql_transactions": {
-        "ISOLATION": "leader.postgresql_transactions:ISOLATION_HELP",
-        "KEEPS": "leader.postgresql_transactions:GUARANTEED_ISOLATION",
-        "SHIPPED": "leader.postgresql_transactions:DEFAULT_ISOLATION",
-        "WRITE": "leader.postgresql_transactions:UPSERT",
+    "leader.databases.postgresql_transactions": {
+        "ISOLATION": "leader.databases.postgresql_transactions:ISOLATION_HELP",
+        "KEEPS": "leader.databases.postgresql_transactions:GUARANTEED_ISOLATION",
+        "SHIPPED": "leader.databases.postgresql_transactions:DEFAULT_ISOLATION",
+        "WRITE": "leader.databases.postgresql_transactions:UPSERT",
     },
     "leader.primary_backup": {
         "DefaultRead": "leader.primary_backup.settings:DefaultRead",
@@ -69,9 +83,9 @@ NAMES: Final = {
     "leader.raftos": {
         "create": "leader.raftos.adapter:RaftosCore",
     },
-    "leaderless.cassandra": {
-        "INSERT": "leaderless.cassandra_tables:STORE.insert",
-        "TABLE": "leaderless.cassandra_tables:STORE.name",
+    "leaderless.databases.cassandra": {
+        "INSERT": "leaderless.databases.cassandra_tables:STORE.insert",
+        "TABLE": "leaderless.databases.cassandra_tables:STORE.name",
     },
     "leaderless.dynamo": {
         "Fanout": "leaderless.dynamo.settings:Fanout",
@@ -84,12 +98,12 @@ NAMES: Final = {
     },
     "replication.analysis": {
         "CHECKS": "replication.analysis.checks:CHECKS",
-        "Check": "replication.analysis.verdicts:Check",
-        "Finding": "replication.analysis.findings:Finding",
+        "Check": "replication.checker.verdicts:Check",
+        "Finding": "replication.checker.findings:Finding",
         "RunFindings": "replication.analysis.findings:RunFindings",
         "RunHeader": "replication.analysis.analyse:RunHeader",
         "SideFindings": "replication.analysis.findings:SideFindings",
-        "Verdict": "replication.analysis.findings:Verdict",
+        "Verdict": "replication.checker.findings:Verdict",
         "analyse_run": "replication.analysis.analyse:analyse_run",
         "findings_from_json": "replication.analysis.findings:findings_from_json",
         "findings_to_json": "replication.analysis.findings:findings_to_json",
@@ -103,6 +117,7 @@ NAMES: Final = {
         "Conflict": "replication.analysis.records.data:Conflict",
         "ConflictLedger": "replication.analysis.records.data:ConflictReport",
         "ConflictingKey": "replication.analysis.records.data:ConflictingKey",
+        "Coverage": "replication.checker.findings:Coverage",
         "FailoverPicture": "replication.analysis.records.diagrams:FailoverDiagram",
         "FailoverPrediction": "replication.analysis.records.service:FailoverPrediction",
         "FailoverStep": "replication.analysis.records.service:FailoverStep",
@@ -121,39 +136,41 @@ NAMES: Final = {
         "Upkeep": "replication.analysis.records.service:BackgroundTask",
         "VanishedWrite": "replication.analysis.records.data:LostConflictWrite",
         "VisibilityBin": "replication.analysis.records.data:VisibilityBin",
-        "WitnessBand": "replication.analysis.records.diagrams:FaultBand",
-        "WitnessBar": "replication.analysis.records.diagrams:WitnessBar",
-        "WitnessPicture": "replication.analysis.records.diagrams:WitnessDiagram",
-        "combine": "replication.analysis.findings:worst_verdict",
+        "Witness": "replication.checker.findings:Witness",
+        "WitnessBand": "replication.checker.findings:FaultBand",
+        "WitnessBar": "replication.checker.findings:WitnessBar",
+        "WitnessPicture": "replication.checker.findings:WitnessDiagram",
+        "combine": "replication.checker.findings:worst_verdict",
+        "worst_verdict": "replication.checker.findings:worst_verdict",
     },
     "replication.analysis.view": {
-        "Columns": "replication.analysis.view:OperationColumns",
-        "Window": "replication.analysis.view:FaultWindow",
-        "begun": "replication.analysis.view:by_invocation",
-        "ended": "replication.analysis.view:by_completion",
+        "Columns": "replication.checker.view:OperationColumns",
+        "Window": "replication.checker.view:FaultWindow",
+        "begun": "replication.checker.view:by_invocation",
+        "ended": "replication.checker.view:by_completion",
     },
     "replication.api": {
-        "decide": "replication.decide.measure:decide",
+        "decide": "replication.addons.decide.measure:decide",
     },
     "replication.engines.engine": {
-        "Connections": "replication.engines.engine:ConnectionPool",
-        "Held": "replication.engines.engine:StoredValue",
-        "LOGBACK": "replication.engines.engine:LOGBACK_CONFIG",
-        "Synced": "replication.engines.engine:SyncPolicy",
-        "called_back": "replication.engines.engine:await_callback",
-        "not_root": "replication.engines.engine:non_root_prefix",
-        "seconds": "replication.engines.engine:format_seconds",
+        "Connections": "replication.addons.engines.engine:ConnectionPool",
+        "Held": "replication.addons.engines.engine:StoredValue",
+        "LOGBACK": "replication.addons.engines.engine:LOGBACK_CONFIG",
+        "Synced": "replication.addons.engines.engine:SyncPolicy",
+        "called_back": "replication.addons.engines.engine:await_callback",
+        "not_root": "replication.addons.engines.engine:non_root_prefix",
+        "seconds": "replication.addons.engines.engine:format_seconds",
     },
-    "replication.engines.open_transactions": {
-        "Decide": "replication.engines.open_transactions:ComputeWrites",
-        "Found": "replication.engines.open_transactions:ReadResults",
+    "replication.addons.engines.open_transactions": {
+        "Decide": "replication.addons.engines.open_transactions:ComputeWrites",
+        "Found": "replication.addons.engines.open_transactions:ReadResults",
     },
     "replication.engines.transaction": {
-        "KEPT": "replication.engines.transaction:ISOLATION_DESCRIPTIONS",
+        "KEPT": "replication.addons.engines.transaction:ISOLATION_DESCRIPTIONS",
     },
-    "replication.formats": {
-        "FORMATS": "replication.formats.export:FORMATS",
-        "parse_history": "replication.formats.loader:parse_history",
+    "replication.checker.formats": {
+        "FORMATS": "replication.checker.formats.export:FORMATS",
+        "parse_history": "replication.checker.formats.loader:parse_history",
     },
     "replication.lab.scripted": {
         "RESTARTS": "replication.lab.scripted:RESTART_STEP",
@@ -271,15 +288,15 @@ MEMBERS: Final = {
         "doubt": "inconclusive_reason",
         "promises_nothing": "has_no_guarantees",
     },
-    "replication.analysis.view:View": {
+    "replication.checker.view:View": {
         "held": "final_contents",
         "once": "cached",
         "sources": "source_writes",
         "told": "events_named",
     },
-    "replication.decide.trials:Trial": {"kept_up": "sustained_planned_rate"},
-    "replication.engines.engine:ConnectionPool": {"idle": "wait_until_idle"},
-    "replication.engines.engine:Engine": {
+    "replication.addons.decide.trials:Trial": {"kept_up": "sustained_planned_rate"},
+    "replication.addons.engines.engine:ConnectionPool": {"idle": "wait_until_idle"},
+    "replication.addons.engines.engine:Engine": {
         "copies_first": "starts_first_node_alone",
         "doors": "client_ports",
         "ends_by": "shutdown_signal",
@@ -293,9 +310,9 @@ MEMBERS: Final = {
         "replaced_ns": "failover_time_ns",
         "together": "starts_in_parallel",
     },
-    "replication.engines.engine:SyncPolicy": {"words": "description"},
-    "replication.engines.transaction:Isolation": {"told": "describe", "words": "sql_name"},
-    "replication.engines.transaction:Transaction": {"local": "allows_stale_reads"},
+    "replication.addons.engines.engine:SyncPolicy": {"words": "description"},
+    "replication.addons.engines.transaction:Isolation": {"told": "describe", "words": "sql_name"},
+    "replication.addons.engines.transaction:Transaction": {"local": "allows_stale_reads"},
     "replication.fuzz.shrinking:ShrunkFailure": {"story": "timeline"},
     "replication.plan.fault_kinds:FaultKind": {"is_of_links": "affects_links"},
     "replication.plan.model:LinkRule": {"verb": "effect_name"},
@@ -322,11 +339,11 @@ MEMBERS: Final = {
 
 # "module:function" -> old parameter -> current name. It needs ``@with_old_keywords``.
 KEYWORDS: Final = {
-    "replication.analysis.verdicts:Check.__init__": {"judge": "look"},
-    "replication.decide.measure:decide": {"tell": "on_progress"},
-    "replication.engines.engine:ConnectionPool.__init__": {"most": "max_per_node"},
-    "replication.engines.engine:await_callback": {"begin": "send_request"},
-    "replication.engines.transaction:Isolation.describe": {"shipped": "default_level"},
+    "replication.checker.verdicts:Check.__init__": {"judge": "look"},
+    "replication.addons.decide.measure:decide": {"tell": "on_progress"},
+    "replication.addons.engines.engine:ConnectionPool.__init__": {"most": "max_per_node"},
+    "replication.addons.engines.engine:await_callback": {"begin": "send_request"},
+    "replication.addons.engines.transaction:Isolation.describe": {"shipped": "default_level"},
     "replication.lab.elections:one_vote_in_each_term": {
         "ask": "request_vote",
         "leads": "heartbeat",

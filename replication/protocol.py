@@ -353,7 +353,7 @@ class Backend:
     create: Callable[[Membership, Any, Random], Core] | None = None
     message_type: type[Message] | None = None  # of every message between cores
     # The two classes are untyped here because their interfaces depend on this module.
-    engine: type[Any] | None = None  # a subclass of ``replication.engines.engine.Engine``
+    engine: type[Any] | None = None  # a subclass of ``replication.addons.engines.engine.Engine``
     system: type[Any] | None = None  # implements ``replication.system.BackendSystem``
     program: str = ""
     hosted: bool = False  # its cores are ``HostedCore``

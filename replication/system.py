@@ -2,8 +2,8 @@
 
 A :class:`System` is a cluster as ``replication.runner`` sees it. It may consist of node
 processes (``replication.cluster``), of the same cores in virtual time (``replication.simulation``),
-or of a real database (``replication.engines``). The runner decides what happens and when; a system
-does it and reports what it saw.
+or of a real database (``replication.addons.engines``). The runner decides what happens and when; a
+system does it and reports what it saw.
 
 A system has four duties:
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from replication.backends.registry import load_addon
 from tests.support.paths import ROOT
 
 PURE = (
@@ -32,8 +33,8 @@ PURE = (
     "replication/simulation",
     "replication/fuzz",
     "replication/analysis",
-    "replication/formats",
-    "replication/service/wire",
+    "replication/checker",
+    "replication/addons/service/wire",
 )
 # Impure modules in pure packages: the first loads scenario files, and the others run asyncio in
 # virtual time.
@@ -138,15 +139,61 @@ def test_pure_packages_use_no_clock_randomness_or_network(place: str) -> None:
 @pytest.mark.parametrize(("family", "other"), [("leader", "leaderless"), ("leaderless", "leader")])
 def test_protocols_import_only_the_backend_interface(family: str, other: str) -> None:
     modules = ("engine", "configuration", "transaction", "open_transactions")
-    databases = tuple(f"engines.{module}" for module in modules)
+    databases = tuple(f"addons.engines.{module}" for module in modules)
     node = ("node.messages", "node.progress", "node.turns")
     interface = ("protocol", "promises", "errors", "compat", *databases, "v1", *node, "values")
     allowed = tuple(f"replication.{target}" for target in interface)
     for path in source_files(family):
         for module, _ in imports_in(path):
             assert module.split(".")[0] != other, f"{relative_path(path)} imports {module}"
-            if module.split(".")[0] == "replication":
+            if module.startswith("replication."):
                 assert module.startswith(allowed), f"{relative_path(path)} imports {module}"
+
+
+ADDONS = (
+    *("replication.addons", "replication.engines", "replication.testing"),
+    *("replication.pytest_plugin", "leader.databases", "leaderless.databases"),
+)
+SHARED_BASICS = ("compat", "errors", "history", "nesting", "portability", "promises", "wording")
+
+
+def test_the_core_imports_no_addon() -> None:
+    for path in source_files("replication", "leader", "leaderless"):
+        if not module_name(path).startswith(ADDONS):
+            used = dependencies(path, type_checking=True)
+            assert [name for name in used if name.startswith(ADDONS)] == [], relative_path(path)
+
+
+def test_what_the_core_loads_from_the_addons_exists() -> None:
+    text = "".join(path.read_text() for path in source_files("replication"))
+    paths = re.findall(r'load_addon\("(.+?)"\)', text)
+    assert paths
+    assert all(map(load_addon, paths))
+
+
+def test_the_checker_imports_neither_runs_nor_reports() -> None:
+    allowed = tuple(f"replication.{name}" for name in ("checker", *SHARED_BASICS))
+    for path in source_files("replication/checker"):
+        used = filter(module_file, dependencies(path, type_checking=True))
+        assert [name for name in used if not name.startswith(allowed)] == [], relative_path(path)
+
+
+def test_a_simulation_loads_no_addon_and_no_parser_of_other_histories(tmp_path: Path) -> None:
+    code = """
+import sys
+from replication.cli import main
+
+main(["simulate", "leader-crash", "--set", "rate=10/s"], standalone_mode=False)
+"""
+    code = f"import atexit, sys; atexit.register(lambda: print(*sys.modules)){code}"
+    done = subprocess.run(
+        [sys.executable, "-c", code], cwd=tmp_path, capture_output=True, text=True
+    )
+    loaded = done.stdout.splitlines()[-1].split()
+    assert "replication.report.results_db" in loaded, done.stderr
+    assert [
+        name for name in loaded if name.startswith((*ADDONS, "replication.checker.formats"))
+    ] == []
 
 
 def test_there_are_no_import_cycles() -> None:
@@ -159,8 +206,9 @@ def test_there_are_no_import_cycles() -> None:
     list(TopologicalSorter(graph).static_order())
 
     def package(name: str) -> str:
-        return ".".join(name.split(".")[:2])
+        return ".".join(name.split(".")[: 3 if name.startswith("replication.addons.") else 2])
 
+    del graph["replication.addons.engines.template"]  # a user's file: it imports the public names
     packages: dict[str, set[str]] = {}
     for name, uses in graph.items():
         packages.setdefault(package(name), set()).update(
@@ -202,7 +250,7 @@ def test_analysis_report_and_plan_do_not_import_the_runtime() -> None:
             )
 
 
-@pytest.mark.parametrize("place", ["analysis", "plan", "report", "formats"])
+@pytest.mark.parametrize("place", ["analysis", "plan", "report", "checker"])
 def test_a_setting_is_never_read_by_its_name(place: str) -> None:
     """A cluster's behaviour is read from its guarantees (``Promises``), never from its settings."""
     for path in source_files(f"replication/{place}"):
@@ -259,8 +307,9 @@ def test_docstrings_name_modules_that_exist() -> None:
 
 # Everything else in these packages must also work on Windows and macOS.
 NEEDS_LINUX = (
-    *(f"replication/{name}" for name in ("cluster", "engines", "host", "maelstrom", "record")),
-    *("replication/service", "replication/testing", "replication/live/real.py"),
+    *(f"replication/{name}" for name in ("cluster", "host", "engines")),
+    *(f"replication/addons/{name}" for name in ("engines", "maelstrom", "record")),
+    *("replication/addons/service", "replication/testing", "replication/addons/live/real.py"),
 )
 POSIX_MODULES = {"fcntl", "grp", "pty", "pwd", "resource", "select", "termios", "tty", "uvloop"}
 # The members that behave the same everywhere. Check Python's documentation before adding one.
@@ -360,7 +409,10 @@ def test_portable_packages_and_backends_can_be_imported_without_linux() -> None:
 
     from replication.cli import COMMANDS, LINUX_COMMANDS
 
-    refused = {ROOT / f"replication/cli/{COMMANDS[name].module}.py" for name in LINUX_COMMANDS}
+    refused = {
+        ROOT / f"replication/{COMMANDS[name].module.replace('.', '/')}.py"
+        for name in LINUX_COMMANDS
+    }
     linux_files = set(source_files(*NEEDS_LINUX))
     importers = dict.fromkeys({*portable_files(), *source_files("leader", "leaderless")} - refused)
     pending = list(importers)
@@ -377,7 +429,7 @@ def test_portable_packages_and_backends_can_be_imported_without_linux() -> None:
                 for target in linux_files.intersection(map(module_file, names)) - importers.keys():
                     importers[target] = path
                     pending.append(target)
-    assert ROOT / "replication/engines/engine.py" in importers, "imports are followed"
+    assert ROOT / "replication/addons/engines/engine.py" in importers, "imports are followed"
 
 
 def test_file_names_are_valid_on_windows_and_macos() -> None:

@@ -15,7 +15,7 @@ import pytest
 
 import replication
 from replication import api, compat
-from replication.engines.engine import Engine, Host, StoredValue
+from replication.addons.engines.engine import Engine, Host, StoredValue
 from tests.support.api_snapshot import import_name
 from tests.support.paths import ROOT
 
@@ -92,7 +92,7 @@ def test_the_old_run_package_does_not_hide_the_run_function() -> None:
 
 
 def test_aliases_import_nothing_until_they_are_used() -> None:
-    packages = ["analysis", "formats", "plan", "simulation"]
+    packages = ["analysis", "checker", "checker.formats", "plan", "simulation"]
     code = "".join(f"import replication.{name}\n" for name in packages)
     code += "import sys; print(*(name for name in sys.modules if name.startswith('replication.')))"
     output = subprocess.check_output([sys.executable, "-c", code], cwd=ROOT, text=True)

@@ -20,10 +20,10 @@ import pytest
 from click.testing import CliRunner
 
 from replication import api
+from replication.addons.decide.needs import make_needs
+from replication.addons.engines.attach.system import attached
 from replication.analysis.checks import CHECKS
 from replication.cli import main
-from replication.decide.needs import make_needs
-from replication.engines.attach.system import attached
 from replication.plan.load import find_scenario, find_suite
 from replication.plan.metrics import METRICS
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape

@@ -2,7 +2,7 @@
 
 Each ``py`` block of the guide begins with a comment that says where it goes. The tests apply the
 blocks to a copy of the source and run the guide's commands there. The database example is tested
-in ``tests/engines/test_template.py``.
+in ``tests/addons/engines/test_template.py``.
 """
 
 import json

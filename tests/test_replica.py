@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from replication.analysis.analyse import run_checks
-from replication.analysis.findings import Verdict
 from replication.backends.registry import load_backend
+from replication.checker.findings import Verdict
 from replication.compat import MEMBERS, with_old_members
 from replication.errors import ConfigError, Indefinite, InvalidRequest
 from replication.fuzz.seeds import draw_scenario

@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
+from replication.addons.engines import system as databases
+from replication.addons.engines import template
+from replication.addons.engines.engine import CommandFailed, Host
+from replication.addons.engines.sandbox import processes
+from replication.addons.engines.sandbox.namespaces import AttachedNetwork
+from replication.addons.engines.sandbox.processes import DatabaseNode
+from replication.addons.engines.system import DatabaseCluster
 from replication.cluster.processes import PlannedProcessSystem
-from replication.engines import system as databases
-from replication.engines import template
-from replication.engines.engine import CommandFailed, Host
-from replication.engines.sandbox import processes
-from replication.engines.sandbox.namespaces import AttachedNetwork
-from replication.engines.sandbox.processes import DatabaseNode
-from replication.engines.system import DatabaseCluster
 from replication.protocol import Family
 from replication.runner.execute import execute
 from replication.system import Evidence, NodeFailed

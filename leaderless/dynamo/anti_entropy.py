@@ -18,7 +18,7 @@ from typing import Final
 from leaderless.dynamo.merkle import FIRST_LEAF, Digest, MerkleForest
 from leaderless.dynamo.node import Node
 from leaderless.v1 import dynamo_pb2
-from replication.protocol import Instant, NodeId
+from replication.protocol import SECOND_NS, Instant, NodeId
 from replication.v1 import event_pb2
 from replication.values.versions import (
     Versions,
@@ -32,7 +32,6 @@ POSTPONED_RETRY_NS: Final = 50_000_000  # retry delay of an exchange that load h
 SUSPECT_KEYS_MAX: Final = 4096  # per peer; the next exchange finds the others
 BACKLOG_MAX: Final = 4096  # messages waiting for the throttle; more are dropped
 CHUNK_BYTES: Final = 64 * 1024
-SECOND_NS: Final = 1_000_000_000
 
 
 @dataclass(slots=True)

@@ -16,9 +16,9 @@ from typing import Final
 
 from leaderless.dynamo.node import Node
 from leaderless.dynamo.quorum import PendingHint, PendingWrite
-from leaderless.dynamo.settings import SECOND_NS, Hints
+from leaderless.dynamo.settings import Hints
 from leaderless.v1 import dynamo_pb2
-from replication.protocol import Erase, Instant, NodeId, Put, Saved, Write
+from replication.protocol import SECOND_NS, Erase, Instant, NodeId, Put, Saved, Write
 from replication.v1 import event_pb2
 from replication.values.versions import Siblings
 

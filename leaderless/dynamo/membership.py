@@ -18,14 +18,13 @@ from leaderless.dynamo.ring import (
 from leaderless.dynamo.settings import RingChanges
 from leaderless.v1 import dynamo_pb2
 from replication.errors import InvalidRequest, OperationError, Overloaded, QuorumTimeout
-from replication.protocol import Instant, NodeId, Put, RequestId, Saved
+from replication.protocol import SECOND_NS, Instant, NodeId, Put, RequestId, Saved
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.values.versions import decode
 
 CHUNK_BYTES: Final = 64 * 1024
 RESEND_INTERVAL_NS: Final = 500_000_000
 UNANSWERED_MAX: Final = 3  # unanswered requests to an owner before it is skipped, if not needed
-SECOND_NS: Final = 1_000_000_000
 
 
 @dataclass(slots=True)

@@ -7,7 +7,7 @@ from functools import lru_cache
 
 from leaderless.dynamo.ring import Regions
 from replication.promises import Promises
-from replication.protocol import MILLISECOND_NS, setting
+from replication.protocol import MILLISECOND_NS, SECOND_NS, setting
 from replication.values.versions import Version, Versions
 
 
@@ -51,7 +51,6 @@ def _dot_tuple(version: Version) -> tuple[str, int]:
     return version.dot.actor, version.dot.counter
 
 
-SECOND_NS = 1000 * MILLISECOND_NS
 HOUR_NS = 3600 * SECOND_NS
 PARTITIONS_MAX = 4096
 MINIMUM_VALUES = {

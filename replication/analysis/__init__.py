@@ -4,8 +4,9 @@
                     └─▶ metrics/ (latency, failover, conflicts ...) ──▶ SideFindings
     {side: SideFindings} + expectations ──▶ RunFindings
 
-Begin with ``view`` (a history with its indexes), ``verdicts`` (what a check is) and any file of
-``checks``. ``phrases`` formats shared phrases, and ``explain`` finds the causes of a violation.
+Begin with ``replication.checker.view`` (a history with its indexes),
+``replication.checker.verdicts`` (what a check is) and any file of ``checks``. ``explain`` finds the
+causes of a violation.
 
 ``analyse`` checks one side (a system under test) or a whole run. Everything is pure: the same
 history always gives the same findings, whatever recorded it. Time and memory are bounded, and

@@ -19,11 +19,8 @@ from replication.analysis.explain import explain
 from replication.analysis.findings import (
     METRIC_DEFINITIONS,
     ExpectationResult,
-    Finding,
     RunFindings,
     SideFindings,
-    Verdict,
-    worst_verdict,
 )
 from replication.analysis.headline.template import build_headline
 from replication.analysis.metrics.atomicity import with_atomicity
@@ -60,8 +57,9 @@ from replication.analysis.metrics.traffic import bytes_between_regions, messages
 from replication.analysis.metrics.updates import measure_updates
 from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.records.data import ConflictReport, Staleness
-from replication.analysis.verdicts import low_success_reason, versions_identify_writes
-from replication.analysis.view import View
+from replication.checker.findings import Finding, Verdict, worst_verdict
+from replication.checker.verdicts import low_success_reason, versions_identify_writes
+from replication.checker.view import View
 from replication.compat import with_callable_module
 from replication.history import History, Outcome, Phase
 from replication.plan.describe import describe_expectation

@@ -4,19 +4,18 @@ from collections.abc import Iterator, Sequence
 from itertools import accumulate, islice
 from typing import Any
 
-from replication.analysis import phrases
 from replication.analysis.checks.last_write_wins import Discard, describe_discard, find_discard
-from replication.analysis.findings import Verdict, Witness
-from replication.analysis.linearizability.models import (
+from replication.analysis.metrics.leadership import role_history
+from replication.analysis.metrics.losses import lost_updates, lww_discarded
+from replication.checker import phrases
+from replication.checker.findings import FaultBand, Verdict, Witness, WitnessBar, WitnessDiagram
+from replication.checker.linearizability.models import (
     build_search_steps,
     register_histories,
     returned_write_id,
 )
-from replication.analysis.linearizability.search import Budget, search
-from replication.analysis.metrics.leadership import role_history
-from replication.analysis.metrics.losses import lost_updates, lww_discarded
-from replication.analysis.records.diagrams import FaultBand, WitnessBar, WitnessDiagram
-from replication.analysis.view import View, by_invocation
+from replication.checker.linearizability.search import Budget, search
+from replication.checker.view import View, by_invocation
 from replication.history import Operation, OperationKind, Outcome
 
 BARS_MAX = 14

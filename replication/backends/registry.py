@@ -5,6 +5,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import cache
 from importlib import import_module
+from importlib.util import find_spec
 from typing import Any
 
 from replication.backends.models import load_models
@@ -13,6 +14,7 @@ from replication.portability import require_linux
 from replication.protocol import Backend, Family
 from replication.wording.error_location import format_error_location
 
+ADDONS = "replication.addons"
 ATTACH = "attach:"
 LIKE = "like:"
 PROGRAM = "node:"
@@ -26,7 +28,9 @@ def installed_backends() -> dict[str, str]:
     """
     from importlib.metadata import entry_points
 
-    return {entry.name: entry.value for entry in entry_points(group="replication.backends")}
+    paths = {entry.name: entry.value for entry in entry_points(group="replication.backends")}
+    absent = () if has_addons() else ("leader.databases.", "leaderless.databases.")
+    return {name: path for name, path in paths.items() if not path.startswith(absent)}
 
 
 def _shadowing_error(module: str) -> str:
@@ -63,25 +67,37 @@ def _import_object(path: str) -> Any:
     return getattr(import_module(module), attribute)
 
 
+def has_addons() -> bool:
+    return find_spec(ADDONS) is not None
+
+
+def load_addon(path: str) -> Any:
+    """Return the object at ``module:attribute`` in ``replication.addons``.
+
+    Raises ConfigError if this installation has no add-ons.
+    """
+    if not has_addons():
+        raise ConfigError([f"this needs the add-ons ({ADDONS}), which are not installed"])
+    return _import_object(f"{ADDONS}.{path}")
+
+
 def load_backend(name: str) -> Backend:
     """Return the backend registered as ``name``, or the object at ``package.module:attribute``.
 
-    ``attach:FILE`` is a running database (``replication.engines.attach.system``), ``like:NAME`` a
-    model of another system (``replication.backends.models``), ``node:SIDE:PATH`` a program
-    (``replication.maelstrom``).
-    Raises ConfigError, listing the installed backends, if there is no such backend.
+    ``attach:FILE`` is a running database (``replication.addons.engines.attach.system``),
+    ``like:NAME`` a model of another system (``replication.backends.models``), ``node:SIDE:PATH`` a
+    program (``replication.addons.maelstrom``). Raises ConfigError, listing the installed backends,
+    if there is no such backend.
     """
     if name.startswith(ATTACH):
         require_linux("attached clusters", "simulate a model instead, such as --leader like:etcd")
-        attached: Callable[[str], Backend] = _import_object(
-            "replication.engines.attach.system:attached"
-        )
+        attached: Callable[[str], Backend] = load_addon("engines.attach.system:attached")
         return attached(name.removeprefix(ATTACH))
     if name.startswith(LIKE):
         return load_model_backend(name.removeprefix(LIKE))
     if name.startswith(PROGRAM):
         require_linux("external programs", "the simulator runs protocols written in Python")
-        program: Callable[[str], Backend] = _import_object("replication.maelstrom.backend:program")
+        program: Callable[[str], Backend] = load_addon("maelstrom.backend:program")
         return program(name.removeprefix(PROGRAM))
     if ":" not in name and _registered_name(name) not in installed_backends():
         installed = f"; installed: {', '.join(sorted(installed_backends()))}"

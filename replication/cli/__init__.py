@@ -25,7 +25,7 @@ from replication.portability import (
 class CommandEntry(NamedTuple):
     """An entry in the command list of ``--help``.
 
-    The module ``replication.cli.<module>`` defines the command as ``<name>_command``.
+    The module ``replication.<module>`` defines the command as ``<name>_command``.
     """
 
     name: str
@@ -37,53 +37,74 @@ class CommandEntry(NamedTuple):
 # when one of its commands is called: `--help` and `kv get` must not wait for the analysis code.
 GROUPS = {
     "Compare systems": (
-        CommandEntry("compare", "compare", "Compare a leader-based and a leaderless cluster."),
-        CommandEntry("simulate", "simulate", "Run the comparison in a deterministic simulation."),
-        CommandEntry("run", "compare", "Run a scenario like compare, but on one side only."),
-        CommandEntry("live", "live", "Watch both clusters in slow motion, and inject faults."),
-        CommandEntry("decide", "decide", "Recommend leader-based or leaderless replication."),
-        CommandEntry("fuzz", "fuzz", "Find bugs with random scenarios, in virtual time."),
+        CommandEntry("compare", "cli.compare", "Compare a leader-based and a leaderless cluster."),
+        CommandEntry(
+            "simulate", "cli.simulate", "Run the comparison in a deterministic simulation."
+        ),
+        CommandEntry("run", "cli.compare", "Run a scenario like compare, but on one side only."),
+        CommandEntry(
+            "live", "addons.cli.live", "Watch both clusters in slow motion, and inject faults."
+        ),
+        CommandEntry(
+            "decide", "addons.cli.decide", "Recommend leader-based or leaderless replication."
+        ),
+        CommandEntry("fuzz", "cli.fuzz", "Find bugs with random scenarios, in virtual time."),
     ),
     "Choose scenarios and systems": (
         CommandEntry(
-            "scenarios", "scenarios", "List scenarios and the question that each answers."
+            "scenarios", "cli.scenarios", "List scenarios and the question that each answers."
         ),
-        CommandEntry("show", "scenarios", "Describe what a scenario does."),
-        CommandEntry("new", "scenarios", "Write a new scenario file to start from."),
-        CommandEntry("validate", "scenarios", "Check scenario files for errors."),
-        CommandEntry("settings", "scenarios", "List all settings of scenarios and systems."),
+        CommandEntry("show", "cli.scenarios", "Describe what a scenario does."),
+        CommandEntry("new", "cli.scenarios", "Write a new scenario file to start from."),
+        CommandEntry("validate", "cli.scenarios", "Check scenario files for errors."),
+        CommandEntry("settings", "cli.scenarios", "List all settings of scenarios and systems."),
         CommandEntry(
-            "systems", "systems", "List the systems to compare, or download real databases."
+            "systems",
+            "addons.cli.systems",
+            "List the systems to compare, or download real databases.",
         ),
     ),
     "Check and inspect results": (
-        CommandEntry("check", "check", "Check a stored run, or a history file from any tool."),
-        CommandEntry("explain", "check", "Explain a violation, step by step and with its causes."),
-        CommandEntry("report", "reports", "Print the report of a stored run."),
-        CommandEntry("runs", "reports", "List the stored runs, newest first."),
-        CommandEntry("checks", "check", "List the checks and the anomalies that each detects."),
-        CommandEntry("export", "check", "Export a run's history for another tool."),
+        CommandEntry("check", "cli.check", "Check a stored run, or a history file from any tool."),
+        CommandEntry(
+            "explain", "cli.check", "Explain a violation, step by step and with its causes."
+        ),
+        CommandEntry("report", "cli.reports", "Print the report of a stored run."),
+        CommandEntry("runs", "cli.reports", "List the stored runs, newest first."),
+        CommandEntry("checks", "cli.check", "List the checks and the anomalies that each detects."),
+        CommandEntry("export", "cli.check", "Export a run's history for another tool."),
     ),
     "Use a cluster interactively": (
-        CommandEntry("up", "clusters", "Start a cluster and keep it running."),
-        CommandEntry("down", "clusters", "Stop a cluster and keep its data."),
-        CommandEntry("status", "status", "Show each node's view of a cluster."),
-        CommandEntry("renew", "clusters", "Heal a running database and delete its data."),
-        CommandEntry("kv", "kv", "Read and write keys of a running cluster."),
-        CommandEntry("fault", "fault", "Inject faults into a running cluster, and heal them."),
+        CommandEntry("up", "addons.cli.clusters", "Start a cluster and keep it running."),
+        CommandEntry("down", "addons.cli.clusters", "Stop a cluster and keep its data."),
+        CommandEntry("status", "addons.cli.status", "Show each node's view of a cluster."),
+        CommandEntry(
+            "renew", "addons.cli.clusters", "Heal a running database and delete its data."
+        ),
+        CommandEntry("kv", "addons.cli.kv", "Read and write keys of a running cluster."),
+        CommandEntry(
+            "fault", "addons.cli.fault", "Inject faults into a running cluster, and heal them."
+        ),
     ),
     "Learn replication": (
-        CommandEntry("lab", "lab", "Implement protocols in ten labs, checked by the simulator."),
+        CommandEntry(
+            "lab", "cli.lab", "Implement protocols in ten labs, checked by the simulator."
+        ),
     ),
     "Maintain this project": (
-        CommandEntry("record", "record", "Run fault tests on all installed databases."),
+        CommandEntry("record", "addons.cli.record", "Run fault tests on all installed databases."),
         CommandEntry(
-            "publish", "publish", "Build a website of the manual, database results and labs."
+            "publish",
+            "addons.cli.publish",
+            "Build a website of the manual, database results and labs.",
         ),
     ),
 }
 LISTED_COMMANDS = [entry for entries in GROUPS.values() for entry in entries]
-HIDDEN_COMMANDS = [CommandEntry("node", "internal"), CommandEntry("test-cluster", "internal")]
+HIDDEN_COMMANDS = [
+    CommandEntry("node", "addons.cli.internal"),
+    CommandEntry("test-cluster", "addons.cli.internal"),
+]
 COMMANDS = {entry.name: entry for entry in (*LISTED_COMMANDS, *HIDDEN_COMMANDS)}
 
 _CLUSTERS = ("running clusters", "use replication live for simulated ones")
@@ -134,7 +155,12 @@ class LazyGroup(ErrorHandlingCommand, click.Group):
             return None
         if cmd_name in LINUX_COMMANDS and not is_linux():
             return _refusing_command(cmd_name)
-        module = import_module(f"replication.cli.{entry.module}")
+        try:
+            module = import_module(f"replication.{entry.module}")
+        except ModuleNotFoundError as error:
+            if error.name != "replication.addons":
+                raise
+            ctx.fail(f"'{cmd_name}' needs the add-ons ({error.name}), which are not installed.")
         command = getattr(module, f"{cmd_name.replace('-', '_')}_command")
         assert isinstance(command, click.Command), f"{cmd_name} is not a command"
         command.short_help = entry.summary

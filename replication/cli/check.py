@@ -8,11 +8,12 @@ from typing import Any, NoReturn
 
 import click
 
-from replication.analysis.findings import Finding, RunFindings, SideFindings, Witness
-from replication.analysis.objects.checker import ObjectFinding
-from replication.analysis.objects.levels import LEVEL_ALIASES, LEVELS
-from replication.analysis.transactions.isolation import LEVELS as ISOLATION_LEVELS
-from replication.analysis.transactions.isolation import TransactionFinding
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.checker.findings import Finding, Witness
+from replication.checker.objects.checker import ObjectFinding
+from replication.checker.objects.levels import LEVEL_ALIASES, LEVELS
+from replication.checker.transactions.isolation import LEVELS as ISOLATION_LEVELS
+from replication.checker.transactions.isolation import TransactionFinding
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import (
     format_option,
@@ -94,7 +95,7 @@ def check_command(
                 "--level is only for history files: a run records its guarantees"
             )
         _check_run(target, runs, output)
-    from replication.formats.loader import check_file
+    from replication.checker.formats.loader import check_file
 
     finding = check_file(
         Path(target),
@@ -115,7 +116,7 @@ def check_command(
 
 def _is_history(target: str) -> bool:
     """Return whether ``target`` names a history file. The link ``runs/latest`` can be a file."""
-    from replication.formats.sources import is_history_source
+    from replication.checker.formats.sources import is_history_source
 
     path = Path(target)
     return is_history_source(target) and not (path.name == LATEST and linked_folder(path))
@@ -231,7 +232,7 @@ def export_command(run: str, side: str, form: str, runs: Path) -> None:
     \b
     $ replication export latest --side leader --as edn > history.edn
     """
-    from replication.formats.export import export
+    from replication.checker.formats.export import export
     from replication.history.files import read_history
     from replication.report.run_directory import find_single_run
 
@@ -270,7 +271,7 @@ def explain_command(
     from replication.report.formats import sanitize
 
     if _is_history(target):
-        from replication.formats.loader import check_file
+        from replication.checker.formats.loader import check_file
 
         finding = sanitize(
             check_file(

@@ -17,9 +17,10 @@ import click
 from rich.console import Console
 from rich.text import Text
 
-from replication.analysis.findings import RunFindings, findings_to_json, worst_verdict
+from replication.analysis.findings import RunFindings, findings_to_json
 from replication.batch import sweeps
 from replication.batch.sweeps import PlannedRun
+from replication.checker.findings import worst_verdict
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import (
     CSV,
@@ -131,7 +132,7 @@ def _run_on_processes(command: str, families: Sequence[Family], options: dict[st
     require_linux()
 
     from replication import api
-    from replication.engines.install.preflight import check_prerequisites, describe_resource_needs
+    from replication.cluster.execute import check_prerequisites, describe_resource_needs
 
     chosen = plan_requested_runs(command, families, options)
     for choice in chosen:

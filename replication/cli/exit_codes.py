@@ -13,7 +13,7 @@ import click
 from replication.errors import ConfigError, OperationError, ReplicationError, is_disk_full
 
 if TYPE_CHECKING:
-    from replication.analysis.findings import Verdict
+    from replication.checker.findings import Verdict
 
 
 class ExitCode(IntEnum):

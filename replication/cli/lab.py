@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from replication.backends.registry import has_addons, load_addon
 from replication.cli.exit_codes import ExitCode, exit_with_error
-from replication.cli.lab_watch import watch_command
 from replication.cli.options import WorkersType, format_option
 from replication.errors import ConfigError
 from replication.portability import require_linux, shell_quote
@@ -45,7 +45,8 @@ def lab_command(context: click.Context) -> None:
         _print_labs()
 
 
-lab_command.add_command(watch_command)
+if has_addons():
+    lab_command.add_command(load_addon("cli.lab_watch:watch_command"))
 
 
 def _print_labs() -> None:

@@ -9,8 +9,7 @@ from pathlib import Path
 
 import click
 
-from replication import engines
-from replication.backends.registry import LIKE, installed_backends, load_backend
+from replication.backends.registry import LIKE, installed_backends, load_addon, load_backend
 from replication.cli.options import format_option
 from replication.errors import ConfigError
 from replication.plan.describe import describe
@@ -197,8 +196,7 @@ def new_command(
         raise click.UsageError("--service and --port need --attach.")
     if described is not None:
         require_linux("attached clusters", "simulate a model instead, such as --leader like:etcd")
-        from replication.engines.attach.discovery import generate_site_file
-
+        generate_site_file = load_addon("engines.attach.discovery:generate_site_file")
         names = [name for listed in services for name in listed.split(",") if name]
         text = generate_site_file(described, engine, names, port)
         use = f"run real-crash --leader attach:{path}"
@@ -232,8 +230,8 @@ def _create_adapter_folder(path: Path) -> str:
         raise ConfigError([f"{path} exists, expected the name of a new folder"])
     if find_spec(name) is not None:
         raise ConfigError([f"{name} is already a Python module, expected another name"])
+    template = Path(load_addon("engines:__file__")).with_name("template.py")
     path.mkdir()
-    template = Path(engines.__path__[0]) / "template.py"
     return template.read_text(encoding="utf-8").replace("NAME", name)
 
 

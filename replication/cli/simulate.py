@@ -99,7 +99,7 @@ def simulate_command(side: str | None, **options: Any) -> None:
         )
 
     from replication import api
-    from replication.maelstrom.simulate import check_plan_supported, uses_external_program
+    from replication.simulation.sides import check_plan_supported, uses_external_program
 
     chosen = plan_requested_runs("simulate", families, options)
     for choice in chosen:

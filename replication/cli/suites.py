@@ -12,8 +12,8 @@ import click
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn
 
-from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import metrics_row
+from replication.checker.findings import Verdict
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.overrides import split_values, warn_of_unused_settings

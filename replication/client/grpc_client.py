@@ -32,7 +32,7 @@ from replication.history import Phase
 from replication.host.config import MESSAGE_BYTES_MAX, split_address
 from replication.node.messages import unpack_result, wrap_request
 from replication.plan.model import PlannedOperation
-from replication.protocol import SECOND_NS, NodeId, StorageResponse
+from replication.protocol import MILLISECOND_NS, SECOND_NS, NodeId, StorageResponse
 from replication.v1 import storage_pb2, storage_pb2_grpc
 
 BACKOFF_MS = 100  # after a refused connection; gRPC's minimum, whatever is configured
@@ -68,7 +68,6 @@ if TYPE_CHECKING:
 RECONNECT_S = 0.02  # between connection attempts; a refused one costs 0.1 ms
 DELAYS_MAX = 10_000  # most recent delay samples kept per direction
 BATCH_BYTES_MAX = 1024 * 1024  # of values joined in one message; a larger one goes alone
-_NANOSECONDS_PER_MS = 1_000_000
 
 
 class Pipeline:
@@ -183,7 +182,7 @@ class Pipeline:
         in_time = []
         for operation in batch:
             sink, attempt, until_ns = self._pending_attempts[operation.number]
-            timeout_ms = (until_ns - now_ns) // _NANOSECONDS_PER_MS
+            timeout_ms = (until_ns - now_ns) // MILLISECOND_NS
             if timeout_ms > 0:
                 operation.timeout_ms = timeout_ms
                 in_time.append(operation)

@@ -14,8 +14,8 @@ import msgspec
 
 from replication.analysis.analyse import violated_guarantee
 from replication.analysis.checks.durability import lost_writes
-from replication.analysis.view import View
 from replication.batch.workers import Workers, open_workers, submit_in_order
+from replication.checker.view import View
 from replication.fuzz.coverage import CoverageItem, ExchangeCoverage, measure_coverage
 from replication.fuzz.drawing import Seed as Seed
 from replication.fuzz.drawing import draw_scenario as draw_scenario

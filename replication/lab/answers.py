@@ -39,6 +39,7 @@ from replication.plan.scenario import make_plan
 from replication.plan.units import format_for_message, parse_duration_ns, toml_value
 from replication.protocol import Family
 from replication.simulation.execute import SimulationResult, simulate
+from replication.wording.phrases import upper_first
 
 _NO_OUTAGE = ("nooutage", "none", "0", "0.0", "0ms", "0s")  # as ``_normalize_number`` returns them
 _PREDICTION_FORMAT = 1  # of ``lab.lock``
@@ -159,7 +160,7 @@ def _check_measurement(
         given = format_for_message(answer)
         return f'{question.name} is {given}, expected one value, such as "{reported}"'
     row, variant = metric_label(name), question.scenario.partition(":")[2]
-    where = ", ".join(filter(None, (f'"{row[:1].upper()}{row[1:]}"', variant, side.title)))
+    where = ", ".join(filter(None, (f'"{upper_first(row)}"', variant, side.title)))
     mismatch = f"Your run with seed {seed} shows another value: {where}"
     return f"{question.name} is {format_for_message(answer)}. {mismatch}"
 

@@ -5,13 +5,8 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from replication.analysis.analyse import RunHeader, analyse_run
-from replication.analysis.findings import (
-    ExpectationResult,
-    RunFindings,
-    SideFindings,
-    Verdict,
-    Witness,
-)
+from replication.analysis.findings import ExpectationResult, RunFindings, SideFindings
+from replication.checker.findings import Verdict, Witness
 from replication.history import History, Outcome, Phase
 from replication.lab.catalogue import Part
 from replication.lab.scheduler import Schedule

@@ -25,6 +25,7 @@ from replication.lab.scheduler import ScheduleOutput
 from replication.lab.scripted import message_decoder
 from replication.lab.stepped_cluster import RawEvent, RequestKind
 from replication.replica import Record, Value
+from replication.wording import phrases
 
 R = TypeVar("R", bound=Record)
 _VALUES_DECODER = msgspec.msgpack.Decoder(dict[str, Value | list[Value] | None])
@@ -111,8 +112,8 @@ def describe(values: Value | Iterable[Value] | None) -> str:
 
 def join_names(names: Iterable[str]) -> str:
     """Return names in natural order, such as "n1, n2 and n4"."""
-    *first, last = sorted(names, key=lambda name: (len(name), name)) or ["no replica"]
-    return f"{', '.join(first)} and {last}" if first else last
+    ordered = sorted(names, key=lambda name: (len(name), name))
+    return phrases.join_names(ordered, None) or "no replica"
 
 
 def is_older(value: Value | None, other: Value | None) -> bool:

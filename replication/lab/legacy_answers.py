@@ -13,7 +13,7 @@ import numpy as np
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import metric_value
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import History
 from replication.plan.metrics import find_metric, is_fraction, unit_ns
 from replication.plan.plan import Plan

@@ -18,9 +18,9 @@ from replication.lab.catalogue import Lab, Part, Task
 from replication.lab.checker import PartResult, scenario_tables, starter_backend
 from replication.lab.diagnosis import PartFailure, diagnose_history
 from replication.lab.submission import PRINTED_MAX
-from replication.maelstrom.simulate import execute_sides
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
+from replication.simulation.sides import execute_sides
 
 OVERLOAD_HINT = (
     "The machine was overloaded, and external programs run in real time. Run the check again."

@@ -41,6 +41,7 @@ from replication.plan.workload import (
     Spacing,
 )
 from replication.protocol import Family
+from replication.wording.phrases import pluralize
 
 
 @with_callable_module
@@ -125,13 +126,13 @@ def _describe_clients(plan: Plan) -> str:
     clients_at = Counter(client.home for client in plan.clients)
     places = ", ".join(f"{clients_at[node]} at {node}" for node in plan.nodes if clients_at[node])
     route = _ROUTE_DESCRIPTIONS[plan.clients[0].route]
-    return f"{_format_count(len(plan.clients), 'client')}: {places}. They {route}."
+    return f"{pluralize(len(plan.clients), 'client')}: {places}. They {route}."
 
 
 def _describe_preload(plan: Plan) -> str:
     if not plan.preload:
         return ""
-    keys = _format_count(len(plan.keys()), "key")
+    keys = pluralize(len(plan.keys()), "key")
     return f"The load starts after a preload of {keys}, which is checked but not measured."
 
 
@@ -142,7 +143,7 @@ def _describe_workload(plan: Plan) -> list[str]:
         load += f" (the first {duration_text(plan.timing.warmup_ns)} not measured)"
     if isinstance(workload, ExplicitWorkload):
         return [
-            f"{load} they run the {_format_count(len(workload.planned_operations), 'operation')} "
+            f"{load} they run the {pluralize(len(workload.planned_operations), 'operation')} "
             "listed in the "
             "scenario."
         ]
@@ -168,7 +169,7 @@ def _describe_workload(plan: Plan) -> list[str]:
 
 
 def _describe_keys(keys: KeySpace) -> str:
-    text = _format_count(keys.count, "key")
+    text = pluralize(keys.count, "key")
     match keys.pick:
         case KeyDistribution.ZIPFIAN:
             return f"{text}, zipfian (theta {keys.theta:g}), most often k0001"
@@ -223,7 +224,7 @@ def _describe_consistency_levels(plan: Plan, family: Family) -> str:
     asked = [f"{kind} at {level}" for kind, level in plan.levels.get(family, {}).items()]
     if family is Family.LEADERLESS:
         asked += [
-            f"{kind} with {_format_count(count, 'replica')}"
+            f"{kind} with {pluralize(count, 'replica')}"
             for kind, count in plan.replica_counts.items()
         ]
     return f"{family.capitalize()} side, requested levels: {', '.join(asked)}." if asked else ""
@@ -375,7 +376,3 @@ def _format_bound(measure: str, value: float) -> str:
     if unit and value >= 0:
         return duration_text(round(value * unit))
     return f"{value:,.0f}" if value == round(value) else f"{value:g}"
-
-
-def _format_count(number: int, noun: str) -> str:
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"

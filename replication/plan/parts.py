@@ -64,9 +64,8 @@ from replication.plan.workload import (
     WorkloadKind,
 )
 from replication.promises import LOCAL_QUORUM, Promises
-from replication.protocol import MILLISECOND_NS, Family
+from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
 
-SECOND_NS = 1_000 * MILLISECOND_NS
 ELECTION_ROUND_TRIPS = 5  # etcd's tuning guide asks for ten
 DEFAULT_CLIENT_COUNT = 10  # default if the workload has no arrival rate
 ANSWERS_PER_TIMEOUT = 4  # clients are provisioned for a latency of the timeout divided by this

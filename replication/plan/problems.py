@@ -7,6 +7,7 @@ from difflib import get_close_matches
 from typing import TypeAlias
 
 from replication.errors import ConfigError
+from replication.wording.phrases import join_names
 
 # Keys and positions from the top of the file; positions count from 0, in messages from 1.
 Path: TypeAlias = tuple[str | int, ...]
@@ -111,10 +112,7 @@ def _sort_key(path: Path) -> tuple[int, int]:
 
 def format_alternatives(choices: Iterable[object]) -> str:
     """Format ``choices`` as a quoted list for a message: ``"a", "b" or "c"``."""
-    quoted = [f'"{word}"' for word in choices]
-    if len(quoted) < 2:
-        return "".join(quoted)
-    return f"{', '.join(quoted[:-1])} or {quoted[-1]}"
+    return join_names([f'"{word}"' for word in choices], None, "or")
 
 
 def closest_name(word: str, known: Iterable[str]) -> str | None:

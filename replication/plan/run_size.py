@@ -7,13 +7,13 @@ from replication.plan.fault_kinds import FaultKind
 from replication.plan.parts import client_names
 from replication.plan.problems import Path, Problems
 from replication.plan.schema import Document
-from replication.plan.units import NANOSECONDS_PER_UNIT, duration_text
+from replication.plan.units import duration_text
+from replication.protocol import SECOND_NS
 
 VALUES_BYTES_MAX = 1_000_000_000  # read and written in a run; each node may keep a copy of its part
 # A closed loop has no rate, so its operations are estimated from these.
 CLOSED_LOOP_LATENCY_NS = 1_000_000
 CLOSED_LOOP_RATE_PER_S_MAX = 10_000
-_SECOND_NS = NANOSECONDS_PER_UNIT["s"]
 
 
 def check_run_size(document: Document, problems: Problems, backends: SelectedBackends) -> None:
@@ -51,13 +51,13 @@ def estimate_operations(document: Document) -> int:
     if arrival.kind == "open":
         return _open_loop_operations(document)
     cycle_ns = (arrival.think or 0) + CLOSED_LOOP_LATENCY_NS
-    rate = min(len(client_names(document)) * _SECOND_NS / cycle_ns, CLOSED_LOOP_RATE_PER_S_MAX)
-    return int(rate * document.run.duration / _SECOND_NS)
+    rate = min(len(client_names(document)) * SECOND_NS / cycle_ns, CLOSED_LOOP_RATE_PER_S_MAX)
+    return int(rate * document.run.duration / SECOND_NS)
 
 
 def _open_loop_operations(document: Document) -> int:
     arrival = document.workload.arrival
-    return int(((arrival.rate or 0) if arrival else 0) * document.run.duration / _SECOND_NS)
+    return int(((arrival.rate or 0) if arrival else 0) * document.run.duration / SECOND_NS)
 
 
 def _operation_counts(

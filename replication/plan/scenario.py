@@ -25,7 +25,7 @@ from replication.plan.settings import FindBackend, SelectedBackend, read_backend
 from replication.plan.transfer_clients import recommended_transfer_clients
 from replication.plan.unused_settings import SettingPath, unused_setting_warnings
 from replication.plan.validation import read_document
-from replication.protocol import Family
+from replication.protocol import SECOND_NS, Family
 
 ASSUMED_COSTS_CAVEAT = (
     "Throughput follows from this scenario's own CPU costs, in which storing a write is free. "
@@ -177,7 +177,6 @@ def read_scenario(
 # Scenarios allow two or three seconds for a failover, but some modelled systems need a minute. For
 # these, the load and the faults are stretched by a common factor. The number of operations stays
 # the same, as do client timeouts, delays and clocks, so a simulation takes hardly any longer.
-SECOND_NS = 1_000_000_000
 FAILOVER_NS = 2_500_000_000  # the failover time that scenarios allow
 THINK_TIME_NS_MIN = 10_000_000  # between two operations of a client in a closed loop, at least
 _Section = TypeVar("_Section", bound=Section)

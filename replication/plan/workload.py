@@ -17,6 +17,7 @@ from typing import TypeAlias
 
 from replication.history import OperationKind
 from replication.plan.model import PlannedOperation, Update
+from replication.protocol import SECOND_NS
 
 
 def named_rng(seed: int, *names: str | int) -> Random:
@@ -29,9 +30,6 @@ def named_rng(seed: int, *names: str | int) -> Random:
     """
     text = "/".join(str(part) for part in (seed, *names))
     return Random(int.from_bytes(blake2b(text.encode(), digest_size=16).digest(), "big"))
-
-
-SECOND_NS = 1_000_000_000
 
 
 class KeyDistribution(StrEnum):

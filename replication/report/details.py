@@ -15,6 +15,7 @@ from replication.analysis.records.data import ConcurrentPair, Conflict
 from replication.analysis.records.service import Failover, FailoverPrediction
 from replication.report import formats, space_time
 from replication.report.model import Chapter, Table
+from replication.wording.phrases import join_names
 
 DIFFERING_KEYS_MAX = 50
 VERSIONS_MAX = 10
@@ -75,7 +76,7 @@ def _format_field(field: str, value: Any, origin_ns: int) -> str:
         case bool():
             return "yes" if value else "no"
         case list():
-            return _join_names(value)
+            return join_names(value, NAMES_MAX)
         case 0 if name.endswith("outage_ns"):
             return NO_OUTAGE
         case int() | float() if name.endswith(_DURATION_FIELDS):
@@ -89,12 +90,6 @@ def _format_field(field: str, value: Any, origin_ns: int) -> str:
         case int():
             return formats.format_count(value)
     return str(value)
-
-
-def _join_names(names: Sequence[str], limit: int = NAMES_MAX) -> str:
-    shown = ", ".join(names[:limit])
-    rest = len(names) - limit
-    return f"{shown} and {formats.format_count(rest)} more" if rest > 0 else shown
 
 
 def conflict_chapters(run: RunFindings) -> list[Chapter]:
@@ -219,7 +214,7 @@ def _pair_rows(pair: ConcurrentPair, origin_ns: int) -> Iterable[list[str]]:
             _text_or_dash(write.node),
             f"{formats.format_time(write.begun_ns, origin_ns)} to "
             f"{formats.format_time(write.ended_ns, origin_ns)}",
-            _join_names(write.context) or "nothing",
+            join_names(write.context, NAMES_MAX) or "nothing",
             *shared[1:],
         ]
         shared = ("", "", "")
@@ -288,7 +283,7 @@ def _convergence_sentences(side: SideFindings) -> Iterable[str]:
             "disturb the workload."
         )
     if report.differing_at_end:
-        yield f"Keys that differ: {_join_names(report.differing_at_end, DIFFERING_KEYS_MAX)}."
+        yield f"Keys that differ: {join_names(report.differing_at_end, DIFFERING_KEYS_MAX)}."
 
 
 def failover_chapters(run: RunFindings) -> list[Chapter]:

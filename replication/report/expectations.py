@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from replication.analysis.findings import ExpectationResult, RunFindings, Verdict, worst_verdict
+from replication.analysis.findings import ExpectationResult, RunFindings
+from replication.checker.findings import Verdict, worst_verdict
 from replication.report import formats
 
 

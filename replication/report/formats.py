@@ -9,7 +9,7 @@ from dataclasses import fields, is_dataclass, replace
 from datetime import UTC, datetime
 from typing import Any, TypeVar, cast
 
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.wording.amounts import DASH as DASH
 from replication.wording.amounts import SECOND_NS as SECOND_NS
 from replication.wording.amounts import format_bytes as format_bytes

@@ -24,6 +24,7 @@ from replication.plan.metrics import (
 )
 from replication.report import formats
 from replication.report.model import Cell, Row, Section
+from replication.wording.phrases import upper_first
 
 _GROUP_NOTES = {
     MetricGroup.CLIENTS: (
@@ -150,7 +151,7 @@ def _metric_row_label(metric: Metric, columns: Columns) -> str:
 
     The label of an outage metric also states the shortest outage that all runs could detect.
     """
-    label = metric.label[:1].upper() + metric.label[1:]
+    label = upper_first(metric.label)
     resolution = find_metric(f"{metric.name}-resolution")
     if resolution is None:
         return label

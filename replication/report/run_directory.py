@@ -18,18 +18,14 @@ from typing import Any
 
 import msgspec
 
-from replication.analysis.findings import (
-    RunFindings,
-    Verdict,
-    findings_from_json,
-    findings_to_json,
-    worst_verdict,
-)
+from replication.analysis.findings import RunFindings, findings_from_json, findings_to_json
+from replication.checker.findings import Verdict, worst_verdict
 from replication.errors import ConfigError
 from replication.history.steps import Trace
 from replication.portability import LATEST as LATEST
 from replication.portability import link_folder, linked_folder, replace_file, reserve_space
 from replication.report import formats
+from replication.wording.phrases import join_names
 
 log = logging.getLogger("replication")
 
@@ -183,7 +179,9 @@ def find_run(runs: Path, name: str) -> Path:
     if len(prefixed) == 1:
         return runs / prefixed[0]
     if prefixed:
-        raise ConfigError([f"{name!r} is ambiguous; it matches the runs {_join_names(prefixed)}"])
+        raise ConfigError(
+            [f"{name!r} is ambiguous; it matches the runs {join_names(prefixed, _SUGGESTIONS_MAX)}"]
+        )
     of_scenario = [path for path, match in folders if match[2] == name]
     if of_scenario:
         return of_scenario[0]
@@ -196,15 +194,11 @@ def _suggest_runs(runs: Path, names: list[str], wanted: str = "") -> str:
     if not names:
         return f"there are no runs in {runs}"
     if not wanted:
-        return f"not found; available runs: {_join_names(names)}"
+        return f"not found; available runs: {join_names(names, _SUGGESTIONS_MAX)}"
     close = [name for name in names if wanted in name]
     close += get_close_matches(wanted, names, _SUGGESTIONS_MAX, cutoff=0.4)
-    return f"did you mean {_join_names(list(dict.fromkeys(close)) or names)}?"
-
-
-def _join_names(names: Sequence[str]) -> str:
-    rest = f" and {len(names) - _SUGGESTIONS_MAX} more" if len(names) > _SUGGESTIONS_MAX else ""
-    return ", ".join(names[:_SUGGESTIONS_MAX]) + rest
+    suggestions = join_names(list(dict.fromkeys(close)) or names, _SUGGESTIONS_MAX, "or")
+    return f"did you mean {suggestions}?"
 
 
 def write_reports(folder: Path, run: RunFindings) -> Path:

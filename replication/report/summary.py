@@ -5,8 +5,9 @@ from dataclasses import replace
 from math import ceil
 from typing import Any
 
-from replication.analysis.findings import Coverage, RunFindings, SideFindings, Verdict, Witness
+from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import have_mixed_disks
+from replication.checker.findings import Coverage, Verdict, Witness
 from replication.history import (
     CPU_SHARE_MAX,
     SEND_LAG_NS_P99_MAX,

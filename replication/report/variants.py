@@ -12,7 +12,7 @@ from rich.console import Console
 from rich.table import Table as Printed
 from rich.text import Text
 
-from replication.analysis.findings import RunFindings, SideFindings, Verdict, worst_verdict
+from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.headline.template import BUSY_MACHINE_WARNING, build_headline
 from replication.analysis.metrics.control import (
     control_run_name,
@@ -27,6 +27,7 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE
+from replication.checker.findings import Verdict, worst_verdict
 from replication.plan.metrics import Metric
 from replication.protocol import Family
 from replication.report import formats, rows
@@ -59,6 +60,7 @@ from replication.report.page import short_markdown
 from replication.report.rows import Columns
 from replication.report.summary import summarize
 from replication.report.terminal import expectation_lines
+from replication.wording.phrases import upper_first
 
 _LABEL_WIDTH = 34
 _LABEL_WIDTH_MIN = 20
@@ -333,7 +335,7 @@ def _describe_metric_ranges(all_runs: Sequence[RunFindings]) -> str:
             low, high = (
                 f"{format_metric(metric.path, v)} ({names[h]})" for v, h in (ranked[0], ranked[-1])
             )
-            label = metric.label[:1].upper() + metric.label[1:]
+            label = upper_first(metric.label)
             same = ranked[0][0] == ranked[-1][0]
             spread = (
                 f"{format_metric(metric.path, ranked[0][0])} in all variants"

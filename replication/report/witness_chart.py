@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.records.diagrams import WitnessBar, WitnessDiagram
+from replication.checker.findings import WitnessBar, WitnessDiagram
 from replication.report import formats, svg
 from replication.report.timeline_chart import truncate_to_width
 

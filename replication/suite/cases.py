@@ -139,7 +139,7 @@ def _choose_execution(
         if no_simulation and request.real:
             no_simulation = f"only the simulator can run this experiment, and {no_simulation}"
         return replace(case, simulate=not no_simulation, unavailable=no_simulation)
-    from replication.engines.install.preflight import check_prerequisites  # needs Linux
+    from replication.cluster.execute import check_prerequisites  # needs Linux
 
     no_processes = _refusal(check_prerequisites, plan, case.family)
     unavailable = no_processes if no_simulation else ""

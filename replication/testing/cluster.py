@@ -123,7 +123,7 @@ class Cluster:
     def _request(self, action: str, *nodes: str, **fields: Any) -> Any:
         """Send a request to the cluster's daemon and return the result.
 
-        ``fields`` are those of ``replication.service.messages.Request``.
+        ``fields`` are those of ``replication.addons.service.messages.Request``.
         """
         self._has_had_faults |= action not in _QUERIES
         return call(self._running_daemon.folder, action, nodes=nodes, **fields)
@@ -150,7 +150,7 @@ class Cluster:
 
     @property
     def _addresses(self) -> Mapping[str, Any]:
-        """The fields of ``replication.service.addresses.Addresses``."""
+        """The fields of ``replication.addons.service.addresses.Addresses``."""
         _ = self._running_daemon
         return self._known_addresses
 

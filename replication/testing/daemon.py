@@ -1,6 +1,7 @@
 """Starts the daemon of a temporary cluster, and sends requests to the daemon of any cluster.
 
-Each request and each reply is one line of JSON. ``replication.service.messages`` defines them.
+Each request and each reply is one line of JSON. ``replication.addons.service.messages`` defines
+them.
 """
 
 import contextlib
@@ -21,7 +22,7 @@ from .installation import find_installation
 # Increase it when a released client would misunderstand the daemon, or the other way round.
 PROTOCOL_VERSION = 2
 SOCKET_FILE = "daemon.sock"
-OWNER_COMMAND = "test-cluster"  # the hidden command that runs ``replication.service.owner``
+OWNER_COMMAND = "test-cluster"  # the hidden command that runs ``replication.addons.service.owner``
 ERROR_TAIL_LINES = 5
 
 

@@ -19,7 +19,7 @@ def has_full_package() -> bool:
     """
     spec = find_spec("replication")
     folders = (spec and spec.submodule_search_locations) or ()
-    return any(Path(folder, "service", "owner.py").is_file() for folder in folders)
+    return any(Path(folder, "pytest_plugin.py").is_file() for folder in folders)
 
 
 if TYPE_CHECKING or has_full_package():

@@ -34,7 +34,7 @@ def python_environment() -> dict[str, str]:
 
 def _shadows(folder: Path) -> bool:
     """Return whether ``folder`` has a module that would hide one of the full package."""
-    if os.path.isfile(folder / "replication" / "service" / "owner.py"):
+    if os.path.isfile(folder / "replication" / "protocol.py"):
         return False
     files = ("leader.py", "leader/__init__.py", "leaderless.py", "leaderless/__init__.py")
     return any(os.path.isfile(folder / file) for file in files)

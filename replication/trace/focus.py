@@ -7,12 +7,13 @@ selection is called a focus.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from replication.analysis import phrases
 from replication.analysis.checks.last_write_wins import Discard
 from replication.analysis.explain import find_witness_discard
-from replication.analysis.findings import SideFindings, Witness
-from replication.analysis.objects.calls import first_sentence
-from replication.analysis.view import View
+from replication.analysis.findings import SideFindings
+from replication.checker import phrases
+from replication.checker.findings import Witness
+from replication.checker.objects.calls import first_sentence
+from replication.checker.view import View
 from replication.errors import Indefinite, NotLeader, QuorumTimeout
 from replication.history import History, NodeEvent, Operation, Outcome, Phase
 from replication.trace.selection import Conflict, ContextEvent, TraceFocus

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Sequence
 
-from replication.analysis.phrases import join_names
+from replication.checker.phrases import join_names
 from replication.errors import OperationError
 from replication.history.steps import Arrow, Message, Row, Step, Trace
 from replication.protocol import StorageRequest, is_read, request_keys

@@ -3,15 +3,16 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from replication.analysis.findings import RunFindings, SideFindings, Verdict, Witness
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.checker.findings import Verdict, Witness
 from replication.errors import ReplicationError
 from replication.history.files import read_history
-from replication.maelstrom.simulate import uses_external_program
 from replication.plan.load import PLAN_FILE, read_plan
 from replication.protocol import Family
 from replication.report import run_directory
 from replication.simulation.execute import simulate_both
 from replication.simulation.recording import Recorder
+from replication.simulation.sides import uses_external_program
 from replication.trace.focus import candidate_focuses, focus_on_witness
 from replication.trace.replay import replay_and_trace
 

@@ -10,17 +10,28 @@ from replication.wording.amounts import format_duration_ns
 _NAMES_MAX = 6
 
 
-def join_names(names: Sequence[str], limit: int = _NAMES_MAX) -> str:
+def join_names(
+    names: Sequence[str], limit: int | None = _NAMES_MAX, conjunction: str = "and"
+) -> str:
     """Join names as "n1, n2 and n3"; names beyond ``limit`` are summarised as "4 more"."""
     shown = list(names[:limit])
-    if len(names) > limit:
-        shown.append(f"{len(names) - limit} more")
-    return shown[0] if len(shown) == 1 else f"{', '.join(shown[:-1])} and {shown[-1]}"
+    if len(names) > len(shown):
+        shown.append(f"{len(names) - len(shown):,} more")
+    *others, last = shown or [""]
+    return f"{', '.join(others)} {conjunction} {last}" if others else last
 
 
-def pluralize(amount: int, singular: str, many: str | None = None) -> str:
+def upper_first(text: str) -> str:
+    return text[:1].upper() + text[1:]
+
+
+def lower_first(text: str) -> str:
+    return text[:1].lower() + text[1:]
+
+
+def pluralize(amount: float, singular: str, many: str | None = None) -> str:
     """Return a count with its noun in singular or plural, such as "1 key" or "1,204 keys"."""
-    return f"{amount:,} {singular if amount == 1 else many or singular + 's'}"
+    return f"{amount:,.0f} {singular if amount == 1 else many or singular + 's'}"
 
 
 # Templates for events whose description varies only in its field values.

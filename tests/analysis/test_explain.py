@@ -7,7 +7,8 @@ from random import Random
 from click.testing import CliRunner
 
 from replication.analysis.analyse import RunHeader, analyse, analyse_run
-from replication.analysis.findings import RunFindings, Witness, findings_from_json, findings_to_json
+from replication.analysis.findings import RunFindings, findings_from_json, findings_to_json
+from replication.checker.findings import Witness
 from replication.cli import main
 from replication.history import History
 from replication.report import run_directory

@@ -14,8 +14,8 @@ from replication.analysis.analyse import RunHeader, analyse, analyse_run, known_
 from replication.analysis.checks import CHECKS
 from replication.analysis.findings import RunFindings, Verdict, findings_from_json, findings_to_json
 from replication.analysis.metrics.lookup import measure_problem, metric_value
-from replication.analysis.view import View
 from replication.api import check_run
+from replication.checker.view import View
 from replication.errors import ConfigError
 from replication.history import History, MachineReport
 from replication.history.files import read_history, write_history

@@ -1,7 +1,7 @@
 """A third-party replication protocol in a single file works with the simulator and checkers."""
 
 from replication.analysis.analyse import run_checks
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family

@@ -6,11 +6,11 @@ import pytest
 from click.testing import CliRunner
 
 from replication.analysis.analyse import run_checks
-from replication.analysis.findings import Verdict
 from replication.analysis.metrics.failover import failovers
-from replication.analysis.view import View
 from replication.backends.models import load_models
 from replication.backends.registry import load_backend
+from replication.checker.findings import Verdict
+from replication.checker.view import View
 from replication.cli import main
 from replication.errors import ConfigError
 from replication.fuzz.seeds import run_seed

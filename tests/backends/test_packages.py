@@ -49,7 +49,7 @@ def test_an_environment_without_pip_uses_uv(monkeypatch: pytest.MonkeyPatch) -> 
 
 def test_raftos_is_installed_without_its_pins(monkeypatch: pytest.MonkeyPatch) -> None:
     commands = []
-    monkeypatch.setattr("replication.engines.install.sources.run_tool", commands.append)
+    monkeypatch.setattr("replication.addons.engines.install.sources.run_tool", commands.append)
     assert CliRunner().invoke(main, ["systems", "--get", "raftos"]).exit_code == 0
     assert commands == [[*extras.installer(), "--no-deps", "raftos==0.2.6", "msgpack>=1.1.2"]]
 

@@ -18,18 +18,18 @@ from tempfile import TemporaryDirectory
 
 import numpy as np
 
-from replication.analysis.findings import Verdict
-from replication.analysis.linearizability.search import Budget
-from replication.analysis.linearizability.zones import (
+from replication.checker.findings import Verdict
+from replication.checker.formats.json_lines import ColumnarHistory
+from replication.checker.formats.loader import parse_history
+from replication.checker.linearizability.search import Budget
+from replication.checker.linearizability.zones import (
     INITIAL_VALUE,
     RegisterColumns,
     find_zone_violations,
 )
-from replication.analysis.objects.calls import CallHistory
-from replication.analysis.objects.checker import check_calls
-from replication.analysis.view import NEVER
-from replication.formats.json_lines import ColumnarHistory
-from replication.formats.loader import parse_history
+from replication.checker.objects.calls import CallHistory
+from replication.checker.objects.checker import check_calls
+from replication.checker.view import NEVER
 from tests.support.oracles import zones as plain_zones
 from tests.support.random_calls import cas_history
 

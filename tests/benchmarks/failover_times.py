@@ -21,7 +21,7 @@ from tempfile import TemporaryDirectory
 from replication import api
 from replication.analysis.metrics.failover import failovers
 from replication.analysis.records.service import Failover
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.plan.scenario import Scenario, make_plan
 from replication.protocol import Family
 from replication.simulation.execute import simulate

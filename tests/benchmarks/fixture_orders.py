@@ -25,12 +25,12 @@ from typing import Any
 
 import pytest
 
-from replication.cluster.cpu_contention import process_tree
-from replication.engines.sandbox.shared_memory import (
+from replication.addons.engines.sandbox.shared_memory import (
     SEGMENT_TABLE,
     SHARED_MEMORY_FOLDER,
     private_shared_memory_prefix,
 )
+from replication.cluster.cpu_contention import process_tree
 from replication.testing import Cluster, ConfigError, Fault
 
 SEED_VARIABLE, SYSTEMS_VARIABLE = "FIXTURE_ORDER_SEED", "FIXTURE_ORDER_SYSTEMS"

@@ -34,7 +34,7 @@ from leaderless import dynamo
 from replication import api
 from replication.analysis.metrics.latency import throughput_per_s
 from replication.analysis.metrics.lookup import metric_value
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.plan.hardware import ProcessorSettings
 from replication.plan.scenario import make_plan
 from replication.protocol import Observe, Persist, Reply

@@ -13,7 +13,6 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from replication import cli
 from replication.cli import COMMANDS, GROUPS, HASH_SEED, ExitCode, LazyGroup, main, run
 from replication.cli.scenarios import FEATURED_SCENARIOS
 from replication.report.run_directory import create, write_reports
@@ -100,8 +99,9 @@ def test_help_lists_the_commands_in_groups_with_their_own_summaries() -> None:
 def test_every_command_that_a_module_defines_is_in_the_table() -> None:
     defined = {
         (value.name, module.name)
-        for module in iter_modules(cli.__path__)
-        for name, value in vars(import_module(f"replication.cli.{module.name}")).items()
+        for package in ("cli", "addons.cli")
+        for module in iter_modules(import_module(f"replication.{package}").__path__, f"{package}.")
+        for name, value in vars(import_module(f"replication.{module.name}")).items()
         if isinstance(value, click.Command) and name == f"{value.name}_command".replace("-", "_")
     }
     subcommands = {path[1] for path, _ in commands() if len(path) > 1}

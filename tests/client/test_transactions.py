@@ -14,7 +14,7 @@ from leader.v1 import raft_pb2
 from leaderless.dynamo import backend as dynamo
 from replication import history
 from replication.analysis.analyse import run_checks
-from replication.analysis.findings import Finding
+from replication.checker.findings import Finding
 from replication.errors import Conflict
 from replication.history import History
 from replication.history.files import read_history

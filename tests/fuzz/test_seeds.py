@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.fuzz.seeds import SeedResult, draw_scenario, find_failure, run_seed, run_seeds
 from replication.fuzz.shrinking import shrink_seed

@@ -3,8 +3,8 @@
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
 from replication.backends.registry import load_backend
+from replication.checker.findings import Verdict
 from replication.plan.guarantees import effective_guarantees
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan

@@ -3,7 +3,7 @@
 import pytest
 
 from replication.analysis.analyse import run_checks
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.scenario import read_scenario

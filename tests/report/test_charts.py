@@ -146,7 +146,7 @@ def test_html_and_markdown_both_show_prediction_and_split_brain() -> None:
         "so the first of them times out 360 ms",
         "The election adds 2 voting rounds, each estimated as the median write latency "
         "before the fault (9.00 ms).",
-        "c1:7, c2:9",
+        "c1:7 and c2:9",
         "Standby lag and changes to synchronous replication",
     ):
         assert phrase in text

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.report import formats, svg
 
 

@@ -10,8 +10,8 @@ import pytest
 from click.testing import CliRunner
 from rich.console import Console
 
-from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import format_metric
+from replication.checker.findings import Verdict
 from replication.cli import main
 from replication.history import MachineReport
 from replication.plan.metrics import METRICS

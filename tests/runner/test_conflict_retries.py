@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import metric_value
+from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.history import Phase
 from replication.history.files import read_history, write_history

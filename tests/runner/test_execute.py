@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from replication.analysis.metrics.staleness import analyse_pbs
-from replication.analysis.verdicts import acknowledged_by_fault, inconclusive_reasons
-from replication.analysis.view import View
+from replication.checker.verdicts import acknowledged_by_fault, inconclusive_reasons
+from replication.checker.view import View
 from replication.cluster.timers import TimerfdClock
 from replication.history import History, Outcome, Phase
 from replication.history.files import read_history

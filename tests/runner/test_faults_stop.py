@@ -5,7 +5,7 @@ import tomllib
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.history import History
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 from replication.analysis.analyse import analyse, judge
-from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.metrics.replication_lag import replication_lag
 from replication.analysis.records.data import ReplicationLag
+from replication.checker.findings import Verdict
 from replication.history import History, LagSamples, Operation, OperationKind, Outcome, Phase
 from replication.node.progress import KeyProgress, LogProgress, decode_reports, encode_report
 from replication.plan.model import Expectation

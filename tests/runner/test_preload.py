@@ -8,7 +8,7 @@ import pytest
 
 from replication import api
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.history import History, Outcome, Phase
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family

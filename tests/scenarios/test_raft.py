@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.fuzz.seeds import find_failure
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.history import Outcome, Phase
 from replication.history.files import read_history, write_history
 from replication.plan.hardware import ProcessorSettings, SimulationSettings

@@ -2,7 +2,7 @@
 
 import pytest
 
-from replication.engines.install.preflight import check_prerequisites
+from replication.cluster.execute import check_prerequisites
 from replication.errors import ConfigError
 from replication.fuzz.seeds import find_failure
 from replication.history import OperationKind, Outcome, Phase

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.client.requests import parse_counter, split_elements
 from replication.fuzz.seeds import run_seed
 from replication.history import History, Operation, OperationKind, Outcome, Phase

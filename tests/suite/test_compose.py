@@ -9,9 +9,9 @@ from html import unescape
 
 import pytest
 
-from replication.analysis.findings import Verdict
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.backends.measured import find_measurement
+from replication.checker.findings import Verdict
 from replication.cli.suites import print_results
 from replication.report.documents.model import Bullets, Chart, Paragraph, Table, plain_text
 from replication.report.documents.products import products_table

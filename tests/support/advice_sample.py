@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache
 
-from replication.decide.candidates import Candidate, candidates
-from replication.decide.needs import Needs
-from replication.decide.page import terminal_lines
-from replication.decide.recommend import Advice, advise
-from replication.decide.trials import CRASH, FAULT_FREE, Trial, Trials
+from replication.addons.decide.candidates import Candidate, candidates
+from replication.addons.decide.needs import Needs
+from replication.addons.decide.page import terminal_lines
+from replication.addons.decide.recommend import Advice, advise
+from replication.addons.decide.trials import CRASH, FAULT_FREE, Trial, Trials
 from tests.support.findings_sample import leader_crash
 
 # Fake results per candidate: longest outage, write latency and read latency, in milliseconds.

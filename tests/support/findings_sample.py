@@ -4,15 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from random import Random
 
-from replication.analysis.findings import (
-    Coverage,
-    ExpectationResult,
-    Finding,
-    RunFindings,
-    SideFindings,
-    Verdict,
-    Witness,
-)
+from replication.analysis.findings import ExpectationResult, RunFindings, SideFindings
 from replication.analysis.records.data import (
     Conflict,
     ConflictReport,
@@ -28,6 +20,7 @@ from replication.analysis.records.service import (
     Percentiles,
     RolePeriod,
 )
+from replication.checker.findings import Coverage, Finding, Verdict, Witness
 from replication.history import FaultRecord
 
 MS = 1_000_000

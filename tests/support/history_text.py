@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from replication.analysis.findings import Finding
+from replication.checker.findings import Finding
+from replication.checker.formats.loader import check_file
 from replication.errors import ConfigError
-from replication.formats.loader import check_file
 
 
 def check_text(folder: Path, text: str, **options: Any) -> Finding:

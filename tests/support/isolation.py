@@ -5,7 +5,7 @@ import os
 import subprocess
 import sys
 
-from replication.engines.sandbox.namespaces import isolation_prefix
+from replication.addons.engines.sandbox.namespaces import isolation_prefix
 from tests.support.paths import ROOT
 
 INSIDE = "TEST_IS_ISOLATED"

@@ -5,7 +5,7 @@ import re
 from random import Random
 from typing import Any
 
-from replication.formats.edn import Keyword, to_edn
+from replication.checker.formats.edn import Keyword, to_edn
 
 Event = dict[str, Any]
 _KEYS = (

@@ -30,6 +30,12 @@ import click
 from click.testing import CliRunner
 
 from replication import api
+from replication.addons.decide import figures
+from replication.addons.decide.candidates import candidates
+from replication.addons.decide.needs import Needs
+from replication.addons.decide.products import load_products
+from replication.addons.engines.engine import Host
+from replication.addons.service import state as cluster_state
 from replication.analysis import findings
 from replication.analysis.checks import CHECKS
 from replication.analysis.headline import template
@@ -37,20 +43,14 @@ from replication.backends import measured
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE, installed_backends, load_backend
 from replication.batch.sweeps import CONTROL_OVERRIDE
+from replication.checker.formats.columns import ROLES
 from replication.cli import GROUPS, main
-from replication.decide import figures
-from replication.decide.candidates import candidates
-from replication.decide.needs import Needs
-from replication.decide.products import load_products
-from replication.engines.engine import Host
-from replication.formats.columns import ROLES
 from replication.fuzz import campaign
 from replication.host import store
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.metrics import METRICS, PreferredDirection, Unit
 from replication.protocol import Backend, Family
 from replication.report import old_columns, results_db
-from replication.service import state as cluster_state
 from tests.support.lab_pages import lab_pages, lab_rows
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -406,19 +406,21 @@ def format_rows() -> Iterator[str]:
 
 
 def package_rows() -> Iterator[str]:
-    """Yield the packages, each with the summary of its docstring."""
-    packages = [*sorted((ROOT / "replication").iterdir()), ROOT / "leader", ROOT / "leaderless"]
-    known = {"leader": "Leader-based systems.", "leaderless": "Leaderless systems."}
+    """Yield the packages of each layer, each with the summary of its docstring."""
+    interfaces = ["replication/engines", "replication/testing"]
+    addons = [*ROOT.glob("replication/addons/*"), *ROOT.glob("leader*/databases")]
+    addons += [ROOT / name for name in interfaces]
+    checker = [ROOT / "replication/checker"]
+    others = [*addons, *checker, ROOT / "replication/addons"]
+    core = {ROOT / "leader", ROOT / "leaderless", *ROOT.glob("replication/*")} - {*others}
     rows = []
-    for package in packages:
-        init = package / "__init__.py"
-        if init.is_file():
-            text = known.get(package.name) or ast.get_docstring(ast.parse(init.read_text()))
-            rows.append([f"`{package.relative_to(ROOT)}/`", (text or "").partition("\n\n")[0]])
-    return table(
-        ("folder", "contents"),
-        ([name, " ".join(text.split()).replace("``", "`")] for name, text in rows),
-    )
+    for layer, packages in (("core", core), ("checker", checker), ("add-on", addons)):
+        for package in sorted(packages):
+            if (init := package / "__init__.py").is_file():
+                summary = ast.get_docstring(ast.parse(init.read_text())).partition("\n\n")[0]
+                text = " ".join(summary.split()).replace("``", "`")
+                rows.append([layer, f"`{package.relative_to(ROOT)}/`", text])
+    return table(("layer", "folder", "contents"), rows)
 
 
 # Results of simulations.

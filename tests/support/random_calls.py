@@ -3,8 +3,8 @@
 from random import Random
 from typing import Any
 
-from replication.analysis.linearizability.models import NO_RESULT
-from replication.analysis.objects.calls import Call
+from replication.checker.linearizability.models import NO_RESULT
+from replication.checker.objects.calls import Call
 from replication.history import Outcome
 
 

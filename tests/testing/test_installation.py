@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from replication import errors, testing
-from replication.service.owner import read_start_request
+from replication.addons.service.owner import read_start_request
 from replication.testing import Cluster, ConfigError, installation
 from replication.testing.daemon import PROTOCOL_VERSION
 from replication.testing.installation import COMMAND_VARIABLE, find_installation

@@ -5,9 +5,9 @@ from collections.abc import Callable
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.checks import linearizability
-from replication.analysis.findings import Witness
-from replication.analysis.view import View
+from replication.checker.findings import Witness
+from replication.checker.linearizability import keys as linearizability
+from replication.checker.view import View
 from replication.history import History
 from replication.lab.diagnosis import (
     MISSING_WRITE_HINT,

@@ -18,20 +18,15 @@ from replication.analysis.checks import (
     durability,
     elements,
     freshness,
-    linearizability,
     long_fork,
     sequential,
     sessions,
     transactions,
 )
-from replication.analysis.findings import (
-    ConsistencyLevelResult,
-    ConsistencyLevels,
-    Finding,
-    Verdict,
-    worst_verdict,
-)
-from replication.analysis.verdicts import Check
+from replication.analysis.findings import ConsistencyLevelResult, ConsistencyLevels
+from replication.checker.findings import Finding, Verdict, worst_verdict
+from replication.checker.linearizability import keys as linearizability
+from replication.checker.verdicts import Check
 
 CHECKS: tuple[Check, ...] = (
     linearizability.CHECK,

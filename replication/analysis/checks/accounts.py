@@ -6,13 +6,13 @@ keys must satisfy it; the first read that does not is the witness.
 
 from collections.abc import Callable, Sequence
 
-from replication.analysis import phrases
 from replication.analysis.checks.transactions import group_transactions, guarantees_level
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.phrases import pluralize
-from replication.analysis.transactions.isolation import Level
-from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
-from replication.analysis.view import View
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.phrases import pluralize
+from replication.checker.transactions.isolation import Level
+from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
+from replication.checker.view import View
 from replication.history import Operation, Outcome, SeenVersion
 from replication.plan.pairs import is_on_call
 from replication.plan.transfers import OPENING_BALANCE, account_balance

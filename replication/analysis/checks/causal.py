@@ -31,13 +31,13 @@ from itertools import islice
 import numpy as np
 from numpy.typing import NDArray
 
-from replication.analysis import phrases
 from replication.analysis.checks.lineage import Lineage
 from replication.analysis.checks.newest import NewestWriteIndex, WriteFrontier
 from replication.analysis.checks.sessions import IS_GUARANTEED
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
-from replication.analysis.view import View, by_invocation, end_ns
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
+from replication.checker.view import View, by_invocation, end_ns
 from replication.history import Operation, OperationKind, Outcome
 
 _PATH_MAX = 8

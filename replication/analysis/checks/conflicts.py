@@ -25,7 +25,6 @@ lost in a conflict (``durability``).
 
 from itertools import pairwise
 
-from replication.analysis import phrases
 from replication.analysis.checks import elements
 from replication.analysis.checks.durability import lost_writes
 from replication.analysis.checks.last_write_wins import find_discard
@@ -35,17 +34,18 @@ from replication.analysis.checks.lineage import (
     replaced_writes,
     replacing_writes,
 )
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.phrases import pluralize
 from replication.analysis.records.data import LostConflictWrite
-from replication.analysis.verdicts import (
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.phrases import pluralize
+from replication.checker.verdicts import (
     WITNESSES_MAX,
     Check,
     coverage,
     guarantees_durability,
     versions_identify_writes,
 )
-from replication.analysis.view import View, by_completion, end_ns
+from replication.checker.view import View, by_completion, end_ns
 from replication.history import Operation, OperationKind, Outcome, SeenVersion
 
 OVERWRITTEN_UNREAD = "overwritten unread"  # the winner began later and had not read it

@@ -1,11 +1,11 @@
 """Checks that the replicas of every key converge after all faults are healed."""
 
-from replication.analysis import phrases
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.phrases import pluralize
 from replication.analysis.records.data import ConvergenceReport
-from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
-from replication.analysis.view import View
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.phrases import pluralize
+from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
+from replication.checker.view import View
 from replication.history import ContentsSample
 
 ENTRY_BYTES = 200  # overhead per value: key, ids and causal context

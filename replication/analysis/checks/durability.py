@@ -34,14 +34,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import groupby
 
-from replication.analysis import phrases
 from replication.analysis.checks.lineage import Lineage, purged_deletes
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.linearizability.models import impossible_read_witness
 from replication.analysis.metrics.rollbacks import rolled_back_writes
-from replication.analysis.phrases import pluralize
-from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage, guarantees_durability
-from replication.analysis.view import View, by_completion
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.linearizability.models import impossible_read_witness
+from replication.checker.phrases import pluralize
+from replication.checker.verdicts import WITNESSES_MAX, Check, coverage, guarantees_durability
+from replication.checker.view import View, by_completion
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
 
 _ROLLBACK_EXPLANATION = " A later leader lacked this write, or an earlier one from the same leader."

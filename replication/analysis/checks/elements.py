@@ -17,18 +17,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from replication.analysis import phrases
 from replication.analysis.checks import convergence
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.phrases import pluralize
-from replication.analysis.verdicts import (
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.phrases import pluralize
+from replication.checker.verdicts import (
     WITNESSES_MAX,
     Check,
     coverage,
     guarantees_durability,
     versions_identify_writes,
 )
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import Operation, OperationKind, Outcome, Phase
 
 

@@ -16,17 +16,17 @@ with a smaller quorum arrives later, by hinted handoff, and reads need not see i
 
 from collections.abc import Iterator
 
-from replication.analysis import phrases
 from replication.analysis.checks.lineage import LatestOperationIndex, Lineage
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.verdicts import (
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.verdicts import (
     WITNESSES_MAX,
     Check,
     coverage,
     guarantees_durability,
     is_weak_read,
 )
-from replication.analysis.view import View, by_completion, by_invocation, end_ns
+from replication.checker.view import View, by_completion, by_invocation, end_ns
 from replication.history import Operation, OperationKind, Outcome
 from replication.promises import LOCAL_QUORUM
 

@@ -7,9 +7,9 @@ writes that are based on it, and it is lost when the newest of those is discarde
 from bisect import bisect_right
 from dataclasses import dataclass
 
-from replication.analysis import phrases
 from replication.analysis.checks.lineage import reapplied_writes, replacing_writes
-from replication.analysis.view import View, by_invocation
+from replication.checker import phrases
+from replication.checker.view import View, by_invocation
 from replication.history import NodeEvent, Operation
 
 

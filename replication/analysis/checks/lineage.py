@@ -21,7 +21,7 @@ from dataclasses import dataclass, field
 from itertools import accumulate
 from typing import Any
 
-from replication.analysis.view import View, by_completion, end_ns
+from replication.checker.view import View, by_completion, end_ns
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
 
 

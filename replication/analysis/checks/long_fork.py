@@ -12,14 +12,14 @@ from dataclasses import dataclass
 from itertools import accumulate, chain
 from typing import TypeAlias
 
-from replication.analysis import phrases
 from replication.analysis.checks.accounts import transaction_read_groups
 from replication.analysis.checks.transactions import guarantees_level
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.phrases import pluralize
-from replication.analysis.transactions.isolation import Level
-from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
-from replication.analysis.view import NEVER, View, by_invocation
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.phrases import pluralize
+from replication.checker.transactions.isolation import Level
+from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
+from replication.checker.view import NEVER, View, by_invocation
 from replication.history import Operation
 
 

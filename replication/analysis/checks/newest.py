@@ -9,7 +9,7 @@ from bisect import bisect_right
 from collections.abc import Callable
 from typing import Generic, TypeAlias, TypeVar
 
-from replication.analysis.view import NEVER, View
+from replication.checker.view import NEVER, View
 from replication.history import Operation, Outcome
 
 T = TypeVar("T")

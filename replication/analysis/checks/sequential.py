@@ -17,20 +17,20 @@ from collections.abc import Iterator
 from graphlib import TopologicalSorter
 from heapq import heappop, heappush
 
-from replication.analysis import phrases
 from replication.analysis.checks.causal import CausalGraph, CausalWriteIndex, causal_order
-from replication.analysis.checks.linearizability import is_linearizable
 from replication.analysis.checks.sessions import IS_GUARANTEED
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.linearizability.models import (
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.linearizability.keys import is_linearizable
+from replication.checker.linearizability.models import (
     RegisterHistories,
     impossible_read_witness,
     is_refused_cas,
     register_histories,
     returned_write_id,
 )
-from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
-from replication.analysis.view import View
+from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
+from replication.checker.view import View
 from replication.history import Operation, OperationKind
 
 _ROUNDS_MAX = 12

@@ -15,12 +15,12 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
 
-from replication.analysis import phrases
 from replication.analysis.checks.lineage import LatestOperationIndex, Lineage
 from replication.analysis.checks.newest import NewestWriteIndex
-from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
-from replication.analysis.view import View, by_completion, by_invocation, end_ns
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
+from replication.checker.view import View, by_completion, by_invocation, end_ns
 from replication.history import Operation, Outcome
 
 _GUARANTEES = (

@@ -8,21 +8,21 @@ transaction of its own.
 
 from collections.abc import Iterable, Sequence
 
-from replication.analysis import phrases
 from replication.analysis.checks.lineage import reapplied_writes
-from replication.analysis.findings import Finding, Verdict
-from replication.analysis.linearizability.models import NO_RESULT, returned_write_id
-from replication.analysis.transactions.history import (
+from replication.checker import phrases
+from replication.checker.findings import Finding, Verdict
+from replication.checker.linearizability.models import NO_RESULT, returned_write_id
+from replication.checker.transactions.history import (
     READ,
     WRITE,
     Action,
     Transaction,
     TransactionHistory,
 )
-from replication.analysis.transactions.isolation import Level
-from replication.analysis.transactions.levels import check_transactions
-from replication.analysis.verdicts import Check, coverage, guarantees_durability
-from replication.analysis.view import NEVER, View
+from replication.checker.transactions.isolation import Level
+from replication.checker.transactions.levels import check_transactions
+from replication.checker.verdicts import Check, coverage, guarantees_durability
+from replication.checker.view import NEVER, View
 from replication.history import Operation, Outcome, Phase
 
 

@@ -4,11 +4,11 @@ from collections.abc import Iterator, Mapping
 
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.headline.losses import (
-    format_count,
     unreported_anomalies,
     unreported_lost_writes,
 )
 from replication.analysis.metrics.lookup import metric_value
+from replication.wording.phrases import pluralize
 
 
 def headline_caveats(template: str, sides: Mapping[str, SideFindings]) -> Iterator[str]:
@@ -33,4 +33,4 @@ def _unreported_loss_and_staleness(template: str, side: SideFindings) -> Iterato
     yield from unreported_lost_writes(template, side)
     stale = metric_value(side, "stale-reads") or 0
     if stale and "{stale-reads" not in template:
-        yield f"returned {format_count(stale, 'stale read')}"
+        yield f"returned {pluralize(stale, 'stale read')}"

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import metric_value
 from replication.plan.metrics import PLACEHOLDER, find_metric
+from replication.wording.phrases import pluralize
 
 _SENTENCES = re.compile(r"(?<=\.) ")
 _LOSS_METRICS = {"lost-writes", "lost-updates", "lww-discarded"}
@@ -26,11 +27,6 @@ _VIOLATIONS = (
     ("nobody-on-call", "had no doctor on call in {} (write skew)", "read"),
     ("disagreements", "showed posts in contradictory orders {} (long fork)", "time"),
 )
-
-
-def format_count(value: float, noun: str) -> str:
-    """Return a number with its noun: "1 key", "36 keys"."""
-    return f"{value:,.0f} {noun}{'' if value == 1 else 's'}"
 
 
 def reveal_hidden_losses(template: str, sides: Collection[SideFindings]) -> str:
@@ -77,7 +73,7 @@ def unreported_lost_writes(template: str, side: SideFindings) -> Iterator[str]:
     synonyms = _template_metric_names(template) & {"lost-writes", "deletes-undone"}
     if lost > max((_metric_or_zero(side, name) for name in synonyms), default=0):
         acknowledged = _metric_or_zero(side, "acknowledged-writes")
-        yield f"lost {lost:,.0f} of {format_count(acknowledged, 'acknowledged write')}"
+        yield f"lost {lost:,.0f} of {pluralize(acknowledged, 'acknowledged write')}"
 
 
 def unreported_anomalies(template: str, side: SideFindings) -> Iterator[str]:
@@ -91,15 +87,15 @@ def unreported_anomalies(template: str, side: SideFindings) -> Iterator[str]:
         value = _metric_or_zero(side, name)
         # Increments and elements are writes, which the template may already count by kind.
         if name not in named and value > (reported if name in _REPLACEMENTS else 0):
-            yield phrase.format(format_count(value, noun))
+            yield phrase.format(pluralize(value, noun))
     miscounts = _metric_or_zero(side, "miscounts")
     if miscounts and "miscounts" not in named and not _metric_or_zero(side, "lost-increments"):
-        yield f"returned {format_count(miscounts, 'wrong counter value')}"
+        yield f"returned {pluralize(miscounts, 'wrong counter value')}"
     corrupt = _metric_or_zero(side, "findings.elements.violations") - _metric_or_zero(
         side, "lost-elements"
     )
     if corrupt > 0:
-        yield f"returned {format_count(corrupt, 'duplicated, reordered or unexpected element')}"
+        yield f"returned {pluralize(corrupt, 'duplicated, reordered or unexpected element')}"
     # The check counts a wrong final total as one violation more than the wrong sums.
     wrong_total = _metric_or_zero(side, "findings.money.violations") > _metric_or_zero(
         side, "wrong-sums"
@@ -107,9 +103,9 @@ def unreported_anomalies(template: str, side: SideFindings) -> Iterator[str]:
     if wrong_total and "money-left" not in named:
         yield f"ended with a wrong account total of {_metric_or_zero(side, 'money-left'):,.0f}"
     if "lww-discarded" not in named and (discarded := _metric_or_zero(side, "lww-discarded")):
-        yield f"discarded {format_count(discarded, 'write')} by last-write-wins"
+        yield f"discarded {pluralize(discarded, 'write')} by last-write-wins"
     if "lost-updates" not in named and (updates := _metric_or_zero(side, "lost-updates")):
-        yield f"had {format_count(updates, 'lost update')} (clients overwrote each other)"
+        yield f"had {pluralize(updates, 'lost update')} (clients overwrote each other)"
 
 
 def _template_metric_names(template: str) -> set[str]:

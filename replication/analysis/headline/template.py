@@ -14,7 +14,7 @@ from replication.analysis.headline.availability import (
     outage_metrics,
 )
 from replication.analysis.headline.caveats import headline_caveats
-from replication.analysis.headline.losses import format_count, reveal_hidden_losses
+from replication.analysis.headline.losses import reveal_hidden_losses
 from replication.analysis.metrics.lookup import (
     NO_OUTAGE,
     format_metric,
@@ -30,6 +30,7 @@ from replication.plan.metrics import (
     find_metric,
     metrics_in_template,
 )
+from replication.wording.phrases import pluralize, upper_first
 
 BUSY_MACHINE_WARNING = "This machine was too busy: latencies and success rates are unreliable."
 CONTROL_RUN_PREFIX = "Control run, without faults:"
@@ -127,7 +128,7 @@ def _fill_template(template: str, sides: Mapping[str, SideFindings]) -> str:
                 f"[{part}]", ("; " if _CONJUNCTION.search(part) else ", ").join(clauses)
             )
         else:
-            sentences.append(text[:1].upper() + text[1:])
+            sentences.append(upper_first(text))
         sentences += (describe_no_outage(side, outages, template) for side in unaffected.values())
     return " ".join(sentences)
 
@@ -177,5 +178,5 @@ def _format_placeholder(field: re.Match[str], side: SideFindings, *, short: bool
     if noun == "time" and value in _TIMES:
         return _TIMES[int(value)]
     if value or noun == "time" or field.string[: field.start()].endswith(" of "):
-        return f"{value:,.0f}" if short and noun != "time" else format_count(value, noun)
+        return f"{value:,.0f}" if short and noun != "time" else pluralize(value, noun)
     return "none" if short else f"no {noun}s"

@@ -9,12 +9,12 @@ from dataclasses import replace
 
 import numpy as np
 
-from replication.analysis.checks.linearizability import register_columns
-from replication.analysis.linearizability.models import register_histories
-from replication.analysis.linearizability.zones import find_zone_violations
 from replication.analysis.metrics.staleness import missed_writes, stale_reads
 from replication.analysis.records.data import KeyAtomicity, Staleness
-from replication.analysis.view import View
+from replication.checker.linearizability.keys import register_columns
+from replication.checker.linearizability.models import register_histories
+from replication.checker.linearizability.zones import find_zone_violations
+from replication.checker.view import View
 from replication.history import Operation, OperationKind
 
 WORST_KEYS_MAX = 10

@@ -33,7 +33,7 @@ from replication.analysis.records.service import (
     MemberChange,
     SnapshotInstall,
 )
-from replication.analysis.view import NEVER, FaultWindow, View
+from replication.checker.view import NEVER, FaultWindow, View
 from replication.history import NodeEvent
 
 # The reported counters in order, by the backends' names.

@@ -3,7 +3,7 @@
 from statistics import fmean, median
 
 from replication.analysis.metrics.leadership import disables_nodes
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.errors import QuorumTimeout, QuorumUnreachable
 from replication.history import FaultRecord, Operation, Outcome
 from replication.plan.client_policy import (

@@ -39,7 +39,7 @@ from replication.analysis.records.data import (
     PairedWrite,
     UnacknowledgedWrite,
 )
-from replication.analysis.view import NEVER, View, by_invocation, end_ns
+from replication.checker.view import NEVER, View, by_invocation, end_ns
 from replication.history import Operation, Outcome, SeenVersion
 
 LISTED_MAX = 100  # entries in each list of the report

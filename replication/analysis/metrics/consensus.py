@@ -6,8 +6,7 @@ those of its last heartbeat before a crash are missing.
 
 from replication.analysis.records.service import Consensus
 from replication.history import History
-
-NS_PER_MS = 1e6
+from replication.protocol import MILLISECOND_NS
 
 
 def measure_consensus(history: History) -> Consensus | None:
@@ -42,9 +41,9 @@ def measure_consensus(history: History) -> Consensus | None:
         commands=commands,
         fast_path_share=fast / (fast + slow) if fast + slow else None,
         waited_share=sum(count for _, count in waits) / commands,
-        wait_mean_ms=sum(wait_ns * count for wait_ns, count in waits) / commands / NS_PER_MS,
-        wait_p99_ms=_longest_wait_ns(waits, skipped=commands // 100) / NS_PER_MS,
-        wait_max_ms=_longest_wait_ns(waits, skipped=0) / NS_PER_MS,
+        wait_mean_ms=sum(wait_ns * count for wait_ns, count in waits) / commands / MILLISECOND_NS,
+        wait_p99_ms=_longest_wait_ns(waits, skipped=commands // 100) / MILLISECOND_NS,
+        wait_max_ms=_longest_wait_ns(waits, skipped=0) / MILLISECOND_NS,
         recoveries=len(noops),
         noops=sum(noops.values()),
         recovery_dependents=sum(count for _, count in recovery_waits),

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from replication.analysis import phrases
 from replication.analysis.records.diagrams import (
     FailoverDiagram,
     NodeMark,
@@ -10,7 +9,8 @@ from replication.analysis.records.diagrams import (
     SpaceTimeDiagram,
 )
 from replication.analysis.records.service import FailoverStep, StepName
-from replication.analysis.view import View
+from replication.checker import phrases
+from replication.checker.view import View
 from replication.history import NodeEvent, Operation, Outcome, Phase
 
 OPERATIONS_MAX = 800  # per failover diagram

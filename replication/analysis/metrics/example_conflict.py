@@ -8,7 +8,7 @@ from replication.analysis.checks.conflicts import were_separated_by_partition
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.checks.lineage import SiblingSet, find_sibling_sets
 from replication.analysis.metrics.losses import all_losses
-from replication.analysis.view import FaultWindow, View, by_invocation
+from replication.checker.view import FaultWindow, View, by_invocation
 from replication.history import Operation, Outcome
 
 

@@ -36,7 +36,6 @@ from math import exp
 import numpy as np
 from numpy.typing import NDArray
 
-from replication.analysis import phrases
 from replication.analysis.checks.durability import truncated_acknowledged_writes
 from replication.analysis.metrics import diagrams
 from replication.analysis.metrics.latency import nearest_rank
@@ -56,7 +55,8 @@ from replication.analysis.records.service import (
     PartitionSide,
     StepName,
 )
-from replication.analysis.view import (
+from replication.checker import phrases
+from replication.checker.view import (
     FAIL,
     OK,
     UNKNOWN,

@@ -19,7 +19,7 @@ from replication.analysis.metrics.latency import partition_sides
 from replication.analysis.metrics.losses import all_losses
 from replication.analysis.metrics.version_labels import version_labels
 from replication.analysis.records.data import KeyEvent, KeyHistory
-from replication.analysis.view import View, by_invocation, end_ns
+from replication.checker.view import View, by_invocation, end_ns
 from replication.history import Operation, OperationKind, Outcome
 from replication.wording.amounts import format_duration_ns
 from replication.wording.phrases import join_names, pluralize

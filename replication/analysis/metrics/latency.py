@@ -20,7 +20,7 @@ from replication.analysis.metrics.outages import (
     shortest_detectable_outage_ns,
 )
 from replication.analysis.records.service import Availability, LatencyPoint, Percentiles, Region
-from replication.analysis.view import FAIL, NEVER, OK, UNKNOWN, Mask, OperationColumns, Times, View
+from replication.checker.view import FAIL, NEVER, OK, UNKNOWN, Mask, OperationColumns, Times, View
 from replication.history import FaultRecord
 
 POINTS_MAX = 4_000

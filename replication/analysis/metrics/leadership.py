@@ -21,7 +21,6 @@ from collections import defaultdict
 from dataclasses import dataclass
 from itertools import pairwise
 
-from replication.analysis import phrases
 from replication.analysis.checks.durability import lost_writes
 from replication.analysis.records.service import (
     Leadership,
@@ -30,7 +29,8 @@ from replication.analysis.records.service import (
     SplitBrain,
     StandbyEvent,
 )
-from replication.analysis.view import FaultWindow, View, by_completion, end_ns
+from replication.checker import phrases
+from replication.checker.view import FaultWindow, View, by_completion, end_ns
 from replication.history import FaultRecord, NodeEvent, Operation, Outcome
 
 DOWN = "down"

@@ -23,7 +23,7 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from replication.analysis.checks import CHECKS
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.transactions.isolation import Level
+from replication.checker.transactions.isolation import Level
 from replication.plan.metrics import (
     METRICS,
     Unit,

@@ -16,8 +16,8 @@ from itertools import accumulate
 
 from replication.analysis.checks import conflicts, durability, elements
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
-from replication.analysis.verdicts import versions_identify_writes
-from replication.analysis.view import View, by_completion, end_ns
+from replication.checker.verdicts import versions_identify_writes
+from replication.checker.view import View, by_completion, end_ns
 from replication.history import Operation, Outcome
 
 

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from replication.analysis.metrics.leadership import role_history
-from replication.analysis.view import Mask, Times, View
+from replication.checker.view import Mask, Times, View
 
 RESOLUTION_NS_MIN = 50_000_000  # shorter stalls are common on a healthy machine
 RESOLUTION_ARRIVALS = 4

@@ -2,7 +2,7 @@
 
 from replication.analysis.metrics.latency import nearest_rank
 from replication.analysis.records.data import ReplicationLag
-from replication.analysis.view import NEVER
+from replication.checker.view import NEVER
 from replication.history import LagSamples
 
 _QUANTILES = {"p50_ms": 0.5, "p99_ms": 0.99, "max_ms": 1.0}

@@ -21,7 +21,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
 from replication.analysis.checks.lineage import Lineage
-from replication.analysis.view import NEVER, View, end_ns
+from replication.checker.view import NEVER, View, end_ns
 from replication.history import Operation, Outcome
 
 

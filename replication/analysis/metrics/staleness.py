@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 from replication.analysis.checks.lineage import purged_deletes
 from replication.analysis.metrics.latency import nearest_rank
 from replication.analysis.records.data import PbsReport, Staleness, StaleRead, VisibilityBin
-from replication.analysis.view import NEVER, View, by_completion, end_ns
+from replication.checker.view import NEVER, View, by_completion, end_ns
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.history.delays import fault_windows
 

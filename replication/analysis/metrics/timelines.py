@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable
 
 from replication.analysis.metrics.latency import BUCKET_NS
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import Operation
 
 

@@ -1,6 +1,6 @@
 """Network traffic: the message rate between nodes, and the bytes that cross regions."""
 
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import SeenVersion
 from replication.wording.amounts import SECOND_NS
 

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from replication.analysis.checks.conflicts import is_read_modify_write
-from replication.analysis.findings import Finding
 from replication.analysis.metrics.latency import nearest_rank
 from replication.analysis.records.service import Updates
-from replication.analysis.view import View, end_ns
+from replication.checker.findings import Finding
+from replication.checker.view import View, end_ns
 from replication.history import Operation, Outcome, Phase
 from replication.plan.client_policy import CONFLICT_RETRIES
 

@@ -12,7 +12,7 @@ from itertools import pairwise
 
 from replication.analysis.checks.conflicts import ancestor_writes
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import Operation, OperationKind
 from replication.wording.amounts import DASH, SECOND_NS
 from replication.wording.phrases import join_names

@@ -38,8 +38,8 @@ from replication.analysis.records.windows import (
     WindowMetrics,
     window_name,
 )
-from replication.analysis.verdicts import versions_identify_writes
-from replication.analysis.view import FAIL, UNKNOWN, Mask, View, by_invocation
+from replication.checker.verdicts import versions_identify_writes
+from replication.checker.view import FAIL, UNKNOWN, Mask, View, by_invocation
 from replication.history import FaultRecord, Operation
 from replication.plan.metrics import SLOW_REQUEST_NS
 

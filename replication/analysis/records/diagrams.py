@@ -59,38 +59,3 @@ class SpaceTimeDiagram:
     nodes: list[NodeMark] = field(default_factory=list)
     operations: list[OperationMark] = field(default_factory=list)
     left_out: str = ""
-
-
-@dataclass(slots=True)
-class WitnessBar:
-    operation: int  # index of the operation in the history
-    client: str
-    outcome: str
-    start_ns: int
-    end_ns: int  # completion time, or the end of the diagram
-    open_end: bool  # whether the operation may have taken effect at any later time
-    words: str  # label of the operation: "put 'v9'", "read c1:4"
-    node: str | None  # node that was contacted last
-    proof: bool  # whether the operation is part of the proof of the violation
-    point_ns: int | None = None  # a possible linearization point of the operation
-
-
-@dataclass(slots=True)
-class FaultBand:
-    """A fault that overlaps the time span of the diagram."""
-
-    fault: int  # number of the fault
-    words: str
-    start_ns: int
-    end_ns: int
-
-
-@dataclass(slots=True)
-class WitnessDiagram:
-    """Data for the timeline of a violation: the operations on the affected key and the faults."""
-
-    start_ns: int
-    end_ns: int
-    bars: list[WitnessBar] = field(default_factory=list)
-    bands: list[FaultBand] = field(default_factory=list)
-    left_out: str = ""

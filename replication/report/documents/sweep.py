@@ -21,6 +21,7 @@ from replication.report.documents.charts import LOSS_METRICS, describe_provenanc
 from replication.report.documents.model import Chart, Table, text_cell
 from replication.report.documents.series import Series
 from replication.report.svg import LinearScale, LogScale
+from replication.wording.phrases import upper_first
 
 _LINES_PER_FAMILY_MAX = 3  # solid, dashed and dotted
 _LOGARITHMIC_RATIO_MIN = 20
@@ -65,13 +66,13 @@ def metric_chart(metric: Metric, variants: Sequence[Variant]) -> Chart | None:
     else:
         html = _draw_bars(metric, present)
     source = describe_provenance([variant.series for variant in present])
-    caption = f"{source[0].upper()}{source[1:]}."
+    caption = f"{upper_first(source)}."
     if any(len(variant.values(metric)) > 1 for variant in present):
         caption += f" {'Lines' if choices else 'Bars'}: the median. Dots: one for each seed."
     rows = [
         [text_cell(variant.name), text_cell(_median_text(metric, variant))] for variant in present
     ]
-    title = metric.label[:1].upper() + metric.label[1:]
+    title = upper_first(metric.label)
     return Chart(title, html, Table(["", "Median"], rows), caption)
 
 

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from replication.plan.metrics import find_metric, metric_path
 from replication.report.documents.model import Cell, Line, Span, Table, text_cell
 from replication.report.documents.series import RATIO, Series
+from replication.wording.phrases import upper_first
 
 LabelledMetric = tuple[str, str]  # the label to print, and the name or path of the metric
 
@@ -14,7 +15,7 @@ def metric_label(metric: str) -> str:
     if metric.startswith(RATIO):
         return f"{metric_label(metric.removeprefix(RATIO))}, ratio"
     known = find_metric(metric)
-    return metric if known is None else known.label[0].upper() + known.label[1:]
+    return metric if known is None else upper_first(known.label)
 
 
 def needs_control(metric: str) -> bool:

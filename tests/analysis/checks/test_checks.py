@@ -10,9 +10,9 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.checks import CHECKS, sessions
-from replication.analysis.findings import Finding, Verdict
-from replication.analysis.verdicts import Check
-from replication.analysis.view import View
+from replication.checker.findings import Finding, Verdict
+from replication.checker.verdicts import Check
+from replication.checker.view import View
 from replication.history import History, Phase
 from tests.support.faulty.planted_histories import (
     LEADERLESS_DEFECTS,

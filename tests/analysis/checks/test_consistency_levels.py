@@ -8,8 +8,8 @@ import pytest
 
 from replication.analysis.analyse import analyse, run_checks
 from replication.analysis.checks import CHECKS
-from replication.analysis.findings import Finding, Verdict
-from replication.analysis.view import View
+from replication.checker.findings import Finding, Verdict
+from replication.checker.view import View
 from replication.history import History
 from replication.promises import Promises
 from tests.support.histories import (

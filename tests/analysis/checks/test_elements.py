@@ -11,7 +11,7 @@ from replication.analysis.checks.elements import (
     classify_elements,
     out_of_bounds_reads,
 )
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.client.requests import apply_update
 from replication.history import History, SeenVersion
 from replication.plan.model import Update

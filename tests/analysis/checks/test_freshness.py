@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from replication.analysis.checks import conflicts, freshness
-from replication.analysis.findings import Finding, Verdict
-from replication.analysis.view import View
+from replication.checker.findings import Finding, Verdict
+from replication.checker.view import View
 from replication.history import FaultRecord, History, Outcome
 from tests.support.histories import (
     DELETE,

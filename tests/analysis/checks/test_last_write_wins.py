@@ -10,7 +10,7 @@ from replication.analysis.checks.conflicts import check_conflicts
 from replication.analysis.checks.last_write_wins import describe_discard, find_discard
 from replication.analysis.explain import explain
 from replication.analysis.metrics.losses import lww_discarded
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.cli import main
 from replication.history import History
 from replication.plan.load import load_scenario

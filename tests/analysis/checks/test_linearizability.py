@@ -6,19 +6,19 @@ from random import Random
 import numpy as np
 import pytest
 
-from replication.analysis.checks import linearizability
 from replication.analysis.explain import explain
-from replication.analysis.findings import Finding, Verdict
-from replication.analysis.linearizability.models import (
+from replication.checker.findings import Finding, Verdict
+from replication.checker.linearizability import keys as linearizability
+from replication.checker.linearizability.models import (
     INITIAL,
     VersionedRegister,
     build_search_steps,
     register_histories,
 )
-from replication.analysis.linearizability.search import Action, Budget, SearchResult, Step, search
-from replication.analysis.linearizability.zones import BEFORE_ALL, ValueClusters, conflicting_zones
-from replication.analysis.verdicts import coverage
-from replication.analysis.view import View
+from replication.checker.linearizability.search import Action, Budget, SearchResult, Step, search
+from replication.checker.linearizability.zones import BEFORE_ALL, ValueClusters, conflicting_zones
+from replication.checker.verdicts import coverage
+from replication.checker.view import View
 from replication.history import History, Operation, Phase
 from tests.support.histories import (
     DELETE,

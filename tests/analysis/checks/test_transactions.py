@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from replication.analysis.checks.transactions import CHECK
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.cli import main
 from replication.history import OperationKind
 from tests.support.histories import REGISTER, Script, seen

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from replication.analysis.metrics.background import gossip_report, push_pull_rounds
-from replication.analysis.view import View
+from replication.checker.view import View
 from tests.support.histories import SIBLINGS, Script
 
 MS = 1_000_000

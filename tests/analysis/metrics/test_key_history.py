@@ -13,7 +13,7 @@ from replication.analysis.metrics.latency import BUCKET_NS, availability
 from replication.analysis.metrics.version_labels import version_labels
 from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.records.data import ConflictReport
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import SeenVersion
 from replication.protocol import Family
 from replication.simulation.execute import simulate

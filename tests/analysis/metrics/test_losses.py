@@ -1,7 +1,7 @@
 """Every acknowledged write that is gone has exactly one kind of loss."""
 
 from replication.analysis.metrics.losses import lost_updates, lost_writes, lww_discarded
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import SeenVersion
 from tests.support.histories import LAST_WRITE_WINS, REGISTER, SIBLINGS, SWAP, Script
 

@@ -10,7 +10,7 @@ from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.latency import POINTS_MAX, nearest_rank
 from replication.analysis.metrics.staleness import stale_reads
 from replication.analysis.records.service import Failover
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import LinkTotals, Phase
 from tests.support.histories import DELETE, FAIL, MS, OK, UNKNOWN, Script, at, valid_register
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from replication.analysis.checks.durability import lost_writes
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import History
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan

@@ -7,7 +7,7 @@ import pytest
 
 from replication.analysis.metrics.staleness import analyse_pbs
 from replication.analysis.records.data import PbsReport
-from replication.analysis.view import View
+from replication.checker.view import View
 from replication.history import History
 from replication.plan.hardware import (
     UNFITTED_PROCESSOR,

@@ -9,8 +9,8 @@ import pytest
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.metrics.leadership import role_periods
-from replication.analysis.view import View
 from replication.api import load_scenario
+from replication.checker.view import View
 from replication.fuzz.seeds import find_failure, run_seed, simulate_seed
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario

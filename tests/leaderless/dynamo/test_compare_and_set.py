@@ -13,9 +13,9 @@ import pytest
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.paxos import Acceptors
 from leaderless.v1 import dynamo_pb2
-from replication.analysis.findings import Verdict
-from replication.analysis.linearizability.models import Register, is_refused_cas
-from replication.analysis.linearizability.search import Action, Budget, Step, search
+from replication.checker.findings import Verdict
+from replication.checker.linearizability.models import Register, is_refused_cas
+from replication.checker.linearizability.search import Action, Budget, Step, search
 from replication.client.command import replace_member_request as replace_member
 from replication.errors import (
     Conflict,

@@ -8,7 +8,7 @@ import pytest
 
 from leaderless.dynamo.ring import make_ring
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.fuzz.seeds import plan_for_seed
 from replication.history import History, Operation, OperationKind, Outcome, Phase

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from replication.record.databases import Database, Row
-from replication.record.experiments import FAILURE
-from replication.record.recount import MISSING
-from replication.record.runs import Run
+from replication.addons.record.databases import Database, Row
+from replication.addons.record.experiments import FAILURE
+from replication.addons.record.recount import MISSING
+from replication.addons.record.runs import Run
 
 LOSSY, SAFE = Row("redis", "redis"), Row("redis", "redis-wait", "`WAIT 1`", ["copies=1"])
 REDIS = Database("redis", [LOSSY, SAFE])

@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
+from replication.addons.engines.engine import Engine, Host
+from replication.addons.engines.install.packages import find_installation
+from replication.addons.engines.system import START_S_MIN, START_TIMEOUT_FACTOR
 from replication.backends.registry import load_backend
-from replication.engines.engine import Engine, Host
-from replication.engines.install.packages import find_installation
-from replication.engines.system import START_S_MIN, START_TIMEOUT_FACTOR
 
 LOOPBACK = ip_address("127.0.0.0")
 STOP_S = 10.0

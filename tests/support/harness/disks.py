@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from unittest.mock import patch
 
-from replication.engines.disk import files, fuse, server
+from replication.addons.engines.disk import files, fuse, server
 
 BLOCK = 4096
 A = b"a" * 10_000

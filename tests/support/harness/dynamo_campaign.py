@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from replication.analysis.analyse import analyse
-from replication.analysis.findings import Verdict
+from replication.checker.findings import Verdict
 from replication.fuzz.seeds import Failure, draw_scenario, find_failure
 from replication.history import History
 from replication.plan.scenario import read_scenario

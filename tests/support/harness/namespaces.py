@@ -11,8 +11,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from replication.engines.commands import run_subprocess
-from replication.engines.sandbox.namespaces import NamespaceNetwork
+from replication.addons.engines.commands import run_subprocess
+from replication.addons.engines.sandbox.namespaces import NamespaceNetwork
 from replication.plan.model import LinkRule
 
 PORT = 7

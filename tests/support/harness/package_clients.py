@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from replication.engines.engine import Package
-from replication.engines.install import packages
+from replication.addons.engines.engine import Package
+from replication.addons.engines.install import packages
 
 PACKAGE = Package(
     programs=("served",),

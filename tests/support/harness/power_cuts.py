@@ -13,9 +13,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from random import Random
 
+from replication.addons.engines.engine import Engine, Host
+from replication.addons.engines.system import DatabaseCluster
 from replication.api import load_scenario
-from replication.engines.engine import Engine, Host
-from replication.engines.system import DatabaseCluster
 from replication.errors import NotLeader
 from replication.protocol import Family
 from replication.v1 import event_pb2, storage_pb2

@@ -8,9 +8,9 @@ As a script, it lists the runs that would not exit 0 with some seeds:
 import sys
 
 from replication import api
-from replication.analysis.findings import Verdict
 from replication.backends.registry import load_backend
 from replication.batch import sweeps
+from replication.checker.findings import Verdict
 from replication.plan.load import list_scenarios, load_scenario
 from replication.protocol import Family
 from replication.report.summary import summarize

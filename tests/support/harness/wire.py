@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass
 
-from replication.service.wire.pattern import Pattern
-from replication.service.wire.tracker import RequestTracker
+from replication.addons.service.wire.pattern import Pattern
+from replication.addons.service.wire.tracker import RequestTracker
 
 Exchange = tuple[bytes, bytes]  # what the client sends, and what the server then answers
 

@@ -5,8 +5,8 @@ from itertools import combinations, permutations, product
 from random import Random
 from typing import Any
 
-from replication.analysis.linearizability.models import MODELS, NO_RESULT
-from replication.analysis.objects.calls import Call
+from replication.checker.linearizability.models import MODELS, NO_RESULT
+from replication.checker.objects.calls import Call
 from replication.history import Outcome
 
 Before = Callable[[Call, Call], bool]

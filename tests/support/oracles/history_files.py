@@ -10,10 +10,10 @@ from dataclasses import replace
 from itertools import combinations, permutations, product
 from typing import Any
 
-from replication.analysis.linearizability.models import NO_RESULT
-from replication.analysis.transactions.history import Transaction, TransactionHistory
-from replication.analysis.transactions.isolation import Level
-from replication.analysis.view import NEVER
+from replication.checker.linearizability.models import NO_RESULT
+from replication.checker.transactions.history import Transaction, TransactionHistory
+from replication.checker.transactions.isolation import Level
+from replication.checker.view import NEVER
 from replication.history import Outcome
 from tests.support.history_files import FAIL, LISTS, OK, QUEUES, UNKNOWN, Case, Op, Step
 from tests.support.oracles.isolation_levels import strongest_level

@@ -5,10 +5,10 @@ from itertools import chain, combinations, permutations
 from random import Random
 from typing import Any
 
-from replication.analysis.linearizability.models import NO_RESULT
-from replication.analysis.transactions.history import APPEND, READ, Transaction, TransactionHistory
-from replication.analysis.transactions.isolation import Level
-from replication.analysis.view import NEVER
+from replication.checker.linearizability.models import NO_RESULT
+from replication.checker.transactions.history import APPEND, READ, Transaction, TransactionHistory
+from replication.checker.transactions.isolation import Level
+from replication.checker.view import NEVER
 from replication.history import Outcome
 
 State = dict[Any, Any]

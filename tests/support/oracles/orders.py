@@ -6,8 +6,8 @@ The oracle for linearizability is ``tests.support.histories.is_linearizable_by_b
 from collections.abc import Iterator
 
 from replication.analysis.checks.lineage import Lineage
-from replication.analysis.linearizability.models import is_refused_cas
-from replication.analysis.view import View
+from replication.checker.linearizability.models import is_refused_cas
+from replication.checker.view import View
 from replication.history import Operation
 from tests.support.histories import GET, OK, SWAP, UNKNOWN
 

@@ -8,8 +8,8 @@ from itertools import count
 from random import Random
 from typing import Any
 
-from replication.analysis.linearizability.models import NO_RESULT
-from replication.analysis.transactions.history import (
+from replication.checker.linearizability.models import NO_RESULT
+from replication.checker.transactions.history import (
     APPEND,
     READ,
     WRITE,
@@ -17,7 +17,7 @@ from replication.analysis.transactions.history import (
     Transaction,
     TransactionHistory,
 )
-from replication.analysis.transactions.isolation import Level
+from replication.checker.transactions.isolation import Level
 from replication.history import Outcome
 
 

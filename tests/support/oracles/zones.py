@@ -3,8 +3,8 @@
 from collections import defaultdict
 from itertools import pairwise
 
-from replication.analysis.linearizability.zones import INITIAL_VALUE, RegisterColumns
-from replication.analysis.view import NEVER
+from replication.checker.linearizability.zones import INITIAL_VALUE, RegisterColumns
+from replication.checker.view import NEVER
 
 _BEFORE_ALL = -1
 

@@ -1,0 +1,1 @@
+"""Adapters of real leader-based databases; an add-on."""

@@ -1,0 +1,1 @@
+"""Adapters of real leaderless databases; an add-on."""

@@ -1,0 +1,343 @@
+"""The commands ``up``, ``down`` and ``renew``, which manage long-running clusters.
+
+``fault`` and ``status`` import this module and must start quickly, so slow imports are local.
+"""
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+from click.core import ParameterSource
+
+from replication.cli.options import format_option, runs_option
+from replication.errors import ConfigError
+
+if TYPE_CHECKING:
+    from replication.addons.service.state import ClusterState
+    from replication.protocol import Backend
+
+UP_FOLDER = "up"
+DEFAULT_NODES, DEFAULT_DATABASE_NODES = 5, 3  # default cluster sizes
+SLOW_FAILOVER_NS = 5_000_000_000  # ``up`` warns if a failover may take longer
+NAME_PATTERN, NAME_PATTERN_DESCRIPTION = (
+    r"[A-Za-z0-9_][A-Za-z0-9._-]*",
+    "letters, digits, dots, - and _",
+)
+_load_option = click.option(
+    "--load",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="A script that creates the initial data of a real database, such as schema.sql.",
+)
+
+
+def find_cluster(runs: Path, name: str | None) -> "ClusterState":
+    """Return the running cluster called ``name``, or the only running one if ``name`` is None.
+
+    Raises ConfigError unless exactly one running cluster matches.
+    """
+    clusters = find_clusters(runs, name)
+    if len(clusters) > 1:
+        if len({state.folder.parent for state in clusters}) > 1:
+            choices = ", ".join(
+                f"{state.name} --out {state.folder.parents[1]}" for state in clusters
+            )
+            raise ConfigError([f"several clusters are up; specify one: {choices}"])
+        names = ", ".join(state.name for state in clusters)
+        raise ConfigError([f"several clusters are up: {names}; specify one by name"])
+    return clusters[0]
+
+
+def find_clusters(runs: Path, name: str | None) -> "list[ClusterState]":
+    """Return the running cluster called ``name``, or all running ones if ``name`` is None.
+
+    Raises ConfigError if no running cluster matches.
+    """
+    alive = visible_clusters(runs, name)
+    if not alive:
+        raise ConfigError(
+            [f"no cluster is up in {runs / UP_FOLDER}; start one: replication up raft"]
+        )
+    matching = [state for state in alive if name in (None, state.name)]
+    if not matching:
+        names = ", ".join(state.name for state in alive)
+        raise ConfigError([f"no cluster named {name!r} is up; running clusters: {names}"])
+    return matching
+
+
+def visible_clusters(runs: Path, name: str | None = None) -> "list[ClusterState]":
+    """Return the running clusters in ``runs``, or else all of the user's, in any folder.
+
+    Other folders are searched only if --out is not given, and no cluster in ``runs`` matches
+    ``name``.
+    """
+    from replication.addons.service.discovery import user_clusters
+
+    local = running_clusters(runs)
+    context = click.get_current_context(silent=True)
+    is_default = context and context.get_parameter_source("runs") is ParameterSource.DEFAULT
+    if not is_default or any(name in (None, state.name) for state in local):
+        return local
+    return user_clusters()
+
+
+def running_clusters(runs: Path) -> "list[ClusterState]":
+    from replication.addons.service.state import list_states
+
+    return [state for state in list_states(runs / UP_FOLDER) if state.is_alive]
+
+
+@click.command("up")
+@click.argument("backend")
+@click.option("--name", help="Name of the cluster; by default the name of the backend.")
+@click.option(
+    "--nodes",
+    type=click.IntRange(1, 51),
+    help=f"Number of nodes. Default: the cluster's previous size, or {DEFAULT_NODES} for a new "
+    f"cluster ({DEFAULT_DATABASE_NODES} for a real database).",
+)
+@click.option(
+    "--set",
+    "overrides",
+    multiple=True,
+    metavar="SETTING=VALUE",
+    help="Change a setting; `replication settings` lists them.",
+)
+@click.option(
+    "--sync",
+    type=click.Choice(["always", "off"]),
+    default="always",
+    show_default=True,
+    help="Whether writes are synced to disk before they are acknowledged.",
+)
+@_load_option
+@runs_option
+@format_option("text", "json")
+def up_command(
+    backend: str,
+    name: str | None,
+    nodes: int | None,
+    overrides: tuple[str, ...],
+    sync: str,
+    load: Path | None,
+    runs: Path,
+    output: str,
+) -> None:
+    """Start a cluster of BACKEND and keep it running.
+
+    BACKEND is one of `replication systems`, a model, or module:attribute. A built-in protocol
+    keeps its data in runs/up/NAME for the next start, which reuses the number of nodes and the
+    settings unless they are given. A node whose data is corrupt stays down, and the command prints
+    how to rebuild it; the other nodes serve if there are enough of them.
+
+    A real database starts empty, and `replication down` deletes its data. Any program on this
+    machine can use it: the first address is a proxy to the current leader.
+
+    \b
+    $ replication up dynamo --set w=1 --set r=1
+    dynamo is up: 5 nodes
+    n1  127.0.0.1:41873
+    ...
+    $ replication kv put color blue
+    $ replication down
+    $ replication up postgresql
+    postgresql is up: 3 nodes
+    leader  postgresql://lab@127.77.1.100:10432/test
+    ...
+    """
+    from replication.addons.service.detached import describe_corrupt_node, start_protocol_cluster
+    from replication.addons.service.requests import query_overview
+    from replication.backends.registry import backend_path, load_backend
+    from replication.cluster.launcher import ClusterSpec
+    from replication.plan.model import BackendChoice
+
+    definition = load_backend(backend)
+    name = name or definition.name.replace(":", "-")
+    if definition.system is not None:
+        raise ConfigError(
+            [f"up: {definition.title} is a program, expected a built-in protocol or a database"]
+        )
+    if not re.fullmatch(NAME_PATTERN, name):  # it becomes the name of a folder
+        raise ConfigError(
+            [f'up: --name: "{name}" is not a valid name, expected {NAME_PATTERN_DESCRIPTION}']
+        )
+    folder = runs / UP_FOLDER / name
+    if definition.engine is not None:
+        if sync != "always":
+            raise ConfigError(["up: --sync applies only to built-in protocols"])
+        _up_database(
+            definition, name, nodes or DEFAULT_DATABASE_NODES, overrides, folder, load, output
+        )
+        return
+    if load is not None:
+        raise ConfigError(["up: --load applies only to real databases"])
+    nodes, settings = _resolve_nodes_and_settings(
+        definition, backend_path(backend), folder, nodes, overrides
+    )
+    promises = definition.promises(settings, nodes)
+    if promises.election and folder.exists() and promises.election.failover_ns > SLOW_FAILOVER_NS:
+        seconds = promises.election.failover_ns / 1e9
+        note = f"{name} has existing data: electing a leader may take up to {seconds:g} s."
+        click.echo(note, err=output == "json")
+    state = start_protocol_cluster(
+        name,
+        ClusterSpec(
+            nodes=tuple(f"n{number}" for number in range(1, nodes + 1)),
+            backend=BackendChoice(backend, backend_path(backend), settings),
+            family=definition.family,
+            folder=folder,
+            sync=sync,
+        ),
+    )
+    overview = query_overview(state)
+    running = f"{len(state.pids)} of " if len(state.pids) < nodes else ""
+    lines = [f"{name} is up: {running}{nodes} nodes. {promises.sentence}"]
+    for node, address in state.endpoints.items():
+        if node in state.pids:
+            leads = overview["cluster"]["nodes"][node]["role"] == "leader"
+            lines.append(f"{node:4} {address}  pid {state.pids[node]}{'  leader' if leads else ''}")
+    click.echo(json.dumps(overview, indent=2) if output == "json" else "\n".join(lines))
+    for node in state.endpoints:
+        if node not in state.pids:
+            click.echo(describe_corrupt_node(state, node), err=True)
+
+
+def _up_database(
+    backend: "Backend",
+    name: str,
+    nodes: int,
+    overrides: Sequence[str],
+    folder: Path,
+    load: Path | None,
+    output: str,
+) -> None:
+    from replication.addons.service.detached import start_database_cluster
+    from replication.addons.service.requests import query_overview
+    from replication.plan.load import apply_overrides
+    from replication.testing.cluster import read_script
+
+    chosen, errors = apply_overrides({}, overrides)
+    if errors:
+        raise ConfigError([f"up: {problem}" for problem in errors])
+    state = start_database_cluster(name, backend.name, nodes, chosen, folder, read_script(load))
+    overview = query_overview(state)
+    lines = [
+        f"{name} is up: {nodes} nodes",
+        *address_lines(overview["cluster"]),
+        *(f"{node:7} {address}" for node, address in state.endpoints.items()),
+    ]
+    click.echo(json.dumps(overview, indent=2) if output == "json" else "\n".join(lines))
+
+
+def address_lines(cluster: Mapping[str, Any]) -> list[str]:
+    """Return one line for each address of a cluster that belongs to no single node."""
+    lines = [
+        f"{label:7} {cluster[key]}"
+        for label, key in (("leader", "url"), ("reader", "reader_url"))
+        if cluster[key]
+    ]
+    if sentinels := [f"{place['host']}:{place['port']}" for place in cluster["sentinels"]]:
+        lines.append(f"Sentinels of the master {cluster['master_name']}: {' '.join(sentinels)}")
+    return lines
+
+
+def _resolve_nodes_and_settings(
+    backend: "Backend", path: str, folder: Path, nodes: int | None, overrides: Sequence[str]
+) -> tuple[int, Any]:
+    """Return the node count and the backend settings with which to start a cluster.
+
+    Command-line values take precedence over the values that an earlier start stored in ``folder``.
+    Defaults apply to the rest.
+    """
+    from replication.addons.service.state import SPEC_FILE, read_spec
+    from replication.host.config import build_settings
+    from replication.plan.load import apply_overrides
+    from replication.plan.problems import Problems
+    from replication.plan.settings import read_settings, setting_names
+
+    stored = read_spec(folder) if (folder / SPEC_FILE).exists() else None
+    if stored is not None and stored.backend.path != path:
+        stored = None  # a different backend: refused at startup
+    nodes = nodes or (len(stored.nodes) if stored else DEFAULT_NODES)
+    problems = Problems("up")
+    chosen, errors = apply_overrides({}, overrides)
+    for problem in errors:
+        problems.add_full_message((), problem)
+    settings = read_settings(backend, chosen, (backend.name,), None if stored else nodes, problems)
+    problems.raise_if_any()
+    if stored is not None:
+        names = setting_names(backend.settings_type)
+        given = {names[key]: getattr(settings, names[key]) for key in chosen}
+        settings = build_settings(backend, asdict(stored.backend.settings) | given, nodes)
+    return nodes, settings
+
+
+@click.command("down")
+@click.argument("name", required=False)
+@click.option(
+    "--all",
+    "everything",
+    is_flag=True,
+    help="Stop all clusters that are up in the folder runs. If there is none and --out is not "
+    "given, stop your clusters in every folder of this machine.",
+)
+@runs_option
+def down_command(name: str | None, everything: bool, runs: Path) -> None:
+    """Stop a running cluster.
+
+    A built-in protocol keeps its data for the next `replication up`. The data of a real database is
+    deleted. NAME can be omitted if only one cluster is up. If none is up in the folder runs and
+    --out is not given, the command applies to your clusters in all other folders. It prints each
+    cluster that it stops, with its folder if that is another one.
+
+    \b
+    $ replication down
+    raft is down
+    """
+    from replication.addons.service.detached import stop_cluster
+    from replication.addons.service.state import list_states
+
+    if everything:
+        stale = [state for state in list_states(runs / UP_FOLDER) if not state.is_alive]
+        states = [*visible_clusters(runs), *stale]
+    else:
+        states = [find_cluster(runs, name)]
+    for state in states:
+        outcome = "is down" if stop_cluster(state) else "was already down"
+        folder = state.folder.parents[1]
+        place = "" if folder.resolve() == runs.resolve() else f" (in {folder})"
+        click.echo(f"{state.name} {outcome}{place}")
+    if not states:
+        click.echo("no cluster is up")
+
+
+@click.command("renew")
+@click.argument("name", required=False)
+@_load_option
+@click.option("--keep-data", is_flag=True, help="Only heal the cluster and start a new timeline.")
+@runs_option
+def renew_command(name: str | None, load: Path | None, keep_data: bool, runs: Path) -> None:
+    """Prepare a running database for the next test.
+
+    It heals all faults, deletes all data and starts a new timeline. The addresses stay the same.
+
+    \b
+    $ replication renew --load schema.sql
+    postgresql is ready
+    """
+    from replication.addons.service.requests import request
+    from replication.testing.cluster import read_script
+
+    if keep_data and load is not None:
+        raise ConfigError(["renew: --load replaces all data; do not combine it with --keep-data"])
+    state = find_cluster(runs, name)
+    if not state.is_database and not keep_data:
+        raise ConfigError(
+            [f"renew: {state.name} is a built-in protocol, which keeps its data; add --keep-data"]
+        )
+    request(state, "reset", script=read_script(load), keep_data=keep_data)
+    click.echo(f"{state.name} is ready")

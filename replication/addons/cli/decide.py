@@ -1,0 +1,151 @@
+"""``replication decide``: recommends a replication strategy for requirements and a workload."""
+
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import click
+
+from replication.cli.options import SEED_MAX, runs_option, workers_option
+from replication.portability import is_terminal, require_linux
+
+ANSWERS_FILE = "needs.toml"  # in the folder of the runs
+PROGRESS_INTERVAL_S = 5  # between progress lines of one stage, if they go to a file or a pipe
+
+
+@click.command("decide")
+@click.argument("needs", required=False, type=click.Path(dir_okay=False, path_type=Path))
+@click.option("--example", is_flag=True, help="Print an example requirements (NEEDS) file.")
+@click.option("--real", is_flag=True, help="Measure on real processes instead of in the simulator.")
+@click.option(
+    "--seed",
+    type=click.IntRange(0, SEED_MAX - 100),
+    default=1,
+    show_default=True,
+    help="The first of the consecutive random seeds used for the runs.",
+)
+@workers_option
+@runs_option
+def decide_command(
+    needs: Path | None,
+    example: bool,
+    real: bool,
+    seed: int,
+    workers: int | str | None,
+    runs: Path,
+) -> None:
+    """Recommend leader-based or leaderless replication.
+
+    NEEDS is a file with your requirements; without one you are prompted (outside a terminal, the
+    defaults apply). Seven replication strategies then run your workload without faults, with a
+    machine failure and, if you have several regions, with a network partition. Outage and data
+    loss are judged by the worst known figure: simulated, measured on the product, or documented.
+
+    \b
+    $ replication decide
+    $ replication decide --example > needs.toml
+    $ replication decide needs.toml
+    """
+    from replication.addons.decide import measure
+    from replication.addons.decide.needs import make_needs, needs_toml
+    from replication.addons.decide.page import terminal_lines
+    from replication.plan.files import read_toml
+
+    if real and workers is not None:
+        raise click.UsageError("--workers cannot be used with --real, which runs sequentially")
+    if real:
+        require_linux(alternative="omit --real to measure in the simulator")
+    if example:
+        click.echo(needs_toml(), nl=False)
+        return
+    if needs is None and is_terminal(sys.stdin):
+        needs = _prompt_for_requirements(runs / ANSWERS_FILE)
+    source = str(needs) if needs else "the defaults"
+    tables = read_toml(needs) if needs else {}
+    requirements = make_needs(tables, source)
+    if needs and not tables:
+        click.echo(f"{needs} states no requirements, so the defaults are used.", err=True)
+    with _progress_display() as on_progress:
+        advice, page = measure.decide(
+            requirements, runs, on_progress, real=real, workers=workers, seed=seed, source=source
+        )
+    for sentence in terminal_lines(advice):
+        click.echo(sentence)
+    click.echo(f"\nReport: {page}")
+
+
+@contextmanager
+def _progress_display() -> Iterator[Callable[[str], None]]:
+    """Yield a function that shows progress on standard error, in the form "stage: detail".
+
+    A terminal gets a spinner. A file or a pipe gets a line for each stage and every few seconds.
+    """
+    from rich.console import Console
+
+    console = Console(stderr=True)
+    if console.is_terminal:
+        with console.status("starting") as status:
+            yield status.update
+        return
+    last_stage, last_time = "", 0.0
+
+    def print_line(message: str) -> None:
+        nonlocal last_stage, last_time
+        stage, now = message.partition(":")[0], time.monotonic()
+        if stage != last_stage or now - last_time >= PROGRESS_INTERVAL_S:
+            last_stage, last_time = stage, now
+            click.echo(message, err=True)
+
+    yield print_line
+
+
+def _prompt_for_requirements(answers_path: Path) -> Path:
+    """Ask the user for their requirements, save them to ``answers_path``, and return that path.
+
+    A question is repeated until its answer is valid. The file is updated after each answer, and its
+    answers are offered as defaults the next time.
+    """
+    from replication.addons.decide.needs import QUESTIONS, parse_typed_answer
+    from replication.plan.files import read_toml
+    from replication.plan.reference import ReferenceKey
+    from replication.plan.units import to_toml
+
+    def make_parser(key: ReferenceKey) -> Callable[[str], Any]:
+        def parse_answer(text: str) -> Any:
+            try:
+                return parse_typed_answer(key, text)
+            except ValueError as error:
+                raise click.UsageError(str(error)) from None
+
+        return parse_answer
+
+    answers = read_toml(answers_path) if answers_path.exists() else {}
+    answers_path.parent.mkdir(parents=True, exist_ok=True)
+    for key in QUESTIONS:
+        before = _format_answer(answers.get(key.name, key.value))
+        try:
+            answers[key.name] = click.prompt(
+                key.description,
+                default=before,
+                show_default=bool(before),
+                value_proc=make_parser(key),
+            )
+        except click.Abort:
+            # Piped answers written for an earlier release end before the last question.
+            if key is not QUESTIONS[-1] or is_terminal(sys.stdin):
+                raise
+        answers_path.write_text(
+            to_toml(answers, "The answers to replication decide"), encoding="utf-8"
+        )
+    click.echo(f"Answers saved. To reuse them: replication decide {answers_path}", err=True)
+    return answers_path
+
+
+def _format_answer(value: Any) -> str:
+    """Format the value of a requirement as a user would type it, such as "yes" for True."""
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    return ", ".join(map(str, value)) if isinstance(value, list | tuple) else str(value)

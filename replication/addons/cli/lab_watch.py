@@ -1,0 +1,100 @@
+"""``replication lab watch``: replays a failed lab run in the browser."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from replication.errors import ConfigError
+
+if TYPE_CHECKING:
+    from replication.addons.live.failure_replay import Failure
+    from replication.lab.catalogue import Lab, Task
+    from replication.lab.checker import PartResult
+
+
+@click.command("watch")
+@click.argument("part", type=click.IntRange(1), required=False)
+@click.argument(
+    "folder", type=click.Path(file_okay=False, path_type=Path), default=Path(), required=False
+)
+@click.option("--seed", type=click.IntRange(0), help="Use this seed instead of your own seeds.")
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    default=0,
+    help="Port of the page; by default a free one.",
+)
+@click.option("--browser/--no-browser", default=True, help="Open the page in a browser.")
+def watch_command(
+    part: int | None, folder: Path, seed: int | None, port: int, browser: bool
+) -> None:
+    """Replay the failure of PART, or of the first failing part.
+
+    The page starts just before the wrong answer. Step back and forth, click a replica to see its
+    state, and drop or delay a message to see the effect.
+
+    \b
+    $ replication lab watch
+    $ replication lab watch 2 quorums
+    """
+    from replication.addons.cli.live import serve_page
+    from replication.addons.live.server import Server
+    from replication.lab.catalogue import find_lab, read_task
+
+    task = read_task(folder)
+    lab = find_lab(task.lab)
+    result = _first_failed_part(lab, task, folder, part, seed)
+    failure = _load_failure(lab, result, folder)
+    click.echo(f"Part {result.number}, seed {result.seed}: {failure.message}")
+    serve_page(Server(port, failure=failure), "", browser)
+
+
+def _first_failed_part(
+    lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int | None
+) -> "PartResult":
+    """Check the simulated parts of a lab in order; return the result of the first that fails.
+
+    If ``part`` is given, only that part is checked. Raises ConfigError if no part fails.
+    """
+    from replication.lab.checker import check_lab
+
+    parts = dict(enumerate(task.parts(lab), 1))
+    if part is not None and part not in parts:
+        raise ConfigError([f"{lab.name} has no part {part}, only 1 to {len(parts)}"])
+    runs = [
+        number for number, definition in parts.items() if definition.scenario or definition.swarm
+    ]
+    if part not in (None, *runs):
+        raise ConfigError([f"part {part} is not a simulated run; use `replication lab check`"])
+    for number in runs if part is None else [part]:
+        result = check_lab(lab, task, folder, only=number, seed=seed)[number - 1]
+        if result.failure is not None:
+            return result
+    which = f"part {part}" if part else "every simulated part"
+    raise ConfigError(
+        [f"{which} passes, so there is nothing to watch; `replication lab check` runs all parts"]
+    )
+
+
+def _load_failure(lab: "Lab", result: "PartResult", folder: Path) -> "Failure":
+    """Load the student's protocol, and return the data needed to replay its failed run.
+
+    Raises ConfigError if the part failed without a run that could be replayed.
+    """
+    from replication.addons.live.failure_replay import Failure
+    from replication.lab.checker import read_source
+    from replication.lab.explanation import explain_failure
+    from replication.lab.failure_time import find_failure_point
+    from replication.lab.submission import load_submission
+    from replication.plan.scenario import make_plan, read_scenario
+    from replication.protocol import Family
+
+    source, _ = read_source(folder / lab.file)
+    result.failure, trace = explain_failure(lab, result, source)
+    moment = find_failure_point(lab, result)
+    if moment is None:
+        raise ConfigError([f"part {result.number} has no run to watch: {result.failure.message}"])
+    load_submission(source)
+    plan = make_plan(read_scenario(moment.scenario, source.module, source.name), moment.seed)
+    return Failure(plan, Family(lab.side), moment.at_ns, result.failure.message, trace)

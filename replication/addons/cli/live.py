@@ -1,0 +1,133 @@
+"""``replication live``: an interactive page with a leader-based and a leaderless cluster."""
+
+import webbrowser
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from replication.cli.options import runs_option
+from replication.errors import ConfigError
+from replication.portability import is_linux, require_linux
+from replication.protocol import Family
+
+if TYPE_CHECKING:
+    from replication.addons.live.engine import AnySession
+    from replication.addons.live.server import Server
+    from replication.addons.service.state import ClusterState
+
+
+@click.command("live")
+@click.argument("scenario", required=False, default="")
+@click.option("--leader", metavar="NAME", help="Leader-based system.")
+@click.option("--leaderless", metavar="NAME", help="Leaderless system.")
+@click.option("--seed", type=click.IntRange(min=0), help="Random seed; by default, the scenario's.")
+@click.option("--set", "overrides", metavar="KEY=VALUE", multiple=True, help="Change a setting.")
+@click.option(
+    "--real", is_flag=True, help="Show running clusters (see `up`) instead of a simulation."
+)
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    default=0,
+    help="Port of the web server; by default, a free one.",
+)
+@click.option(
+    "--export",
+    "folder",
+    type=click.Path(file_okay=False, path_type=Path),
+    help="Instead of serving the page, export it as a static site that opens on SCENARIO.",
+)
+@click.option(
+    "--pyodide",
+    default="node_modules/pyodide",
+    help="With --export: folder or URL of Pyodide (Python for browsers).",
+)
+@click.option("--browser/--no-browser", default=True, help="Open the page in a browser.")
+@runs_option
+def live_command(
+    scenario: str,
+    leader: str | None,
+    leaderless: str | None,
+    seed: int | None,
+    overrides: tuple[str, ...],
+    real: bool,
+    port: int,
+    folder: Path | None,
+    pyodide: str,
+    browser: bool,
+    runs: Path,
+) -> None:
+    """Watch both clusters in slow motion, and inject faults.
+
+    Click a node to kill it. Drag a line through the network to partition it. With a SCENARIO the
+    page is a lesson that stops at each step and explains it.
+
+    \b
+    $ replication live
+    $ replication live shopping-cart
+    $ replication live leader-crash --leader like:etcd
+    $ replication live --leaderless quorum:backend
+    $ replication live shopping-cart --export site
+
+    With --real the page shows two running clusters in real time, with clients that read and write
+    the keys cart, seat, price and photo. --leader and --leaderless select the clusters by name.
+
+    \b
+    $ replication up raft
+    $ replication up dynamo --set quorum=sloppy
+    $ replication live --real
+    """
+    from replication.addons.live.library import InstalledScenarios
+    from replication.addons.live.server import Server, url_fragment
+
+    if real and (scenario or overrides or folder or seed is not None):
+        raise ConfigError(["--real cannot be combined with a scenario, --seed, --set or --export"])
+    if real:
+        require_linux("running clusters", "omit --real for simulated ones")
+        serve_page(Server(port, _running_clusters_factory(runs, leader, leaderless)), "", browser)
+        return
+    chosen = {"leader": leader, "leaderless": leaderless}
+    systems = [f"cluster.{family}={name}" for family, name in chosen.items() if name]
+    overrides = (*systems, *overrides)
+    if folder is not None:
+        from replication.addons.live.site import export
+
+        page = export(folder, pyodide, scenario, overrides, seed)
+        click.echo(f"Site: {page}\nPut the folder on any web server.")
+        return
+    InstalledScenarios().plan(scenario, overrides, seed)  # report errors here, not on the page
+    serve_page(Server(port), url_fragment(scenario, seed, overrides), browser)
+
+
+def _running_clusters_factory(
+    runs: Path, leader: str | None, leaderless: str | None
+) -> "Callable[[], AnySession]":
+    """Return a function that creates a live-page session for the running clusters.
+
+    Raises ConfigError immediately if the leader-based or the leaderless cluster is not running.
+    """
+    from replication.addons.cli.clusters import running_clusters
+    from replication.addons.live.real import RealClusterSession, choose_clusters
+
+    names = {Family.LEADER: leader, Family.LEADERLESS: leaderless}
+
+    def built_in_clusters() -> "list[ClusterState]":
+        return [
+            cluster for cluster in running_clusters(runs) if not cluster.url
+        ]  # no real databases
+
+    choose_clusters(built_in_clusters(), names)
+    return lambda: RealClusterSession(choose_clusters(built_in_clusters(), names))
+
+
+def serve_page(server: "Server", query: str, browser: bool) -> None:
+    """Print the URL of the live page, optionally open a browser, and serve until Ctrl-C."""
+    click.echo(f"{server.address}{query}\nPress Ctrl-C to stop.")
+    if browser:
+        # On Linux all users see process arguments, so the browser gets the key from the server.
+        webbrowser.open((server.origin if is_linux() else server.address) + query)
+    with server, suppress(KeyboardInterrupt):
+        server.serve_forever()

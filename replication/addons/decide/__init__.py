@@ -1,0 +1,37 @@
+"""Recommends a replication design for a user's requirements, based on simulated runs.
+
+    Needs ──candidates──▶ trials ──simulate──▶ findings ──advise──▶ Advice ──render──▶ one page
+    (input)
+
+    needs         the requirements: the questions, and parsers for typed answers
+    candidates    the designs that are compared, each with the settings that the requirements allow
+    trials        the scenarios that measure them, and metrics with their range over the seeds
+    partition     the results of the trial that isolates a region
+    products      products that work like a candidate, with their relevant settings
+    measured      the worst figures of each product in the database results
+    figures       every known outage and data loss, with its provenance
+    requirements  which designs and products meet each requirement, by their worst figure
+    recommend     the best candidate, the runner-up, and the advice under other requirements
+    measure       runs the trials and writes the report
+    explain       the sentences of the recommendation
+    page          renders them for the terminal and as HTML
+
+To add a candidate, add a row in ``candidates``; to add a product, add a table in ``products.toml``.
+"""
+
+from replication.addons.decide.candidates import Candidate
+from replication.addons.decide.needs import Needs, make_needs, needs_toml, read_needs
+from replication.addons.decide.recommend import Advice, advise
+from replication.addons.decide.trials import Trial
+
+__all__ = [
+    "Advice",
+    "Candidate",
+    "Needs",
+    "Trial",
+    "advise",
+    "candidates",
+    "make_needs",
+    "needs_toml",
+    "read_needs",
+]

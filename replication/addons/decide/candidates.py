@@ -1,0 +1,177 @@
+"""The replication designs that ``replication decide`` compares, and their settings."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from replication.addons.decide.needs import Needs
+from replication.backends.models import load_models
+from replication.compat import with_callable_module
+from replication.protocol import MILLISECOND_NS
+
+
+@dataclass(frozen=True, slots=True)
+class Candidate:
+    """One replication design with its settings."""
+
+    key: str  # "consensus"
+    name: str
+    backend: str
+    copies: int  # machines that have a write once it is acknowledged
+    settings: Mapping[str, Any] = field(hash=False)
+    failover_ms: int = 1_000  # upper bound on the failover time
+
+    @property
+    def side(self) -> str:
+        return "leaderless" if self.backend == "dynamo" else "leader"
+
+    @property
+    def has_leader(self) -> bool:
+        """Whether the design has a single leader for all writes, whose location affects latency."""
+        return self.backend in ("raft", "primary_backup")
+
+
+@with_callable_module
+def candidates(needs: Needs) -> tuple[Candidate, ...]:
+    """Return the replication designs to compare, configured for the user's requirements.
+
+    The order matters: if two designs are equally good, the earlier one is recommended.
+    """
+    majority = len(node_names(needs)) // 2 + 1
+    quorum = {
+        "n": needs.n,
+        "w": write_quorum(needs),
+        "r": read_quorum(needs),
+        **_CASSANDRA_SETTINGS,
+    }
+    copies = write_quorum(needs)
+    elections = _election_settings(needs)
+    standbys = {
+        **_PATRONI_SETTINGS,
+        **_read_settings(needs, "primary"),
+        "priority": _leader_priority(needs),
+    }
+    raft = {
+        **elections,
+        **_read_settings(needs, "linearizable"),
+        "priority": _leader_priority(needs),
+    }
+    return (
+        Candidate("consensus", "Single-leader with consensus", "raft", majority, raft,
+                  _parse_milliseconds(elections["election_timeout_max"])),
+        Candidate("synchronous", "Single-leader with synchronous standbys", "primary_backup",
+                  majority, {**standbys, "mode": "semi_sync"}, _PATRONI_FAILOVER_MS),
+        Candidate("asynchronous", "Single-leader with asynchronous standbys", "primary_backup",
+                  1, {**standbys, "mode": "async"}, _PATRONI_FAILOVER_MS),
+        Candidate("quorum-merged", "Leaderless with merged conflicts", "dynamo",
+                  copies, {**quorum, "versions": "dvv"}),
+        Candidate("quorum-last", "Leaderless with last-write-wins", "dynamo",
+                  copies, {**quorum, "versions": "lww"}),
+        Candidate("leaders-merged", "Multi-leader with merged conflicts",
+                  "multi_leader", 1, {"versions": "dvv"}),
+        Candidate("leaders-last", "Multi-leader with last-write-wins", "multi_leader",
+                  1, {"versions": "hlc"}),
+    )  # fmt: skip
+
+
+def write_quorum(needs: Needs) -> int:
+    """Return the write quorum W that the user chose, or derive it from the requirements.
+
+    The derived W is 1 if writes may be lost, and a majority of N otherwise.
+    """
+    return needs.w or (1 if needs.may_lose_writes else min(needs.n, needs.n // 2 + 1))
+
+
+def read_quorum(needs: Needs) -> int:
+    """Return the read quorum R that the user chose, or derive it from the requirements.
+
+    The derived R is 1 if stale reads are allowed, and N - W + 1 otherwise.
+    """
+    return needs.r or (1 if needs.may_read_stale else needs.n - write_quorum(needs) + 1)
+
+
+# A leader's failure is detected by a timeout, which depends on the product. The candidates use the
+# default timeouts of etcd and Patroni, and Cassandra's read path.
+_PATRONI_SETTINGS = {
+    name: value for name, value in load_models()["postgresql"].presets.items() if name != "mode"
+}
+_CASSANDRA_SETTINGS = {"read_fanout": "digest", "hedge_percentile": 99}
+
+
+def _parse_milliseconds(text: str) -> int:
+    from replication.plan.units import parse_duration_ns
+
+    return parse_duration_ns(text) // MILLISECOND_NS
+
+
+_PATRONI_FAILOVER_MS = sum(
+    _parse_milliseconds(_PATRONI_SETTINGS[name])
+    for name in ("detection_timeout", "promotion_delay", "heartbeat")
+)
+# etcd's documentation: a heartbeat of about one round trip, and an election timeout of ten.
+_HEARTBEATS_PER_ELECTION = 10
+
+
+def _election_settings(needs: Needs) -> dict[str, str]:
+    shipped = load_models()["etcd"].presets
+    heartbeat_ms = max(_parse_milliseconds(shipped["heartbeat"]), longest_round_trip_ms(needs))
+    election_ms = max(
+        _parse_milliseconds(shipped["election_timeout_min"]),
+        _HEARTBEATS_PER_ELECTION * longest_round_trip_ms(needs),
+    )
+    return {
+        "heartbeat": f"{heartbeat_ms}ms",
+        "election_timeout_min": f"{election_ms}ms",
+        "election_timeout_max": f"{2 * election_ms}ms",
+    }
+
+
+def _read_settings(needs: Needs, strict: str) -> dict[str, str]:
+    """Return the ``default_read`` setting: "local" if stale reads are allowed, else ``strict``."""
+    return {"default_read": "local" if needs.may_read_stale else strict}
+
+
+def node_names(needs: Needs) -> Sequence[str]:
+    """Return the names of the cluster's nodes: one per region or replica, but at least three."""
+    return [f"n{number + 1}" for number in range(max(3, len(needs.regions), needs.n))]
+
+
+def region_of(needs: Needs, node: str) -> str:
+    """Return the region of ``node``, assigned round-robin, or "" if there are no regions."""
+    return needs.regions[(int(node[1:]) - 1) % len(needs.regions)] if needs.regions else ""
+
+
+def longest_round_trip_ms(needs: Needs) -> int:
+    """Return the longest round-trip time between the user's regions, or 0 if there are none."""
+    apart = (_round_trip_ns(needs, one, other) for one in needs.regions for other in needs.regions)
+    return max(apart, default=0) // MILLISECOND_NS
+
+
+def rank_leaders(needs: Needs) -> Sequence[str]:
+    """Return the nodes from best to worst leader, judged by the clients' mean write latency."""
+
+    def write_ns(leader: str) -> int:
+        home = region_of(needs, leader)
+        others = sorted(
+            _round_trip_ns(needs, home, region_of(needs, node))
+            for node in node_names(needs)
+            if node != leader
+        )
+        to_majority_ns = others[len(node_names(needs)) // 2 - 1]
+        to_clients_ns = sum(_round_trip_ns(needs, home, region) for region in needs.regions)
+        return to_majority_ns * max(1, len(needs.regions)) + to_clients_ns
+
+    return sorted(node_names(needs), key=write_ns)
+
+
+def leader_region(needs: Needs) -> str:
+    """Return the best region for a leader, or "" if there are no regions."""
+    return region_of(needs, rank_leaders(needs)[0])
+
+
+def _leader_priority(needs: Needs) -> str:
+    return ", ".join(rank_leaders(needs))
+
+
+def _round_trip_ns(needs: Needs, one: str, other: str) -> int:
+    return 0 if one == other else needs.distances_ns[one, other]

@@ -1,0 +1,78 @@
+"""Summarizes the runs in which a network partition isolates one region."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from math import inf
+from statistics import median_high, median_low
+
+from replication.addons.decide.candidates import leader_region, node_names, rank_leaders, region_of
+from replication.addons.decide.needs import Needs
+from replication.addons.decide.trials import PARTITION, Trial, outage_or_infinity, partition_ms
+from replication.analysis.metrics.lookup import metric_value
+
+
+@dataclass(frozen=True, slots=True)
+class SideAvailability:
+    """The availability for writes on one side of the partition, as medians over the seeds."""
+
+    outage_ns: float  # infinite: until the partition heals
+    success_rate: float
+
+
+@dataclass(frozen=True, slots=True)
+class PartitionSummary:
+    """The results of one design over the seeds of the partition trial."""
+
+    isolated: SideAvailability  # the clients in the isolated region
+    others: SideAvailability  # the clients in all other regions
+    # The longest outage on the side with most of the nodes; of equal sides, on the better one.
+    outage_ns: float
+    lost_writes: int  # the most in one run
+    runs: int
+    trial: Trial  # the run that lost the most writes; of several, the one with the longest outage
+
+
+def isolated_nodes(needs: Needs) -> int:
+    """Return the number of nodes in the region that the partition isolates."""
+    return sum(region_of(needs, node) == leader_region(needs) for node in node_names(needs))
+
+
+def summarize_partition(needs: Needs, trials: Sequence[Trial]) -> PartitionSummary | None:
+    """Summarize the partition runs among ``trials``; return None if there are none."""
+    runs = [trial for trial in trials if trial.name == PARTITION]
+    if not runs:
+        return None
+    isolated, others = (
+        [_side_availability(needs, run, isolated=side) for run in runs] for side in (True, False)
+    )
+    isolated_ns, others_ns = (max(run.outage_ns for run in side) for side in (isolated, others))
+    excess = 2 * isolated_nodes(needs) - len(node_names(needs))
+    outage_ns = isolated_ns if excess > 0 else others_ns if excess else min(isolated_ns, others_ns)
+    worst = max(runs, key=lambda run: (_count(run, "lost-writes"), _count(run, "write-outage")))
+    lost_writes = _count(worst, "lost-writes")
+    return PartitionSummary(
+        _median(isolated), _median(others), outage_ns, lost_writes, len(runs), worst
+    )
+
+
+def _count(run: Trial, metric: str) -> int:
+    return round(metric_value(run.side, metric) or 0)
+
+
+def _side_availability(needs: Needs, run: Trial, *, isolated: bool) -> SideAvailability:
+    """Return the availability for writes on one side of the partition in one run."""
+    # The groups are in the order of the fault's sides.
+    groups = [group for name, group in run.side.availability.items() if "writes of " in name]
+    sides = [side for fault in run.side.faults for side in fault.sides]
+    node = rank_leaders(needs)[0]
+    for group, side in zip(groups, sides, strict=False):
+        if (node in side) == isolated and group.longest_outage_ns is not None:
+            outage_ns = outage_or_infinity(group.longest_outage_ns, partition_ms(needs))
+            return SideAvailability(outage_ns, group.ok_share or 0.0)
+    return SideAvailability(inf, 0.0)  # the run ended before the partition
+
+
+def _median(runs: Sequence[SideAvailability]) -> SideAvailability:
+    return SideAvailability(
+        median_high(run.outage_ns for run in runs), median_low(run.success_rate for run in runs)
+    )

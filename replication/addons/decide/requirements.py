@@ -1,0 +1,135 @@
+"""Checks each design, and each product that implements it, against the user's requirements."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from replication.addons.decide.candidates import Candidate
+from replication.addons.decide.figures import (
+    Figure,
+    design_losses,
+    design_outages,
+    product_losses,
+    product_outages,
+    trial_outages,
+    worst,
+)
+from replication.addons.decide.needs import Needs
+from replication.addons.decide.products import Product, matching_products
+from replication.addons.decide.trials import Trial, candidate_guarantees
+from replication.wording.amounts import format_exact_duration
+
+LOSS_KEY, OUTAGE_KEY = "may_lose_writes", "longest_outage"
+
+
+@dataclass(frozen=True, slots=True)
+class Option:
+    """A design as one product implements it, with everything known about its outage and loss."""
+
+    product: Product | None  # None: no listed product implements the design for these regions
+    outages: Sequence[Figure]
+    losses: Sequence[Figure]
+
+    @property
+    def outage(self) -> Figure:
+        """The worst known write outage."""
+        return worst(self.outages)
+
+    @property
+    def loss(self) -> Figure:
+        """The worst known loss of acknowledged writes."""
+        return worst(self.losses)
+
+    def shortfall(self, needs: Needs) -> tuple[bool, float]:
+        """Return whether it loses writes that it must not, and its outage beyond the limit."""
+        excess_ns = max(0, self.outage.value - needs.longest_outage_ns)
+        return self.loss.value > 0 and not needs.may_lose_writes, excess_ns
+
+
+@dataclass(frozen=True, slots=True)
+class Requirement:
+    """One possible requirement, and which designs meet it with their best product."""
+
+    key: str  # its key in a requirements file
+    description: str  # "no acknowledged write is lost"
+    is_required: bool  # whether the user requires it
+    met_by: Mapping[Candidate, bool]
+
+
+def rank_options(needs: Needs, candidate: Candidate, trials: Sequence[Trial]) -> list[Option]:
+    """Return the options of a design, starting with those that best meet the requirements.
+
+    Without ``trials``, the options have only the figures that are known before any run.
+    """
+    outages = list(design_outages(needs, candidate))
+    tried = list(trial_outages(needs, candidate, trials))
+    losses = list(design_losses(needs, candidate, trials))
+    options = [
+        Option(
+            product,
+            [
+                *product_outages(needs, candidate, product),
+                *outages,
+                *(tried if product.fails_over_like_design else ()),
+            ],
+            [*product_losses(candidate, product), *losses],
+        )
+        for product in matching_products(needs, candidate)
+    ]
+    options.sort(key=lambda option: option.shortfall(needs))
+    return options or [Option(None, [*outages, *tried], losses)]
+
+
+def evaluate_requirements(needs: Needs, best: Mapping[Candidate, Option]) -> Iterator[Requirement]:
+    """Yield each possible requirement, most important first, given each design's best option.
+
+    Durability comes first and outage length last, since a short outage does not make up for data
+    loss.
+    """
+    guarantees = {candidate: candidate_guarantees(needs, candidate) for candidate in best}
+    safe = {candidate: not option.loss.value for candidate, option in best.items()}
+    yield Requirement(
+        LOSS_KEY,
+        "no acknowledged write is lost, even if a machine is destroyed",
+        not needs.may_lose_writes,
+        safe,
+    )
+    yield Requirement(
+        "may_read_stale",
+        "every read returns the latest value",
+        not needs.may_read_stale,
+        # After a lost write, reads return the previous value.
+        {
+            candidate: guarantees[candidate].fresh
+            and safe[candidate]
+            and candidate.settings.get("default_read") != "local"
+            for candidate in best
+        },
+    )
+    yield Requirement(
+        "can_merge",
+        "the application never merges values",
+        not needs.can_merge,
+        {candidate: not guarantees[candidate].keeps_siblings for candidate in best},
+    )
+    yield Requirement(
+        "one_order",
+        "writes are totally ordered",
+        needs.one_order,
+        {candidate: guarantees[candidate].one_order and safe[candidate] for candidate in best},
+    )
+    yield Requirement(
+        "together",
+        "multi-key transactions are atomic",
+        needs.together,
+        {candidate: guarantees[candidate].transactions for candidate in best},
+    )
+    limit_ns = needs.longest_outage_ns
+    yield Requirement(
+        OUTAGE_KEY,
+        f"writes resume within {format_exact_duration(limit_ns)} after a failure",
+        True,
+        {
+            candidate: all(figure.value <= limit_ns for figure in option.outages)
+            for candidate, option in best.items()
+        },
+    )

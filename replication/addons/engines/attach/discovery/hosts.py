@@ -1,0 +1,87 @@
+"""Describes a database cluster from a list of hosts, one ``ssh`` destination per line."""
+
+import re
+from collections.abc import Sequence
+
+from replication.addons.engines.attach.discovery.members import (
+    DiscoveredCluster,
+    DiscoveredNode,
+    SupportedDatabase,
+    find_supported_database,
+)
+from replication.addons.engines.attach.partitions import (
+    NFT_TABLE,
+    PEERS_PLACEHOLDER,
+    nft_drop_rules,
+)
+from replication.errors import ConfigError
+
+SSH_HOST_PATTERN = re.compile(
+    r"(ssh://)?(\w[\w.-]*@)?(?P<host>\w[\w.-]*|\[[\da-fA-F:]+\])(?(1)(:\d+)?)"
+)
+
+
+def parse_host_list(text: str) -> Sequence[str]:
+    """Return the hosts in ``text``, or [] if it is not a host list. A # starts a comment.
+
+    Raises ConfigError for a host that starts with "-".
+    """
+    lines = [line.partition("#")[0].strip() for line in text.splitlines()]
+    hosts = [line for line in lines if line]
+    if not all(SSH_HOST_PATTERN.fullmatch(host.removeprefix("-")) for host in hosts):
+        return []
+    if options := [host for host in hosts if host.startswith("-")]:
+        raise ConfigError(
+            [f'the host {options[0]} starts with "-", so ssh would take it for an option']
+        )
+    return hosts
+
+
+def discover_cluster(hosts: Sequence[str], engine: str | None) -> DiscoveredCluster:
+    """Return the cluster of the database ``engine`` that has one node on each SSH host.
+
+    Raises ConfigError if ``engine`` is missing or unsupported, or a host is listed twice.
+    """
+    if engine is None:
+        raise ConfigError(
+            ["a host list does not name the database; add --engine etcd, for example"]
+        )
+    if duplicates := [host for host in dict.fromkeys(hosts) if hosts.count(host) > 1]:
+        raise ConfigError([f"{', '.join(duplicates)} is listed twice"])
+    known = find_supported_database(engine)
+    members = []
+    for host in hosts:
+        match = SSH_HOST_PATTERN.fullmatch(host)
+        assert match is not None, "the hosts were validated when they were parsed"
+        members.append(DiscoveredNode(match["host"], {"host": host}))
+    remarks = [
+        "The systemd unit may have a different name; check with: systemctl list-units "
+        f"'{known.systemd_unit}*'"
+    ]
+    faults = _fault_commands(known, members)
+    return DiscoveredCluster(known, members, faults, remarks, known.login_settings({}))
+
+
+def _fault_commands(
+    database: SupportedDatabase, members: Sequence[DiscoveredNode]
+) -> dict[str, str]:
+    units = database.systemd_unit
+    if database.engine == "postgresql":  # Debian's unit of that name has no process itself
+        units += " 'postgresql@*'"
+    ip = "ip6" if any(":" in member.address for member in members) else "ip"
+    commands = {
+        # Without the second command systemd may start it again at once (Restart=).
+        "kill": (
+            f"systemctl kill --signal=KILL {units}; sudo systemctl stop {database.systemd_unit}"
+        ),
+        "start": f"systemctl start {database.systemd_unit}",
+        "stop": f"systemctl stop {database.systemd_unit}",
+        "pause": f"systemctl kill --signal=STOP {units}",
+        "resume": f"systemctl kill --signal=CONT {units}",
+        "cut": f"nft '{nft_drop_rules({ip: PEERS_PLACEHOLDER})}'",
+        "heal": f"nft delete table {NFT_TABLE}",
+    }
+    return {
+        name: f'ssh {{host}} "sudo {line}"' if {";", "'"} & {*line} else f"ssh {{host}} sudo {line}"
+        for name, line in commands.items()
+    }

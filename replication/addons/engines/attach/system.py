@@ -1,0 +1,230 @@
+"""Fault injection into an attached cluster: ``--leader attach:shop.toml``.
+
+``replication.addons.engines.attach.site`` reads the site file. Only the addresses in it are
+contacted, only keys with its prefix are touched, and a fault without a command is rejected before
+the run. A command's output is the evidence of the fault. Nodes that are down, paused or partitioned
+at the end of the run are restored.
+"""
+
+import asyncio
+import contextlib
+import subprocess
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from replication.addons.engines.attach.partitions import nodes_to_isolate
+from replication.addons.engines.attach.shell import run_shell
+from replication.addons.engines.attach.site import Command, Site, read_site
+from replication.addons.engines.attach.substitutes import MARKER, substitute_of
+from replication.addons.engines.engine import Host
+from replication.backends.registry import load_backend
+from replication.errors import ConfigError
+from replication.plan.model import FaultKind, LinkRule
+from replication.promises import Promises
+from replication.protocol import Backend, NodeId
+from replication.system import Evidence
+from replication.tasks import gather_to_completion
+
+COMMAND_TIMEOUT_S = 60.0  # how long a command may take
+RECOVERY_TIMEOUT_S, RETRY_INTERVAL_S = (
+    15.0,
+    0.5,
+)  # timeout and interval for retrying a failed recovery command
+RECOVERY_COMMANDS: Mapping[Command, Command] = {
+    "cut": "heal",
+    "pause": "resume",
+    "kill": "start",
+    "stop": "start",
+}
+
+
+def attached(file: str) -> Backend:
+    """Return a backend for the running cluster that the site file ``file`` describes.
+
+    Raises ConfigError with all problems in the file.
+    """
+    site = read_site(Path(file))
+    backend = load_backend(site.engine)
+    if backend.engine is None:
+        raise ConfigError(
+            [f"{file}: {site.engine} is not a real database, so it cannot be attached"]
+        )
+    if unknown := [
+        key for key in site.optional_settings_in_use() if key not in backend.engine.accepts
+    ]:
+        reason = f"not supported for {backend.engine.product or backend.title}"
+        raise ConfigError([f"{file}: {key}: {reason}" for key in unknown])
+    attributes = {"site": site, "cannot": dict(_unsupported_faults(site))}
+    engine: type[Any] = type(backend.engine.__name__, (backend.engine,), attributes)
+    title = f"{engine.product or backend.title} ({Path(file).stem})"
+    promises = backend.promises
+    if engine.durable_with:
+        promises = partial(_guarantees_without_durability, promises, engine.durable_with)
+    return replace(backend, title=title, engine=engine, promises=promises)
+
+
+def _guarantees_without_durability(
+    base_guarantees: Callable[[Any, int], Promises], setting: str, settings: Any, members: int
+) -> Promises:
+    """Return ``base_guarantees`` without the guarantee that writes survive a failover.
+
+    That guarantee needs the database option named ``setting``, which an attached cluster may not
+    have enabled.
+    """
+    sentence = f"An acknowledged write survives a failover only with {setting}."
+    return replace(base_guarantees(settings, members), durable=False, sentence=sentence)
+
+
+def _unsupported_faults(site: Site) -> Iterator[tuple[str, str]]:
+    """Yield (fault kind, reason) for each fault that the site file has no commands for."""
+    for kind in FaultKind:
+        missing = [command for command in kind.spec.site_commands if command not in site.faults]
+        if not kind.spec.site_commands:
+            yield kind, "no command in [faults] can inject this kind of fault"
+        elif missing:
+            yield kind, f"[faults] has no {' or '.join(missing)} command"
+
+
+class AttachedNode:
+    """A node of an attached cluster, controlled only through the site file's commands.
+
+    A command that has started is always awaited, even if the run is interrupted: only its result
+    shows what has to be undone.
+    """
+
+    pid = None
+    cpu_seconds = 0.0
+
+    def __init__(self, host: Host, site: Site) -> None:
+        self.host = host
+        self.is_running = True
+        self.paused = False
+        self.isolated_from: Sequence[str] = ()  # other nodes
+        self.injected_faults: set[Command] = set()  # fault commands attempted on this node
+        self.substitutes: dict[Command, str] = {}  # what a command did in place of its fault
+        self._site = site
+        self._command_lock = asyncio.Lock()
+
+    async def start(self, commands: Sequence[Sequence[str]]) -> None:
+        """Run the site's ``start`` command, unless the node is running."""
+        if not self.is_running:
+            await self._retry_recovery_command("start")
+
+    async def kill(self) -> Evidence:
+        """Kill the node with the site's ``kill`` command."""
+        return await self._run_command_uncancellable("kill")
+
+    async def terminate(self) -> Evidence:
+        """Shut the node down gracefully with the site's ``stop`` command."""
+        return await self._run_command_uncancellable("stop")
+
+    async def pause(self) -> Evidence:
+        """Pause the node with the site's ``pause`` command."""
+        return await self._run_command_uncancellable("pause")
+
+    async def resume(self) -> Evidence:
+        """Resume the node if it is paused."""
+        if not self.paused:
+            return Evidence(f"{self.host.node} was not paused", True)
+        return await self._run_command_uncancellable("resume")
+
+    async def isolate_from(self, peers: Sequence[str]) -> Sequence[Evidence]:
+        """Partition the node from the nodes ``peers``, replacing any earlier partition.
+
+        Returns one piece of evidence for each command that ran.
+        """
+        evidence = []
+        if self.isolated_from and peers != self.isolated_from:
+            evidence.append(await self._run_command_uncancellable("heal"))
+        if peers and peers != self.isolated_from:
+            evidence.append(await self._run_command_uncancellable("cut", peers))
+        return evidence
+
+    async def release(self) -> None:
+        """Undo all faults on the node, so that it runs and can reach its peers again."""
+        async with self._command_lock:  # wait for any running command
+            pass
+        if self.isolated_from:
+            await self._retry_recovery_command("heal")
+        if self.paused:
+            await self._retry_recovery_command("resume")
+        await self.start(())
+
+    async def _retry_recovery_command(self, command: Command) -> None:
+        """Run a command that undoes a fault, retrying until it succeeds or time runs out.
+
+        Retries are needed because a killed process may still hold its resources for a while.
+        """
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(RECOVERY_TIMEOUT_S):
+                while not (await self._run_command_uncancellable(command)).confirmed:  # noqa: ASYNC110
+                    await asyncio.sleep(RETRY_INTERVAL_S)
+
+    def recovery_commands(self) -> Iterator[str]:
+        """Yield the commands with which a user can undo every fault injected into the node."""
+        for command in dict.fromkeys(
+            RECOVERY_COMMANDS[fault] for fault in RECOVERY_COMMANDS if fault in self.injected_faults
+        ):
+            yield self._site.command(command, self.host.node)
+
+    def describe_exit(self) -> str:
+        """Return the message for a node that did not start."""
+        return f"{self.host.node} ({self.host.address}) did not start"
+
+    def wipe(self) -> Evidence:
+        """Delete nothing, and return evidence saying that attached nodes are never wiped."""
+        return Evidence(
+            f"{self.host.node} belongs to an attached cluster, so its files are never deleted",
+            False,
+        )
+
+    async def _run_command_uncancellable(
+        self, command: Command, peers: Sequence[str] = ()
+    ) -> Evidence:
+        return await asyncio.shield(asyncio.ensure_future(self._run_command(command, peers)))
+
+    async def _run_command(self, command: Command, peers: Sequence[str]) -> Evidence:
+        async with self._command_lock:
+            if command in RECOVERY_COMMANDS:
+                self.injected_faults.add(command)
+            try:
+                line = self._site.command(command, self.host.node, peers)
+                code, output = await asyncio.to_thread(run_shell, line, COMMAND_TIMEOUT_S)
+                done = shown = code == 0
+                if done and (substitute := substitute_of(command, line, output)):
+                    self.substitutes[command] = substitute
+                    if MARKER not in output:
+                        output = f"{output}\n{MARKER} {substitute}".strip()
+                output = output or f"exit code {code}"
+            except subprocess.TimeoutExpired:
+                output = f"the command timed out after {COMMAND_TIMEOUT_S:g} s and was killed"
+                done, shown = command in RECOVERY_COMMANDS, False  # assume that a fault took effect
+            if done:
+                self._update_state(command, peers)
+            return Evidence(f"{command} {self.host.node}: {output}", shown)
+
+    def _update_state(self, command: Command, peers: Sequence[str]) -> None:
+        match command:
+            case "start" | "kill" | "stop":
+                self.is_running, self.paused = command == "start", False
+            case "pause" | "resume":
+                self.paused = command == "pause"
+            case "cut" | "heal":
+                self.isolated_from = peers
+
+
+async def apply_partition(
+    nodes: Mapping[NodeId, AttachedNode], rules: Iterable[LinkRule]
+) -> Sequence[Evidence]:
+    """Block the links that ``rules`` partition, and heal all other links between nodes.
+
+    Returns one piece of evidence for each site file command that ran.
+    """
+    wanted = nodes_to_isolate(rules, list(nodes))
+    results = await gather_to_completion(
+        member.isolate_from(wanted.get(node, ())) for node, member in nodes.items()
+    )
+    return [evidence for result in results for evidence in result]

@@ -1,0 +1,208 @@
+"""Mounts the simulated disks of database nodes, and injects disk faults into them.
+
+The file system itself is in ``replication.addons.engines.disk``.
+"""
+
+import asyncio
+import json
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterable, Mapping
+from functools import cache
+from pathlib import Path
+
+from replication.addons.engines.commands import run_subprocess
+from replication.addons.engines.engine import LOG_FILE, NodeExited
+from replication.addons.engines.sandbox.namespaces import UNSHARE_PREFIX, supports_namespaces
+from replication.cluster.process import child_environment
+from replication.protocol import NodeId
+from replication.system import DiskCounts, DiskState, Evidence, NoAnswer
+from replication.tasks import gather_to_completion
+from replication.wording.phrases import pluralize
+
+SERVER_COMMAND = sys.executable, "-m", "replication.addons.engines.disk.server"
+
+
+@cache
+def can_mount_disks() -> bool:
+    """Return whether this machine can mount simulated disks."""
+    if not supports_namespaces():
+        return False
+    with tempfile.TemporaryDirectory() as folder:
+        result = subprocess.run(
+            (*UNSHARE_PREFIX, *SERVER_COMMAND, folder, LOG_FILE),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            env=child_environment(),
+            check=False,
+        )
+    return not result.returncode
+
+
+class SimulatedDisk:
+    """Controls the FUSE server process that simulates a disk over one node's folder.
+
+    The disk exists from ``mount`` until ``cut_power``, ``unmount`` or this process's exit.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._server_process: asyncio.subprocess.Process | None = None
+        self._command_lock = asyncio.Lock()
+
+    @property
+    def is_mounted(self) -> bool:
+        """Whether the disk's server has been started and not yet stopped."""
+        return self._server_process is not None
+
+    async def mount(self) -> None:
+        """Mount the disk over the folder; raise NodeFailed if that fails."""
+        with (self._folder / LOG_FILE).open("ab") as log:
+            self._server_process = await asyncio.create_subprocess_exec(
+                *(*SERVER_COMMAND, str(self._folder), LOG_FILE),
+                stdin=asyncio.subprocess.PIPE,
+                stdout=asyncio.subprocess.PIPE,
+                stderr=log,
+                env=child_environment(),
+            )
+        await self._read_reply(self._server_process)
+
+    async def mark_synced(self) -> None:
+        """Mark all writes so far as synced."""
+        await self._flush_dirty_pages()
+        await self._send_command("settle")
+
+    async def set_faults(self, state: DiskState) -> DiskCounts:
+        """Set the faults of a simulated disk: slow syncs, stalled syncs or no free space.
+
+        Returns how many operations each kind of fault has affected so far.
+        """
+        counts = await self._send_command(f"set {state.slow_ns} {state.stalled:d} {state.full:d}")
+        return DiskCounts(**counts)
+
+    async def cut_power(self, *, torn: bool) -> dict[str, int]:
+        """Simulate a power loss: discard the unsynced writes and unmount the disk.
+
+        With ``torn``, a random part of those writes survives. Returns the number of unsynced
+        "bytes", of "files" that had any and of undone directory changes ("names"), and how many
+        operations were "refused" for lack of space.
+        """
+        await self._flush_dirty_pages()
+        lost = await self._send_command(f"cut {torn:d}")
+        assert self._server_process is not None, "the disk server has just replied"
+        await self._server_process.wait()
+        self._server_process = None
+        return lost
+
+    async def unmount(self) -> None:
+        """Unmount the disk, keeping all writes."""
+        if self._server_process is not None:
+            assert self._server_process.stdin is not None, "stdin is a pipe"
+            self._server_process.stdin.close()
+            await self._server_process.wait()
+            self._server_process = None
+
+    async def _flush_dirty_pages(self) -> None:
+        """Make the kernel flush dirty mmap pages to the disk's server; this syncs nothing."""
+        await run_subprocess("sync", "--file-system", str(self._folder))
+
+    async def _send_command(self, command: str) -> dict[str, int]:
+        async with self._command_lock:
+            assert self._server_process is not None, "the disk is mounted"
+            assert self._server_process.stdin is not None, "stdin is a pipe"
+            self._server_process.stdin.write(command.encode() + b"\n")
+            return await self._read_reply(self._server_process)
+
+    async def _read_reply(self, program: asyncio.subprocess.Process) -> dict[str, int]:
+        assert program.stdout is not None, "stdout is a pipe"
+        line = await program.stdout.readline()
+        if not line:
+            node = self._folder.name
+            raise NodeExited(node, f"the simulated disk of {node} failed", self._folder / LOG_FILE)
+        reply: dict[str, int] = json.loads(line)
+        return reply
+
+
+class SimulatedDisks:
+    """The simulated disks of a cluster; empty if the cluster uses none."""
+
+    def __init__(self, folders: Mapping[NodeId, Path]) -> None:
+        """Create one unmounted disk per node; ``folders`` maps each node to its mount point."""
+        self._disks = {node: SimulatedDisk(folder) for node, folder in folders.items()}
+        # The nodes whose disk is full, or was when they exited, and its refusals before it filled.
+        self._full_nodes: dict[NodeId, int] = {}
+        self._refused_counts: dict[NodeId, int] = {}  # as last reported by each disk
+
+    @property
+    def is_enabled(self) -> bool:
+        """Whether the nodes use simulated disks."""
+        return bool(self._disks)
+
+    def _mounted_disks(self, nodes: Iterable[NodeId]) -> list[SimulatedDisk]:
+        return [self._disks[node] for node in nodes if self._has_power(node)]
+
+    def _has_power(self, node: NodeId) -> bool:
+        return node in self._disks and self._disks[node].is_mounted
+
+    async def mount(self, node: NodeId) -> bool:
+        """Mount a node's disk if needed; return whether this call mounted it."""
+        if node not in self._disks or self._has_power(node):
+            return False
+        await self._disks[node].mount()
+        self._refused_counts[node] = 0
+        self._full_nodes.pop(node, None)
+        return True
+
+    async def mark_synced(self, nodes: Iterable[NodeId]) -> None:
+        """Mark all writes so far on the disks of ``nodes`` as synced."""
+        await gather_to_completion(disk.mark_synced() for disk in self._mounted_disks(nodes))
+
+    async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
+        """Discard the unsynced writes of a killed node; return evidence of what was lost.
+
+        With ``torn``, a random part of those writes survives.
+        """
+        if not self._has_power(node):
+            return []
+        lost = await self._disks[node].cut_power(torn=torn)
+        self._refused_counts[node] = lost["refused"]
+        if not lost["bytes"]:
+            return [Evidence(f"{node} had no unsynced writes", True)]
+        part = "part of " if torn else ""
+        files = pluralize(lost["files"], "file")
+        message = f"{node} lost {part}{lost['bytes']:,} unsynced bytes in {files}"
+        return [Evidence(message, True)]
+
+    async def set_faults(self, node: NodeId, state: DiskState, *, is_running: bool) -> DiskCounts:
+        """Set the faults of a simulated disk: slow syncs, stalled syncs or no free space.
+
+        Returns how many operations each kind of fault has affected so far.
+        """
+        if not self._has_power(node):
+            raise NoAnswer(f"{node} is powered off")
+        if state.full:
+            self._full_nodes.setdefault(node, self._refused_counts.get(node, 0))
+        elif is_running:
+            self._full_nodes.pop(node, None)
+        counts = await self._disks[node].set_faults(state)
+        self._refused_counts[node] = counts.refused
+        return counts
+
+    def is_full(self, node: NodeId) -> bool:
+        """Return whether the node's disk is full, or was full when the node exited.
+
+        Such a node is expected to exit, so its exit is not reported as a failure.
+        """
+        return node in self._full_nodes
+
+    def full_disk_exit_evidence(self, node: NodeId) -> Evidence:
+        """Return evidence of whether a node exited after its full disk had refused a write."""
+        refused = self._refused_counts.get(node, 0)
+        if refused > self._full_nodes.pop(node, refused):
+            return Evidence(f"{node} exited after a write to its full disk failed", True)
+        return Evidence(f"{node} is down, but its full disk refused no write", False)
+
+    async def unmount(self) -> None:
+        """Unmount all disks."""
+        await gather_to_completion(disk.unmount() for disk in self._disks.values())

@@ -1,0 +1,357 @@
+"""TCP proxy between nodes, which injects network partitions where namespaces are unavailable.
+
+Every node binds one address and advertises a second. The proxy listens on the same ports at the
+advertised address and forwards the traffic. A connection does not identify its source node, so the
+proxy finds the owning process in /proc: every process of a node runs in the node's folder.
+
+On a partitioned link the proxy holds back everything sent in that direction: data, connection
+attempts and closes. It delivers them when the link heals, as TCP retransmission would.
+
+``python -m replication.addons.engines.sandbox.partition_proxy ARGUMENTS`` runs the proxy. It is a
+separate process because a driver may block the runner. Each input line lists the partitioned links,
+and each output line reports how often traffic was held back on each link so far. It exits when
+standard input closes.
+"""
+
+import asyncio
+import os
+import re
+import socket
+import sys
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import closing, suppress
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import msgspec
+import uvloop
+
+from replication.addons.engines.engine import ERROR_OUTPUT_CHARS_MAX
+from replication.addons.engines.sandbox.addresses import (
+    BIND_OCTET,
+    CLIENT_PROXY_OCTET,
+    AddressBlock,
+)
+from replication.addons.engines.sandbox.relay import BackgroundTasks, Listener, bind_socket, relay
+from replication.cluster.process import child_environment
+from replication.plan.model import LinkRule
+from replication.system import Link, NodeFailed
+
+RECONNECT_INTERVAL_S = 0.05  # interval between connection attempts to a node that is down
+UNKNOWN_SOURCE: Final = ""  # a source that closed its connection before it was identified
+CLIENT_SOURCE: Final = "client"  # a source that is not a node
+
+
+class PartitionProxy:
+    """Starts and controls the TCP proxy process that injects partitions between nodes."""
+
+    def __init__(
+        self,
+        nodes: Sequence[str],
+        folder: Path,
+        ports: Sequence[int],
+        address_block: AddressBlock = AddressBlock(),  # noqa: B008
+        client_ports: Sequence[int] = (),
+    ) -> None:
+        """Configure the proxy without starting it.
+
+        ``folder`` contains the nodes' folders, and nodes reach one another at ``ports``.
+        Connections from external applications to ``client_ports`` are forwarded to the client proxy
+        in ``address_block``.
+        """
+        self._addresses = _node_addresses(nodes, address_block)
+        arguments = _ProxyArguments(
+            str(folder),
+            list(nodes),
+            [port + address_block.port_offset for port in ports],
+            address_block,
+            [port + address_block.port_offset for port in client_ports],
+        )
+        self._arguments = msgspec.json.encode(arguments).decode()
+        self._process: asyncio.subprocess.Process | None = None
+        self._exchange_lock = asyncio.Lock()
+        self._blocked_links: list[Link] = []
+
+    @property
+    def pid(self) -> int | None:
+        """The process id of the proxy, or None before it is started.
+
+        The proxy is monitored for CPU contention, because all traffic between nodes waits for it.
+        """
+        return None if self._process is None else self._process.pid
+
+    def address(self, node: str) -> str:
+        """Return the proxy address at which the other nodes reach ``node``."""
+        return self._addresses[node][0]
+
+    def bind_address(self, node: str) -> str:
+        """Return the address at which ``node`` listens."""
+        return self._addresses[node][1]
+
+    def command_prefix(self, node: str) -> tuple[str, ...]:
+        """Return an empty prefix: commands run on this machine."""
+        return ()
+
+    async def start(self) -> None:
+        """Start the proxy; return when it is listening."""
+        self._process = await asyncio.create_subprocess_exec(
+            *(
+                sys.executable,
+                "-m",
+                "replication.addons.engines.sandbox.partition_proxy",
+                self._arguments,
+            ),
+            stdin=asyncio.subprocess.PIPE,
+            stdout=asyncio.subprocess.PIPE,
+            stderr=asyncio.subprocess.PIPE,
+            env=child_environment(),
+        )
+        await self._sync_with_proxy()
+
+    async def set_rules(self, rules: Iterable[LinkRule]) -> None:
+        """Partition the links whose rule has total loss, and heal all other links.
+
+        Rules for links between clients and nodes are ignored.
+        """
+        links = [(rule.source, rule.destination) for rule in rules if rule.loss >= 1]
+        self._blocked_links = [link for link in links if self._addresses.keys() >= set(link)]
+        await self._sync_with_proxy()
+
+    async def affected_message_counts(self, effect: str, links: Iterable[Link]) -> dict[Link, int]:
+        """Return how many times a partition has held back traffic on each link so far."""
+        counts = await self._sync_with_proxy()
+        return {link: counts.get(link, 0) for link in links}
+
+    async def _sync_with_proxy(self) -> dict[Link, int]:
+        """Send the partitioned links to the proxy; return its counts of held-back traffic."""
+        process = self._process
+        assert process is not None, "the proxy was started"
+        assert process.stdin is not None, "stdin is a pipe"
+        assert process.stdout is not None, "stdout is a pipe"
+        assert process.stderr is not None, "stderr is a pipe"
+        async with self._exchange_lock:
+            if not process.stdin.is_closing():  # it is closing if the proxy has exited
+                process.stdin.write(msgspec.json.encode(self._blocked_links) + b"\n")
+            answer = await process.stdout.readline()
+        if not answer:
+            stderr = (await process.stderr.read()).decode().strip()
+            raise NodeFailed("", f"the partition proxy exited: {stderr[-ERROR_OUTPUT_CHARS_MAX:]}")
+        counts = msgspec.json.decode(answer, type=list[tuple[str, str, int]])
+        return {(source, destination): count for source, destination, count in counts}
+
+    async def stop(self) -> None:
+        """Kill the proxy, which closes all connections between nodes."""
+        if self._process is not None:
+            with suppress(ProcessLookupError):  # it has already exited
+                self._process.kill()
+            await self._process.wait()
+
+
+class _ProxyArguments(msgspec.Struct):
+    """Startup arguments of the proxy process."""
+
+    folder: str
+    nodes: list[str]
+    ports: list[int]
+    address_block: AddressBlock
+    client_ports: list[int]
+
+
+class _ProxyServer:
+    """The server inside the proxy process, which relays all traffic between nodes."""
+
+    def __init__(self, arguments: _ProxyArguments) -> None:
+        self._folder = f"{arguments.folder}/"
+        self._addresses = _node_addresses(arguments.nodes, arguments.address_block)
+        self._client_proxy_addresses = {
+            node: arguments.address_block.address(number, CLIENT_PROXY_OCTET)
+            for number, node in enumerate(arguments.nodes, 1)
+        }
+        self._client_ports = frozenset(arguments.client_ports)
+        self._blocked_links: dict[
+            Link, asyncio.Event
+        ] = {}  # partitioned links; set when each heals
+        self._held_back_counts: Counter[Link] = Counter()
+        self._refusing_listeners: set[Listener] = set()  # listeners whose nodes are down
+        self._tasks = BackgroundTasks()
+
+    def set_blocked_links(self, links: Iterable[Link]) -> list[tuple[str, str, int]]:
+        """Partition ``links`` and heal all others.
+
+        Returns (source, destination, count) for each link, where count is how many times traffic
+        has been held back on it so far.
+        """
+        wanted = set(links)
+        # Unknown sources are blocked too.
+        wanted |= {(UNKNOWN_SOURCE, destination) for _, destination in wanted}
+        for link in self._blocked_links.keys() - wanted:
+            self._blocked_links.pop(link).set()
+        for link in wanted - self._blocked_links.keys():
+            self._blocked_links[link] = asyncio.Event()
+        return [(*link, count) for link, count in self._held_back_counts.items()]
+
+    async def listen(self, port: int) -> None:
+        """Listen on ``port`` at the advertised address of each node."""
+        for node, (advertised, _) in self._addresses.items():
+            Listener(bind_socket(advertised, port), port, node).open(self._on_accept)
+
+    def _on_accept(self, listener: Listener, client: socket.socket) -> None:
+        self._tasks.spawn(self._relay_connection(listener, client))
+
+    async def _relay_connection(self, listener: Listener, client: socket.socket) -> None:
+        """Relay an accepted connection to its node until both directions are closed."""
+        node, port = listener.node, listener.port
+        try:
+            caller = self._identify_source(client.getpeername(), client.getsockname())
+        except OSError:  # the connection was reset before it could be inspected
+            client.close()
+            return
+        reader, writer = await asyncio.open_connection(sock=client)
+        if caller == CLIENT_SOURCE and port not in self._client_ports:
+            caller = UNKNOWN_SOURCE
+        outbound, inbound = (caller, node), (node, caller)
+        target = (
+            self._client_proxy_addresses[node]
+            if caller == CLIENT_SOURCE
+            else self._addresses[node][1]
+        )
+        # The source address that the destination sees.
+        source = (self._addresses[caller][0], 0) if caller in self._addresses else None
+        with closing(writer):
+            await self._wait_for_link(outbound)
+            try:
+                node_reader, node_writer = await asyncio.open_connection(
+                    target, port, local_addr=source
+                )
+            except OSError:  # the node is down
+                await self._wait_for_link(inbound)
+                if port in self._client_ports:
+                    self._tasks.spawn(self._refuse_while_node_is_down(listener))
+                return
+            with closing(node_writer):
+                await asyncio.gather(
+                    relay(reader, node_writer, partial(self._wait_for_link, outbound)),
+                    relay(node_reader, writer, partial(self._wait_for_link, inbound)),
+                )
+
+    async def _refuse_while_node_is_down(self, listener: Listener) -> None:
+        """Make the listener of a node that is down refuse connections, as the node would.
+
+        The listener accepts again once the node is back or a link to the node is partitioned.
+        """
+        if listener in self._refusing_listeners:
+            return
+        self._refusing_listeners.add(listener)
+        listener.refuse_connections()
+        while all(listener.node != destination for _, destination in self._blocked_links):
+            try:
+                _, writer = await asyncio.open_connection(
+                    self._addresses[listener.node][1], listener.port
+                )
+            except OSError:
+                await asyncio.sleep(RECONNECT_INTERVAL_S)
+            else:
+                writer.close()
+                break
+        listener.open(self._on_accept)
+        self._refusing_listeners.discard(listener)
+
+    async def _wait_for_link(self, link: Link) -> None:
+        """Wait until ``link`` is not partitioned."""
+        while link in self._blocked_links:
+            self._held_back_counts[link] += 1
+            await self._blocked_links[link].wait()
+
+    def _identify_source(
+        self, source_address: tuple[str, int], destination_address: tuple[str, int]
+    ) -> str:
+        """Return the node that connected from ``source_address`` to ``destination_address``.
+
+        Returns CLIENT_SOURCE if a process other than a node opened it, and UNKNOWN_SOURCE if the
+        socket was closed before its owner was found.
+        """
+        end = _find_socket_id(source_address, destination_address)
+        if end is None:
+            return UNKNOWN_SOURCE
+        # If the socket was closed during the search, its owner may have been a node.
+        return self._node_owning_socket(end) or (
+            CLIENT_SOURCE
+            if _find_socket_id(source_address, destination_address) == end
+            else UNKNOWN_SOURCE
+        )
+
+    def _node_owning_socket(self, socket_id: str) -> str:
+        """Return the node that has ``socket_id`` open, or UNKNOWN_SOURCE if none does."""
+        for process in filter(str.isdigit, os.listdir("/proc")):
+            cwd = _read_symlink(f"/proc/{process}/cwd")
+            if cwd.startswith(self._folder) and socket_id in _open_files(process):
+                return cwd.removeprefix(self._folder).partition("/")[0]
+        return UNKNOWN_SOURCE
+
+
+def _node_addresses(
+    nodes: Sequence[str], address_block: AddressBlock
+) -> dict[str, tuple[str, str]]:
+    """Return the advertised address and the bind address of each node."""
+    return {
+        node: (address_block.address(number), address_block.address(number, BIND_OCTET))
+        for number, node in enumerate(nodes, 1)
+    }
+
+
+def _find_socket_id(local_address: tuple[str, int], remote_address: tuple[str, int]) -> str | None:
+    """Return the id, "socket:[INODE]", of the socket from ``local_address`` to ``remote_address``.
+
+    Returns None if that socket has been closed.
+    """
+    ends = re.compile(
+        rf"{_proc_net_address(*local_address)} "
+        rf"\w*{_proc_net_address(*remote_address)}(?: +\S+){{6}} +(\d+)"
+    )
+    for table in Path("/proc/net").glob("tcp*"):
+        if match := ends.search(table.read_text()):
+            return f"socket:[{match[1]}]" if int(match[1]) else None
+    return None
+
+
+def _proc_net_address(address: str, port: int) -> str:
+    """Format an address and port as in /proc/net/tcp."""
+    return f"{int.from_bytes(socket.inet_aton(address), sys.byteorder):08X}:{port:04X}"
+
+
+def _open_files(process: str) -> Iterator[str]:
+    """Yield the files and sockets that a process has open."""
+    folder = f"/proc/{process}/fd"
+    with suppress(OSError):
+        for descriptor in os.listdir(folder):
+            yield _read_symlink(f"{folder}/{descriptor}")
+
+
+def _read_symlink(link: str) -> str:
+    """Return the target of a symlink, or "" if it is gone or not readable."""
+    try:
+        return os.readlink(link)
+    except OSError:
+        return ""
+
+
+async def _serve(arguments: _ProxyArguments) -> None:
+    links = _ProxyServer(arguments)
+    try:
+        for port in arguments.ports:
+            await links.listen(port)
+    except OSError as error:  # another cluster may be using the address
+        sys.exit(str(error))
+    lines = asyncio.StreamReader()
+    protocol = partial(asyncio.StreamReaderProtocol, lines)
+    await asyncio.get_running_loop().connect_read_pipe(protocol, sys.stdin)
+    async for line in lines:
+        counts = links.set_blocked_links(msgspec.json.decode(line, type=list[Link]))
+        sys.stdout.buffer.write(msgspec.json.encode(counts) + b"\n")
+        sys.stdout.flush()
+
+
+if __name__ == "__main__":
+    uvloop.run(_serve(msgspec.json.decode(sys.argv[1], type=_ProxyArguments)))

@@ -1,0 +1,134 @@
+"""Handles the page's requests, identically behind a server and inside a browser.
+
+    {"open": {"scenario": "leader-crash", "seed": 3, "set": ["w=1"]}}     start a show
+    {"open": {..., "log": [[ns, command], ...], "until": ns}}             replay one up to a time
+    {"run": 20}                                                           advance by milliseconds
+    {"do": ["kill", "n3"]}
+
+Each response has the show's current time and the facts since the last response, or an ``error``
+message.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from replication.addons.live.library import Library
+from replication.addons.live.observations import key_label
+from replication.addons.live.simulation import (
+    InvalidCommand,
+    SimulatedSession,
+    TimedCommand,
+    adapt_for_viewing,
+)
+from replication.backends.registry import load_backend
+from replication.errors import ConfigError
+from replication.protocol import MILLISECOND_NS, Family
+
+if TYPE_CHECKING:
+    from replication.addons.live.failure_replay import Failure
+    from replication.addons.live.real import RealClusterSession
+
+RUN_MS_MAX = 2_000
+KEYS_MAX = 4  # keys that the page offers to show
+# By backend: the caption while no event has one, for a system that looks like another on the page.
+IDLE_CAPTIONS = {"epaxos": "Linearizable without a leader: any replica commits with a majority."}
+
+
+# A pair of running clusters, simulated or real.
+AnySession: TypeAlias = "SimulatedSession | RealClusterSession"
+
+
+class Engine:
+    """Handles the requests of one browser page, and owns the clusters that the page shows.
+
+    The clusters are real if the session factory ``real`` is given, and simulated otherwise.
+    """
+
+    def __init__(
+        self,
+        library: Library,
+        real: Callable[[], AnySession] | None = None,
+        failure: "Failure | None" = None,
+    ) -> None:
+        """Create an engine. If ``failure`` is given, it replays that failed run in detail."""
+        self._library = library
+        self._failure = failure
+        self._real = real
+        self._session: AnySession | None = None
+
+    def close(self) -> None:
+        """Stop the running clusters, if any."""
+        if self._session is not None:
+            self._session.close()
+            self._session = None
+
+    def answer(self, request: Any) -> dict[str, Any]:
+        """Handle a request of the page; an invalid request returns an error instead of raising."""
+        try:
+            match request:
+                case {"open": dict(options)}:
+                    return self._open(options)
+                case {"run": int(ms) | float(ms)} if self._session and 0 <= ms <= RUN_MS_MAX:
+                    self._session.run_until(self._session.now_ns + int(ms * MILLISECOND_NS))
+                case {"do": [*command]} if self._session:
+                    self._session.do(command)
+                case _:
+                    return {"error": 'invalid request: send "open" first, then "run" or "do"'}
+            return self._build_response(self._session)
+        except ConfigError as error:
+            return {"error": "\n".join(error.problems)}
+        except InvalidCommand as error:
+            return {"error": str(error)}
+
+    def _open(self, options: Mapping[Any, Any]) -> dict[str, Any]:
+        name = str(options.get("scenario", ""))
+        if self._real is not None:
+            self.close()
+            show = self._real()
+        elif self._failure is not None:
+            self.close()
+            show = self._failure.replay(_command_log(options), int(options.get("until", 0)))
+        else:
+            settings = [str(setting) for setting in options.get("set", ())]
+            plan = adapt_for_viewing(self._library.plan(name, settings, options.get("seed")))
+            show = SimulatedSession(plan, _command_log(options), int(options.get("until", 0)))
+            self.close()
+        self._session, plan = show, show.plan
+        response = self._build_response(show)
+        families = tuple(Family) if self._failure is None else (self._failure.family,)
+        choice = plan.backends[Family.LEADER]
+        leader_backend = load_backend(choice.path)
+        return {
+            **response,
+            "real": self._real is not None,
+            "scenario": name,
+            "seed": plan.seed,
+            "title": plan.title,
+            "question": plan.question,
+            "nodes": plan.nodes,
+            "clients": plan.homes,
+            "keys": [key_label(key) for key in plan.keys()[:KEYS_MAX]],
+            "systems": {
+                family.value: load_backend(plan.backends[family].path).title for family in families
+            },
+            "idle_captions": {
+                family.value: IDLE_CAPTIONS.get(plan.backends[family].name, "")
+                for family in families
+            },
+            "one_leader": leader_backend.promises(choice.settings, len(plan.nodes)).has_leader,
+            "moments": plan.moments,
+            "offered": self._library.systems,
+            "scenarios": [*self._library.questions.items()],
+            **(
+                {}
+                if self._failure is None
+                else self._failure.playback_fields(response["sides"], _command_log(options))
+            ),
+        }
+
+    def _build_response(self, session: AnySession) -> dict[str, Any]:
+        return {"now": session.now_ns, "sides": session.facts(), "problem": session.problem}
+
+
+def _command_log(options: Mapping[Any, Any]) -> list[TimedCommand]:
+    return [(int(at_ns), command) for at_ns, command in options.get("log", ())]

@@ -1,0 +1,320 @@
+"""Simulates one cluster of a plan, one slice of virtual time after another."""
+
+import asyncio
+import gc
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Protocol
+
+from google.protobuf.descriptor import FieldDescriptor
+from google.protobuf.message import Message
+
+from replication.addons.live.accounts import BalanceTracker, NamedAccountsWorkload
+from replication.addons.live.carts import CartTracker, is_cart_plan
+from replication.addons.live.losses import LossDetector
+from replication.addons.live.observations import (
+    INACTIVE_ROLES,
+    Fact,
+    FactEmitter,
+    InspectableVotingCore,
+    key_label,
+)
+from replication.errors import OperationError
+from replication.history import NodeEvent
+from replication.node.events import event_record
+from replication.plan.model import PlannedFault, ResolvedFault
+from replication.plan.plan import Plan
+from replication.protocol import Core, Family, NodeId, RequestBody, request_keys
+from replication.runner.execute import SideRun as Execution
+from replication.simulation.cluster import VirtualCluster
+from replication.simulation.execute import make_world
+from replication.simulation.invariants import Result
+from replication.simulation.loop import VirtualLoop
+from replication.simulation.node import Frame
+from replication.v1 import control_pb2, storage_pb2
+
+START_STEP_NS = 1_000_000
+LOG_ENTRIES_MAX = 16  # log entries reported per node; a page shows the last ones that any node has
+# Every EPaxos message has a vector of instance numbers, but only these have commands or data.
+_EPAXOS_PAYLOADS = ("pre_accept", "accept", "commit", "fetched_commits", "state_chunk")
+
+
+class Inspector(Protocol):
+    """Formats the fields of replicas and messages as text for the live page."""
+
+    def fields(self, core: Core) -> list[tuple[str, str]]: ...
+
+    def message(self, core: Core | None, message: Message) -> tuple[str, str]: ...
+
+
+class SimulatedClusterObserver:
+    """Simulates one cluster and its clients, and reports what happens to the live page.
+
+    It observes every message, and polls the nodes after each slice of virtual time.
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        family: Family,
+        earlier: Mapping[int, ResolvedFault],
+        inspector: Inspector | None = None,
+    ) -> None:
+        """Set up the simulation of the ``family`` cluster of ``plan``.
+
+        ``earlier`` holds the fault targets that the other cluster chose, by fault number. It grows
+        during the run, because the other cluster is simulated one time slice ahead. If
+        ``inspector`` is given, the run continues after the workload, through the final reads.
+        """
+        self._inspector = inspector
+        self._frame_count = 0  # of frames between nodes
+        self._delays_by_number: dict[
+            int, int
+        ] = {}  # extra delay by frame number; 0: drop the frame
+        # The same, by ``id()`` of the frame's message list, since frames may share messages.
+        self._delays_by_id: dict[int, int] = {}
+        self.world = make_world(plan, family, traffic=self)
+        self.world.delivery_hook = self._deliver_frame
+        self.cluster = VirtualCluster(self.world)
+        self._loop = VirtualLoop(self.world.timeline)
+        self._execution = Execution(plan, family, self.cluster, earlier, None)
+        updates = getattr(plan.workload, "update", None) is not None
+        self._money = BalanceTracker() if isinstance(plan.workload, NamedAccountsWorkload) else None
+        # A replay of a failed run keeps its own workload, whose sets are not carts.
+        self._carts = CartTracker() if is_cart_plan(plan) and inspector is None else None
+        self._facts = FactEmitter(
+            LossDetector(self._execution.history.promises, updates=updates),
+            self._money,
+            self._carts,
+        )
+        self._injections: dict[int, Any] = {}  # injection tasks of the user's faults, by number
+        self._has_many_leaders = (
+            family is Family.LEADER and not self._execution.history.promises.has_leader
+        )
+        self._polled_busy_ns: dict[NodeId, int] = {}
+        self._faults: dict[int, int | None] = {}
+        with self._loop.as_running_loop():
+            self._run = self._loop.create_task(
+                self._execution.run(compare_during_load=False, load_only=inspector is None)
+            )
+
+    @property
+    def resolved_faults(self) -> Mapping[int, ResolvedFault]:
+        """The faults injected so far, with their resolved targets, by number."""
+        return self._execution.resolved_faults
+
+    @property
+    def problem(self) -> str:
+        """The error that ended the run early, or ""."""
+        return next(iter(self._execution.history.problems), "")
+
+    def facts(self) -> list[Fact]:
+        """Return the observations for the live page that were collected since the last call."""
+        facts, self._facts.pending = self._facts.pending, []
+        return facts
+
+    def active_faults(self) -> Sequence[ResolvedFault]:
+        """Return the active faults."""
+        return self._execution.nemesis.active_faults()
+
+    def start(self) -> None:
+        """Start the cluster, and advance to the start of the load."""
+        while not self._execution.history.load_start_ns:
+            if self.problem:
+                return
+            self._simulate_until(self.world.now_ns + START_STEP_NS)
+        self._facts.zero_ns = self._execution.history.load_start_ns
+        self._facts.pending.clear()  # messages of the start
+        self.run_until(0)
+
+    def run_until(self, until_ns: int) -> None:
+        """Simulate up to ``until_ns``, then poll the cluster's state."""
+        self._simulate_until(self._facts.zero_ns + until_ns)
+        # The load driver disables the garbage collector, but this run may last for hours.
+        gc.enable()
+        self._poll()
+
+    def close(self) -> None:
+        """Cancel the run's tasks, which would otherwise keep the cluster in memory forever."""
+        tasks = asyncio.all_tasks(self._loop.as_asyncio)
+        for task in tasks:
+            task.cancel()
+        while not all(task.done() for task in tasks):
+            self._simulate_until(self.world.now_ns + START_STEP_NS)
+
+    def _simulate_until(self, when_ns: int) -> None:
+        with self._loop.as_running_loop():
+            while self.world.now_ns < when_ns:
+                try:
+                    self.world.timeline.run(when_ns)
+                except Exception as error:
+                    self.cluster.fail(error)
+
+    def inject(self, fault: PlannedFault) -> None:
+        """Inject an unplanned fault."""
+        with self._loop.as_running_loop():
+            task = self._loop.create_task(self._execution.nemesis.inject(fault))
+            self._injections[fault.number] = task
+
+    def heal(self, number: int) -> None:
+        """Heal the fault with this ``number``, whether the plan or the user injected it."""
+        with self._loop.as_running_loop():
+            injection = self._injections.pop(number, None) or self._completed_future()
+            self._loop.create_task(self._execution.nemesis.heal_after_injection(injection, number))
+
+    def _completed_future(self) -> Any:
+        done = self._loop.create_future()
+        done.set_result(None)
+        return done
+
+    # Messages, when they leave (``simulation.watching.TrafficObserver``).
+
+    def on_peer_messages(
+        self, sender: NodeId, receiver: NodeId, messages: Sequence[Message], at_ns: int | None
+    ) -> None:
+        """Show on the live page that ``sender`` sent a batch of messages to ``receiver``.
+
+        ``at_ns`` is when the batch will arrive, or None if it is lost.
+        """
+        self._frame_count += 1
+        delay_ns = self._delays_by_number.get(self._frame_count)
+        if delay_ns is not None and at_ns is not None:
+            self._delays_by_id[id(messages)] = delay_ns
+            at_ns = at_ns + delay_ns if delay_ns else None
+        names, size = zip(*map(classify_message, messages), strict=True)
+        details: dict[str, str] = {}
+        if self._inspector is not None:
+            type_name, text = self._inspector.message(self.world.nodes[sender].core, messages[0])
+            details = {"called": type_name, "text": text} if type_name else {}
+        self._facts.emit(
+            "sent",
+            self.world.now_ns,
+            source=sender,
+            to=receiver,
+            at=at_ns,
+            what=max(names, key=names.count),
+            carries=any(size),
+            number=self._frame_count,
+            **details,
+        )
+
+    def delay_or_drop_frame(self, number: int, delay_ns: int) -> None:
+        """Delay a future batch of messages between nodes, or drop it if ``delay_ns`` is 0.
+
+        ``number`` identifies the batch: batches are numbered from 1 in the order they are sent.
+        """
+        self._delays_by_number[number] = delay_ns
+
+    def _deliver_frame(self, deliver: Callable[[Frame], None], frame: Frame) -> None:
+        """Deliver a frame, unless the user has delayed or dropped it."""
+        late_ns = self._delays_by_id.pop(id(frame[1]), None) if self._delays_by_id else None
+        if late_ns is None:
+            deliver(frame)
+        elif late_ns:
+            self.world.timeline.schedule_after(late_ns, deliver, frame)
+
+    def on_client_request(
+        self, client: str, node: NodeId, body: RequestBody, at_ns: int | None
+    ) -> None:
+        """Show on the live page that ``client`` sent a request to ``node``."""
+        assert not isinstance(body, control_pb2.CommandRequest), "clients send no admin commands"
+        if self._money is not None:
+            self._money.record_request(body)
+        if self._carts is not None:
+            self._carts.record_request(body)
+        kind = "read" if isinstance(body, storage_pb2.GetRequest) else "write"
+        key = key_label(request_keys(body)[0])
+        self._facts.emit(
+            "asked", self.world.now_ns, source=client, to=node, at=at_ns, what=kind, key=key
+        )
+
+    def on_client_response(
+        self, node: NodeId, client: str, result: Result, leave_ns: int, at_ns: int | None
+    ) -> None:
+        """Show on the live page that ``node`` sent a response to ``client``."""
+        outcome = result.reason if isinstance(result, OperationError) else "ok"
+        self._facts.emit("answered", leave_ns, source=node, to=client, at=at_ns, what=outcome)
+
+    # Polling for changes after each slice.
+
+    def _poll(self) -> None:
+        facts, world = self._facts, self.world
+        operations = self._execution.driver.operations
+        facts.emit_operations(operations)
+        operations.clear()
+        self._poll_faults()
+        facts.emit_events(
+            NodeEvent(time_ns, name, *event_record(event)) for time_ns, name, event in world.events
+        )
+        world.events.clear()
+        for name, node in world.nodes.items():
+            self._poll_role(name)
+            # A node's state can have changed only if it has been busy since the last poll.
+            if node.core is not None and self._polled_busy_ns.get(name) != node.busy_ns:
+                self._polled_busy_ns[name] = node.busy_ns
+                if self._has_many_leaders and not node.paused:
+                    facts.emit_status(world.now_ns, name, node.core.status())
+                facts.emit_contents(world.now_ns, name, node.core.contents())
+                if self._inspector is not None:
+                    facts.emit_fields(world.now_ns, name, self._inspector.fields(node.core))
+                if isinstance(node.core, InspectableVotingCore):
+                    local_ns = node.clock.instant(world.now_ns).monotonic_ns
+                    facts.emit_ballot(
+                        world.now_ns, name, node.core.ballot(LOG_ENTRIES_MAX), local_ns
+                    )
+        facts.emit_losses(world.now_ns)
+
+    def _poll_role(self, name: NodeId) -> None:
+        """Report a node as down or paused, or report its role if it has just started or resumed.
+
+        Later role changes arrive as events, unless key ranges have separate leaders.
+        """
+        node, now_ns = self.world.nodes[name], self.world.now_ns
+        if not node.alive:
+            self._facts.emit_inactive(now_ns, name, "down")
+        elif node.paused:
+            self._facts.emit_inactive(now_ns, name, "paused")
+        elif self._facts.role(name) in ("", *INACTIVE_ROLES):
+            assert node.core is not None, "a running node has a core"
+            self._facts.emit_status(now_ns, name, node.core.status())
+
+    def _poll_faults(self) -> None:
+        for record in self._execution.nemesis.records:
+            if record.injected_ns is None or self._faults.get(record.number, 0) is None:
+                continue
+            if record.number not in self._faults:
+                self._faults[record.number] = 0
+                self._facts.emit_fault(
+                    record.injected_ns,
+                    record.number,
+                    record.kind,
+                    record.nodes,
+                    record.sides,
+                    record.words,
+                )
+            if record.healed_ns is not None:
+                self._faults[record.number] = None
+                self._facts.emit("healed", record.healed_ns, number=record.number)
+
+
+def classify_message(message: Message) -> tuple[str, bool]:
+    """Return the name of a message of any protocol, and whether it carries a payload.
+
+    The name is that of the innermost field that is set, so a batch is named after its items.
+    """
+    name, carries = message.DESCRIPTOR.name, False
+    if name == "EPaxosMessage" and (kind := message.WhichOneof("kind")):
+        return kind, kind in _EPAXOS_PAYLOADS
+    inner: Any = message
+    while isinstance(inner, Message):
+        submessages = [
+            (field, value)
+            for field, value in inner.ListFields()
+            if field.type == FieldDescriptor.TYPE_MESSAGE
+        ]
+        if not submessages:
+            carries = any(field.is_repeated for field, _ in inner.ListFields())  # packed entries
+            break
+        field, inner = submessages[0]
+        name = field.name
+        carries = field.is_repeated
+    return name, carries

@@ -1,0 +1,266 @@
+"""Simulates both clusters of a plan in lockstep, and executes the page's commands."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any, TypeAlias
+
+from replication.addons.live.accounts import NamedAccountsWorkload
+from replication.addons.live.carts import is_cart_plan
+from replication.addons.live.observations import Fact
+from replication.addons.live.side import Inspector, SimulatedClusterObserver
+from replication.history import OperationKind
+from replication.plan.faults import ALL_TARGETS
+from replication.plan.hardware import ExponentialDelay
+from replication.plan.model import (
+    ClockFault,
+    FaultKind,
+    PartitionShape,
+    PlannedClient,
+    PlannedFault,
+    Route,
+    Update,
+)
+from replication.plan.plan import Plan
+from replication.plan.transfers import TransferWorkload
+from replication.plan.workload import (
+    ExplicitWorkload,
+    GeneratedWorkload,
+    KeyDistribution,
+    KeySpace,
+    OpenArrival,
+    Spacing,
+)
+from replication.protocol import MILLISECOND_NS, Family
+
+Command: TypeAlias = Sequence[Any]  # ["kill", "n3"], ["cut", [["n1", "n2"], ["n3", "n4", "n5"]]]
+TimedCommand: TypeAlias = tuple[int, Command]  # a virtual time in ns, and the command given then
+
+SLICE_NS = 10 * MILLISECOND_NS  # the leader side is this much ahead when its faults are resolved
+LOAD_DURATION_NS = (
+    10 * 3600 * 1_000_000_000
+)  # duration of the load: longer than any viewing session
+OPERATIONS_PER_S = 8.0
+CART_ITEMS_PER_S = 1.5  # few enough for a node to show each item that a partition affects
+MESSAGE_DELAY_NS = 500 * MILLISECOND_NS  # added to a message that the user delays
+CLOCK_OFFSET_NS = -2_000_000_000
+LOG = "log"  # the view that marks a lesson about logs
+STOPPING_FAULTS = (FaultKind.KILL, FaultKind.STOP, FaultKind.PAUSE, FaultKind.WIPE)
+CLIENT_DELAY = ExponentialDelay(6 * MILLISECOND_NS, 2 * MILLISECOND_NS)
+NODE_DELAY = ExponentialDelay(12 * MILLISECOND_NS, 4 * MILLISECOND_NS)
+
+
+class InvalidCommand(ValueError):
+    """A command that is invalid, or not possible in the current state."""
+
+
+class SimulatedSession:
+    """A live page session that simulates the clusters of a plan and applies user commands.
+
+    All times count from the start of the workload.
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        log: Sequence[TimedCommand] = (),
+        until_ns: int = 0,
+        families: Sequence[Family] = tuple(Family),
+        inspector: Inspector | None = None,
+    ) -> None:
+        """Start the clusters, replay the user commands in ``log``, and run to ``until_ns``."""
+        self.plan = plan
+        self.log: list[TimedCommand] = []
+        self.sides: dict[Family, SimulatedClusterObserver] = {}
+        for family in families:
+            side_plan = _leader_side_plan(plan) if family is Family.LEADER else plan
+            earlier = next((side.resolved_faults for side in self.sides.values()), {})
+            self.sides[family] = SimulatedClusterObserver(side_plan, family, earlier, inspector)
+        self._now_ns = 0
+        self._number = len(plan.faults)
+        self._manual_faults: dict[int, PlannedFault] = {}  # active faults that the user injected
+        for side in self.sides.values():
+            side.start()
+        for at_ns, command in log:
+            self.run_until(at_ns)
+            self.do(command)
+        self.run_until(until_ns)
+
+    @property
+    def problem(self) -> str:
+        """The error that ended the simulation of a cluster early, or "" if there was none."""
+        return next((side.problem for side in self.sides.values() if side.problem), "")
+
+    @property
+    def now_ns(self) -> int:
+        """The virtual time up to which all clusters have been simulated."""
+        return self._now_ns
+
+    def run_until(self, when_ns: int) -> None:
+        """Simulate the clusters at least up to ``when_ns``.
+
+        Time advances in whole slices, so results do not depend on the intervals that callers
+        request.
+        """
+        while self._now_ns < when_ns:
+            self._run_slice(self._now_ns + self.slice_ns())
+
+    def slice_ns(self) -> int:
+        """Return how far to advance virtual time before the clusters are polled again."""
+        return SLICE_NS
+
+    def _run_slice(self, until_ns: int) -> None:
+        for side in self.sides.values():
+            side.run_until(until_ns)
+        self._now_ns = until_ns
+
+    def facts(self) -> dict[str, list[Fact]]:
+        """Return each cluster's new observations since the last call, keyed by family name."""
+        return {family.value: side.facts() for family, side in self.sides.items()}
+
+    def close(self) -> None:
+        """End both simulations."""
+        for side in self.sides.values():
+            side.close()
+
+    # User commands.
+
+    def do(self, command: Command) -> None:
+        """Execute a user's fault command now; raise InvalidCommand if it is invalid."""
+        match command:
+            case ["kill" | "pause" as kind, str(node)]:
+                if self._stopping_faults(node):
+                    raise InvalidCommand(f"{node} is already down or paused")
+                self._inject(FaultKind(kind), node)
+            case ["start", str(node)]:
+                if not (off := self._stopping_faults(node)):
+                    raise InvalidCommand(f"{node} is already running")
+                self._heal(off)
+            case ["clock", str(node)]:
+                self._inject(FaultKind.CLOCK, node, clock=ClockFault(CLOCK_OFFSET_NS))
+            case ["cut", [[*one], [*other]]] if one and {*one, *other} == {*self.plan.nodes}:
+                self._heal(self._active_faults(FaultKind.PARTITION))
+                shape, sides = PartitionShape.NODES, (tuple(one), tuple(other))
+                self._inject(FaultKind.PARTITION, ALL_TARGETS, shape=shape, sides=sides)
+            case ["drop" | "delay" as kind, str(side), number] if side in self.sides:
+                late_ns = MESSAGE_DELAY_NS if kind == "delay" else 0
+                self.sides[Family(side)].delay_or_drop_frame(int(number), late_ns)
+            case ["heal"]:
+                self._heal(self._active_faults(*FaultKind))
+            case _:
+                nodes = ", ".join(self.plan.nodes)
+                raise InvalidCommand(f"invalid command {list(command)} for nodes {nodes}")
+        self.log.append((self._now_ns, list(command)))
+
+    def _stopping_faults(self, node: str) -> list[int]:
+        """Return the numbers of the active faults that keep ``node`` down or paused."""
+        if node not in self.plan.nodes:
+            raise InvalidCommand(f"unknown node {node}")
+        return self._active_faults(*STOPPING_FAULTS, node=node)
+
+    def _active_faults(self, *kinds: FaultKind, node: str = ALL_TARGETS) -> list[int]:
+        """Return the numbers of the active faults of these kinds, including planned ones."""
+        first = next(iter(self.sides.values()))
+        planned = {resolved.planned.number: resolved for resolved in first.active_faults()}
+        affected = {number: resolved.nodes for number, resolved in planned.items()}
+        active = {
+            number: resolved.planned for number, resolved in planned.items()
+        } | self._manual_faults
+        return [
+            number
+            for number, fault in active.items()
+            if fault.kind in kinds
+            and (
+                node == ALL_TARGETS
+                or node in affected.get(number, ())
+                or node in fault.targets.values()
+            )
+        ]
+
+    def _inject(self, kind: FaultKind, target: str, **what: Any) -> None:
+        self._number += 1
+        fault = PlannedFault(
+            number=self._number,
+            kind=kind,
+            at_ns=self._now_ns,
+            until_ns=None,
+            targets=dict.fromkeys(Family, target),
+            shared_target=False,
+            **what,
+        )
+        self._manual_faults[self._number] = fault
+        for side in self.sides.values():
+            side.inject(fault)
+
+    def _heal(self, numbers: Sequence[int]) -> None:
+        for number in numbers:
+            self._manual_faults.pop(number, None)
+            for side in self.sides.values():
+                side.heal(number)
+
+
+def _leader_side_plan(plan: Plan) -> Plan:
+    """Return the plan for the leader-based cluster, with blind writes if the page shows logs.
+
+    A read needs a leader with a majority. If clients read before each write, no entry would reach
+    the log of a minority leader, and the page would have nothing to show. Other plans are returned
+    unchanged.
+    """
+    if LOG not in {show for *_, show in plan.moments}:
+        return plan
+    assert isinstance(plan.workload, GeneratedWorkload), (
+        "a plan that shows logs generates its workload"
+    )
+    return replace(plan, workload=replace(plan.workload, update=None))
+
+
+def adapt_for_viewing(plan: Plan) -> Plan:
+    """Adapt a plan for viewing: a few clients, and messages slow enough to be seen.
+
+    Operations that a scenario lists one by one stay as they are.
+    """
+    timing = replace(plan.timing, warmup_ns=0, duration_ns=LOAD_DURATION_NS)
+    network = replace(plan.room.network, within=NODE_DELAY, clients=CLIENT_DELAY, count_bytes=False)
+    plan = replace(plan, timing=timing, room=replace(plan.room, network=network), preload=False)
+    if isinstance(plan.workload, ExplicitWorkload):
+        return plan
+    clients = tuple(
+        PlannedClient(f"c{number}", node, Route.FOLLOW) for number, node in enumerate(plan.nodes, 1)
+    )
+    # Every write is a read-modify-write, so there are no conflicts until something fails. The first
+    # client and the last share a key.
+    workload = GeneratedWorkload(
+        mix=((OperationKind.PUT, 1.0),),
+        keys=KeySpace(max(1, len(clients) - 1), KeyDistribution.OWN),
+        arrival=OpenArrival(OPERATIONS_PER_S, Spacing.CONSTANT),
+        clients=len(clients),
+        value_bytes=0,
+        update=Update.REPLACE,
+    )
+    is_cart = is_cart_plan(plan)
+    if is_cart:  # two clients on opposite sides of the ring share one cart
+        homes = plan.nodes[0], plan.nodes[(len(plan.nodes) + 1) // 2 % len(plan.nodes)]
+        clients = tuple(
+            PlannedClient(f"c{number}", node, Route.FOLLOW) for number, node in enumerate(homes, 1)
+        )
+        workload = replace(
+            workload,
+            keys=KeySpace(1, KeyDistribution.OWN),
+            arrival=OpenArrival(CART_ITEMS_PER_S, Spacing.CONSTANT),
+            clients=len(clients),
+            update=Update.ADD,
+        )
+    is_bank = isinstance(plan.workload, TransferWorkload)
+    if is_bank:
+        mix = ((OperationKind.GET, 0.25), (OperationKind.PUT, 0.75))
+        workload = NamedAccountsWorkload(
+            mix, workload.keys, workload.arrival, len(clients), value_bytes=0
+        )
+    return replace(
+        plan,
+        clients=clients,
+        workload=workload,
+        update_kinds=plan.update_kinds if is_bank or is_cart else {},
+        updates_applied=(),
+        levels={},
+        replica_counts={},
+    )

@@ -1,0 +1,215 @@
+"""Renders the main page of the database results: the headline, three tables and the method."""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from datetime import date
+
+from replication.addons.engines.install.support import support_note
+from replication.addons.record import experiments
+from replication.addons.record.cells import RUNS_MIN, Result, Results
+from replication.addons.record.databases import Database, Row
+from replication.addons.record.experiments import Column
+from replication.wording.amounts import format_exact_duration
+from replication.wording.phrases import join_names, pluralize
+
+PAGE, FOLDER = "record.md", "record"
+READING = f"""\
+Each database ran with three nodes on one machine, unless its row says otherwise. Its first row has
+its default timeouts and, apart from its label, its default replication settings. The rows below
+change what their label says. Each name links to a page with all non-default settings, the causes,
+the limits and the commands.
+
+- A cell adds up at least {RUNS_MIN} runs with different seeds. An empty cell was not tested.
+- An anomaly, in bold, need not be a bug. The database's page says what its documentation allows,
+  and gives the limits of each remedy.
+- "None seen in N" means that N operations did not show the anomaly, although the same experiment
+  found it in another configuration (the positive control, which the database's page names). It is
+  not a proof: these runs are short, and rare bugs need far longer tests.
+- Counts depend on the workload and on how long the fault lasts. Don't rank databases by them."""
+FAILOVER = """\
+- **Machine failure.** The leader stops responding without closing its connections. For the first
+  0.5 s its own clients still reach it, which stands for replication lag. It returns with its disk
+  after the failover. Without a leader, a random node fails.
+- **Write downtime** is the longest time in which no client could write. It is mostly the detection
+  timeout, which is a setting. Up to 0.5 s of it comes from the clients' own timeout and pause. "At
+  most" marks runs on an overloaded machine.
+- **Partition.** The leader and its clients are isolated for the detection timeout plus 9 to 15 s,
+  so a database with a longer timeout gets a longer partition.
+- **Power loss.** All nodes lose power at once, and their
+  [simulated disks](databases.md#power-loss-and-disk-faults) discard unsynced writes.
+- **Second check.** Every write has its own key. Losses are counted from the clients' final reads,
+  and again by separate code that looks for each acknowledged write in the nodes' own final
+  contents. If the counts differ, the cell says "not confirmed". The other tables have no second
+  check."""
+STALE_READS = """\
+A read is stale if it misses a write that was acknowledged before the read began. Without a fault,
+one client reads and writes one key without pausing, each time at the next node, as behind a load
+balancer. It has a separate connection or session at each node, so the test says nothing about
+read-your-writes within a session. In the partition, a read that misses a lost write counts too."""
+TRANSFERS = """\
+Concurrent clients move money between ten accounts, without a fault. A lost update leaves a final
+total other than 1,000, and a wrong sum is a read of all accounts with another total. The
+recommended client uses the locks or conditional writes that the database's documentation offers
+for this purpose. The naive client reads two balances and then writes both, with no lock and no
+comparison. That is a bug in the application, and it is the positive control."""
+_FAILOVER_LOSS = (
+    "**With their default replication settings, {} lost acknowledged writes in a failover.**"
+)
+_POWER_LOSS = "{} lost the writes that they had not yet synced when all nodes lost power."
+_NO_LOSS = "No lost write was seen with {}. Others have found rarer losses (see below)."
+_STALE = (
+    "By default, {} let a read at one node miss a write acknowledged at another, with no fault."
+)
+_TOTAL_KEPT = "Transfers with locks or conditional writes kept the total on {}."
+_TOTAL_WRONG = "Even with locks or conditional writes, transfers showed a wrong total on {}."
+_NAIVE_CLIENT = "A deliberately incorrect client, which uses neither, lost updates on {}."
+REPRODUCE = """\
+Each database's page has the commands that install its release and repeat each cell.
+`replication record FOLDER` does all runs that FOLDER lacks, and writes these pages."""
+
+
+def summary_page(results: Results) -> str:
+    """Return the main page in Markdown."""
+    failover = {"Detection timeout": _detection_timeout, "Write downtime": results.downtime}
+    published = [
+        f"- **{_link(database)}.** {database.published[0]}"
+        for database in results.databases
+        if database.published
+    ]
+    hidden = (
+        f"`record.json` also has {pluralize(results.hidden_runs, 'run')} of older releases or "
+        "earlier experiments, which these pages do not show."
+    )
+    parts = [
+        "# Database results",
+        "\n".join(f"- {sentence}" for sentence in _headline(results)),
+        READING,
+        "## Failover: downtime and lost writes",
+        _table(results, failover, experiments.LOSS_COLUMNS),
+        FAILOVER,
+        "## Stale reads",
+        _table(results, {}, experiments.STALE_COLUMNS),
+        STALE_READS,
+        "## Lost updates in concurrent transfers",
+        _table(results, {"Recommended client": _transfer_client}, experiments.TRANSFER_COLUMNS),
+        TRANSFERS,
+        *(
+            ["## Published findings that these runs do not show", "\n".join(published)]
+            * bool(published)
+        ),
+        "## Versions",
+        markdown_table(["", "version", "tested", "support"], [*_version_rows(results)]),
+        _describe_load(results),
+        REPRODUCE,
+        hidden if results.hidden_runs else "",
+    ]
+    return "\n\n".join(filter(None, parts))
+
+
+def _describe_load(results: Results) -> str:
+    """Say how many runs had an overloaded machine, or return "" if none had."""
+    runs = [run for database in results.databases for run in results.database_runs(database)]
+    if not (busy := sum(run.busy for run in runs)):
+        return ""
+    return (
+        f"The machine was overloaded in {busy} of the {len(runs)} runs. Such a run is not used for "
+        "downtime, or to show that a power loss loses nothing. Its anomalies are real, but an idle "
+        "machine completes more operations and gives other counts."
+    )
+
+
+def markdown_table(headings: Sequence[str], rows: Sequence[Sequence[object]]) -> str:
+    """Return a Markdown table, or "" if there are no rows."""
+    lines = [headings, ["---"] * len(headings), *rows]
+    return "\n".join(f"| {' | '.join(map(str, line))} |" for line in lines) if rows else ""
+
+
+def _headline(results: Results) -> Iterator[str]:
+    """Yield the conclusions about the products' first rows, as far as their cells support them."""
+    products = [database for database in results.databases if not database.is_built_in]
+
+    def having(row: Row, result: Result, columns: Sequence[Column]) -> Iterator[bool]:
+        return (results.result(results.cell(row, column)) is result for column in columns)
+
+    def affected(*columns: Column) -> list[Database]:
+        return [found for found in products if any(having(found.rows[0], Result.FOUND, columns))]
+
+    def unaffected(*columns: Column) -> list[Database]:
+        return [rest for rest in products if all(having(rest.rows[0], Result.NONE_SEEN, columns))]
+
+    def sentence(template: str, databases: Sequence[Database], *columns: Column) -> Iterator[str]:
+        """Fill in the names, and add the configurations that avoid the anomaly in ``columns``."""
+        remedies = [
+            f"{row.label} ({database.title})"
+            for database in databases
+            for row in database.rows[1:]
+            if columns and all(having(row, Result.NONE_SEEN, columns))
+        ]
+        if databases:
+            text = template.format(join_names([found.title for found in databases], len(databases)))
+            yield f"{text} None seen with: {'; '.join(remedies)}." if remedies else text
+
+    failover = experiments.LOST_IN_FAILURE, experiments.LOST_IN_PARTITION
+    power, stale = experiments.LOST_IN_POWER_LOSS, experiments.STALE_WITHOUT_FAULT
+    careful = experiments.RECOMMENDED_TOTAL, experiments.RECOMMENDED_SUMS
+    naive = experiments.NAIVE_TOTAL
+    yield from sentence(_FAILOVER_LOSS, affected(*failover), *failover)
+    yield from sentence(_POWER_LOSS, affected(power), power)
+    yield from sentence(_NO_LOSS, unaffected(*experiments.LOSS_COLUMNS))
+    yield from sentence(_STALE, affected(stale), stale)
+    yield from sentence(_TOTAL_KEPT, unaffected(*careful))
+    yield from sentence(_TOTAL_WRONG, affected(*careful))
+    yield from sentence(_NAIVE_CLIENT, affected(naive), naive)
+
+
+def _detection_timeout(row: Row) -> str:
+    if experiments.FAILURE.name not in row.experiments:
+        return ""
+    timeout = row.detection_timeout()
+    return format_exact_duration(timeout[1]) if timeout else "no failover"
+
+
+def _transfer_client(row: Row) -> str:
+    if experiments.RECOMMENDED.name not in row.experiments:
+        return ""
+    engine = row.engine(experiments.RECOMMENDED)
+    return "[{}]({})".format(*engine.transfer_client) if engine else "conditional transaction"
+
+
+def _link(database: Database) -> str:
+    suffix = " (ours)" if database.is_built_in else ""
+    return f"[{database.title}]({FOLDER}/{database.page}){suffix}"
+
+
+def _table(
+    results: Results, facts: Mapping[str, Callable[[Row], str]], columns: Sequence[Column]
+) -> str:
+    """Return a table of the rows that ran one of ``columns``; ``facts`` are further columns."""
+    lines = []
+    for database in results.databases:
+        rows = [
+            row for row in database.rows if any(results.runs(row, c.experiment) for c in columns)
+        ]
+        for row in rows:
+            name = f"… {row.label}"
+            if row is rows[0]:
+                name = ", ".join(filter(None, [_link(database), row.label]))
+            cells = [results.text(results.cell(row, column)) for column in columns]
+            lines.append([name, *(fact(row) for fact in facts.values()), *cells])
+    return markdown_table(["", *facts, *(column.heading for column in columns)], lines)
+
+
+def describe_release(database: Database, results: Results) -> tuple[str, str, str]:
+    """Return the tested versions of ``database``, the date of its last run and its support."""
+    last = max(results.database_runs(database), key=lambda run: run.date)
+    versions = [f"{name} {version}" for name, version in last.components.items()]
+    others = f" ({', '.join(versions[1:])})" if len(versions) > 1 else ""
+    if database.is_built_in:
+        return last.version, last.date, "a teaching implementation, not a product"
+    day = date.fromisoformat(last.date)
+    notes = (support_note(name, version, day) for name, version in last.components.items())
+    return last.version + others, last.date, "; ".join(filter(None, notes)) or "supported"
+
+
+def _version_rows(results: Results) -> Iterator[Sequence[str]]:
+    for database in results.databases:
+        yield [_link(database), *describe_release(database, results)]

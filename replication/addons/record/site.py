@@ -1,0 +1,153 @@
+"""Builds a self-contained static site: the manual, reports, database results, labs and live page.
+
+The manual is Markdown with links that work in the repository; Sphinx turns it into pages.
+"""
+
+import re
+import shutil
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from replication.addons.live.site import export
+from replication.addons.record.suite_reports import SuiteReport
+from replication.backends.packages import install_command
+from replication.errors import ConfigError
+
+REPORTS = "reports"  # the site's folder that has one subfolder for each suite's report
+CHAPTERS = {  # pages in menu order; missing pages are skipped
+    "Introduction": ("docs/start", "docs/platforms", "docs/replication"),
+    "Reports": ("docs/reports", f"{REPORTS}/*/report", "docs/record", "docs/decide"),
+    "Manual": (
+        *(f"docs/{name}" for name in ("scenarios", "suites", "results", "verdicts", "systems")),
+        *(f"docs/{name}" for name in ("databases", "attach", "models", "testing")),
+        "docs/testing-faults",
+        *(f"docs/{name}" for name in ("testing-frameworks", "testing-cli", "histories")),
+        *(f"docs/{name}" for name in ("formats", "api", "python", "commands", "figures")),
+        "docs/limits",
+        "scenarios/README",
+    ),
+    "Development": ("CONTRIBUTING", "docs/extend", "docs/design", "CHANGELOG"),
+    "Labs": ("docs/labs", "docs/teaching", "docs/labs/*"),
+    "Database results": ("docs/record/*",),
+}
+# An HTML link, because the live page is not built by Sphinx.
+LIVE_PAGE_LINK = '<a href="live/index.html">Inject faults into both clusters</a> in your browser.'
+ICON = """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">
+<circle cx="5" cy="8" r="4.5" fill="#3f4fb5"/><circle cx="11" cy="8" r="4.5" fill="#2fa084"/>
+</svg>
+"""
+STYLE = """
+td:first-child, th:first-child { position: sticky; left: 0; }
+td:first-child { background: var(--color-background-primary); }
+td strong, td strong a { color: #b21f38; text-decoration: none; }
+td code { overflow-wrap: anywhere; }
+@media (prefers-color-scheme: dark) { td strong, td strong a { color: #ff8a9a; } }
+"""
+SETTINGS: dict[str, Any] = {
+    "project": "replication",
+    "html_title": "replication",
+    "extensions": "myst_parser",
+    "myst_heading_anchors": 4,  # heading anchors as on GitHub
+    "highlight_language": "none",
+    "html_theme": "furo",
+    "html_static_path": "_static",
+    "html_css_files": "record.css",
+    "html_favicon": "_static/icon.svg",
+    "html_show_sphinx": False,
+    "html_copy_source": False,
+}
+
+
+def require_site_prerequisites(root: Path) -> None:
+    """Raise ConfigError unless ``root`` is a clone of the repository and Sphinx is installed."""
+    if not (root / "docs").is_dir():
+        raise ConfigError([f"{root}: docs/ not found; run this in a clone of the repository"])
+    try:
+        import sphinx.application  # noqa: F401
+    except ModuleNotFoundError:
+        raise ConfigError(
+            [f"building the site needs Sphinx; run: {install_command('site')}"]
+        ) from None
+
+
+def build_site(
+    root: Path, folder: Path, pyodide: str = "", reports: Sequence[SuiteReport] = ()
+) -> list[str]:
+    """Build the website from the repository at ``root`` into ``folder``; return Sphinx's warnings.
+
+    The interactive live page is included only if ``pyodide`` gives the location of Pyodide (see
+    ``live.site.export``). The front page and the menu link to each of ``reports``.
+    """
+    require_site_prerequisites(root)
+    from sphinx.application import Sphinx
+
+    with TemporaryDirectory() as temporary:
+        source = Path(temporary) / "source"
+        _collect_sources(root, source, reports, live=bool(pyodide))
+        warnings = Path(temporary) / "warnings"
+        with warnings.open("w+") as log:
+            Sphinx(
+                source,
+                None,
+                folder,
+                Path(temporary) / "trees",
+                "html",
+                SETTINGS,
+                status=None,
+                warning=log,
+            ).build()
+            log.seek(0)
+            problems = [line.replace(f"{source}/", "") for line in log.read().splitlines()]
+    for report in reports:
+        report.write(folder / REPORTS / report.name)
+    if pyodide:
+        export(folder / "live", pyodide)
+    return problems
+
+
+def _collect_sources(
+    root: Path, source: Path, reports: Sequence[SuiteReport], *, live: bool
+) -> None:
+    """Copy all pages into one source tree, so that the links between them work."""
+    ignored = shutil.ignore_patterns("*.toml", "*.json")
+    for name in ("docs", "scenarios"):
+        shutil.copytree(root / name, source / name, ignore=ignored)
+    for name in ("CONTRIBUTING.md", "CHANGELOG.md"):
+        shutil.copy(root / name, source)
+    (source / "_static").mkdir()
+    (source / "_static" / "record.css").write_text(STYLE)
+    (source / "_static" / "icon.svg").write_text(ICON)
+    for page in source.rglob("*.md"):
+        text = page.read_text(encoding="utf-8")
+        page.write_text(re.sub(r"(\]\([./]*)README\.md", r"\1index.md", text), encoding="utf-8")
+    readme = (root / "README.md").read_text(encoding="utf-8")
+    if reports:
+        links = " · ".join(_add_report_placeholder(source, report) for report in reports)
+        title, _, body = readme.partition("\n")
+        readme = f"{title}\n\n**Reports:** {links}\n\n{body}"
+    menu = "\n".join(_toctree_lines(source))
+    parts = [readme, *([LIVE_PAGE_LINK] if live else []), menu]
+    (source / "index.md").write_text("\n\n".join(parts), encoding="utf-8")
+
+
+def _add_report_placeholder(source: Path, report: SuiteReport) -> str:
+    """Add a page that gives a report its menu entry, and return a Markdown link to that page.
+
+    The report overwrites the page after Sphinx has built the site.
+    """
+    page = Path(REPORTS, report.name, "report.md")
+    title = re.sub(r"([^\w\s])", r"\\\1", " ".join(report.title.split()))  # escapes Markdown
+    (source / page).parent.mkdir(parents=True)
+    (source / page).write_text(f"# {title}\n", encoding="utf-8")
+    return f"[{title}]({page.as_posix()})"
+
+
+def _toctree_lines(source: Path) -> Iterator[str]:
+    for chapter, names in CHAPTERS.items():
+        pages = [path for name in names for path in sorted(source.glob(f"{name}.md"))]
+        if pages:
+            yield f"```{{toctree}}\n:hidden:\n:caption: {chapter}\n"
+            yield from (str(page.relative_to(source).with_suffix("")) for page in pages)
+            yield "```"

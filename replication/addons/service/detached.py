@@ -1,0 +1,243 @@
+"""Starts, queries and stops clusters that keep running in the background.
+
+This module implements the commands ``up``, ``down``, ``status`` and ``fault``.
+"""
+
+import asyncio
+import contextlib
+import json
+import os
+import shutil
+import signal
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from replication.addons.service.addresses import Addresses
+from replication.addons.service.control import SOCKET_FILE, send_request
+from replication.addons.service.discovery import running_daemons
+from replication.addons.service.messages import LEADER, Action, ProcessInfo, Request
+from replication.addons.service.requests import require_current_daemon
+from replication.addons.service.state import (
+    DAEMON_VERSION,
+    LOG_FILE,
+    SPEC_FILE,
+    STATE_FILE,
+    ClusterState,
+    process_start_ticks,
+    read_state,
+    write_spec,
+)
+from replication.backends.registry import load_backend
+from replication.client.grpc_client import UnaryClient
+from replication.client.session import Attempt
+from replication.cluster.launcher import ClusterSpec
+from replication.cluster.process import LOG_FILE as NODE_LOG_FILE
+from replication.errors import ConfigError, OperationError, Unreachable
+from replication.host.config import CONFIG_FILE
+from replication.node.messages import unpack_result, wrap_request
+from replication.portability import require_linux
+from replication.protocol import MILLISECOND_NS, NodeId, StorageResponse
+from replication.system import NodeFailed
+from replication.v1 import storage_pb2
+
+if TYPE_CHECKING:
+    from replication.addons.service.launcher import DaemonHandle
+
+STOP_TIMEOUT_S = 5.0
+ABANDONED_TIMEOUT_S = 20.0
+POLL_INTERVAL_S = 0.01
+
+_T = TypeVar("_T")
+
+
+def start_protocol_cluster(name: str, spec: ClusterSpec) -> ClusterState:
+    """Start a cluster of a built-in protocol in ``spec.folder``; return once it serves.
+
+    Nodes keep the data of an earlier cluster of the same name and kind. Raises ConfigError if that
+    cluster is still up or was of another kind, and NodeFailed if the new one does not start.
+    """
+    from replication.addons.service.launcher import (
+        start_daemon,  # slow to import, and ``kv`` needs none
+    )
+
+    require_linux()
+    folder = spec.folder.resolve()
+    _remove_stale_state(name, folder)
+    folder.mkdir(parents=True, exist_ok=True)
+    write_spec(name, replace(spec, folder=folder))
+    daemon = start_daemon(spec.backend.name, spec.nodes, folder, {})
+    processes = send_request(folder, Request("processes"), dict[NodeId, ProcessInfo])
+    state = replace(
+        _new_cluster_state(name, spec.backend.name, daemon),
+        endpoints={node: process.address for node, process in processes.items()},
+        secret=json.loads((folder / spec.nodes[0] / CONFIG_FILE).read_text())["secret"],
+        pids={node: process.pid for node, process in processes.items() if process.pid},
+    )
+    state.write()
+    return state
+
+
+def start_database_cluster(
+    name: str, backend: str, nodes: int, settings: Mapping[str, Any], folder: Path, script: str = ""
+) -> ClusterState:
+    """Start a cluster of a real database in ``folder``; return once it serves.
+
+    It is empty, or has the data that ``script`` creates.
+    """
+    from replication.addons.service.launcher import load_startable_backend, node_names, start_daemon
+
+    folder = folder.resolve()
+    _remove_stale_state(name, folder)
+    if (folder / SPEC_FILE).exists():
+        raise ConfigError(
+            [f"{folder} holds the data of another cluster; remove it or use another --name"]
+        )
+    load_startable_backend(backend, nodes)
+    folder.mkdir(parents=True, exist_ok=True)
+    for old in folder.glob("n*/"):  # left by a cluster that could not clean up
+        shutil.rmtree(old)
+    daemon = start_daemon(backend, node_names(nodes), folder, settings)
+    endpoints = {node: f"{daemon.hosts[node]}:{daemon.ports[0]}" for node in node_names(nodes)}
+    state = replace(_new_cluster_state(name, backend, daemon), endpoints=endpoints)
+    try:
+        send_request(folder, Request("reset", script=script), str)
+        state = replace(
+            state, url=send_request(folder, Request("addresses"), Addresses).urls[LEADER]
+        )
+    except BaseException:
+        stop_cluster(state)
+        raise
+    state.write()
+    return state
+
+
+def _remove_stale_state(name: str, folder: Path) -> None:
+    """Remove the state file in ``folder``; raise ConfigError if its cluster is still up."""
+    if not (folder / SOCKET_FILE).exists():
+        _wait_for_abandoned_daemons(name, folder)
+    existing = read_state(folder)
+    if existing is None:
+        return
+    if existing.is_alive:
+        hint = f"stop it first: replication down {name}"
+        raise ConfigError([f"{name} is already up (backend {existing.backend}); {hint}"])
+    (folder / STATE_FILE).unlink(missing_ok=True)
+
+
+def _wait_for_abandoned_daemons(name: str, folder: Path) -> None:
+    """Wait for the exit of a daemon whose ``folder`` was deleted, since it cleans up that path."""
+    deadline = time.monotonic() + ABANDONED_TIMEOUT_S
+    while pids := [pid for pid, used in running_daemons() if used == folder]:
+        if time.monotonic() >= deadline:
+            problem = f"the folder of {name} was deleted, but its daemon is still running"
+            raise ConfigError([f"{problem}; stop it: kill {pids[0]}"])
+        time.sleep(POLL_INTERVAL_S)
+
+
+def _new_cluster_state(name: str, backend: str, daemon: "DaemonHandle") -> ClusterState:
+    """Return the state of a cluster that has just started, without its addresses."""
+    pid = daemon.pid
+    started = process_start_ticks(pid)
+    if started is None:
+        raise NodeFailed("", f"{name} exited right after its start; see {daemon.folder / LOG_FILE}")
+    return ClusterState(
+        name=name,
+        folder=daemon.folder,
+        family=load_backend(backend).family,
+        backend=backend,
+        endpoints={},
+        secret="",
+        supervisor_pid=pid,
+        supervisor_started=started,
+        pids={},
+        daemon_version=DAEMON_VERSION,
+    )
+
+
+def stop_cluster(state: ClusterState) -> bool:
+    """Stop a cluster's daemon and wait for it to exit; return whether it was running.
+
+    Only signals are used, so this also stops clusters started by earlier releases.
+    """
+    was_alive = state.is_alive
+    if was_alive:
+        os.kill(state.supervisor_pid, signal.SIGTERM)
+        if not _wait_for_exit(state):
+            # The kernel kills the nodes along with their daemon.
+            os.kill(state.supervisor_pid, signal.SIGKILL)
+            _wait_for_exit(state)
+    for name in (STATE_FILE, SOCKET_FILE):
+        (state.folder / name).unlink(missing_ok=True)
+    return was_alive
+
+
+def _wait_for_exit(state: ClusterState) -> bool:
+    """Wait for the daemon to exit; return False on timeout."""
+    deadline = time.monotonic() + STOP_TIMEOUT_S
+    while state.is_alive:
+        with contextlib.suppress(ChildProcessError):
+            os.waitpid(state.supervisor_pid, os.WNOHANG)  # if it is a child of this process
+        if time.monotonic() >= deadline:
+            return False
+        time.sleep(POLL_INTERVAL_S)
+    return True
+
+
+def describe_corrupt_node(state: ClusterState, node: NodeId) -> str:
+    """Return a message that explains a node's corrupt data and how to rebuild the node."""
+    folder = state.folder / node
+    lines = (folder / NODE_LOG_FILE).read_text(errors="replace").splitlines()
+    return (
+        f"{node} is down: its data is corrupt. The other nodes serve without it.\n"
+        f"    {lines[-1] if lines else f'{folder / NODE_LOG_FILE} is empty'}\n"
+        "    Once no other node is behind (`replication status`), delete its data and let it\n"
+        f"    resync from them: rm {folder}/store.* && replication fault start"
+    )
+
+
+# Requests to the daemon.
+
+
+def _request(state: ClusterState, request: Request, result_type: type[_T]) -> _T:
+    require_current_daemon(state)
+    return send_request(state.folder, request, result_type)
+
+
+def run_fault_action(state: ClusterState, action: Action, nodes: Sequence[str] = ()) -> list[str]:
+    """Ask the cluster's daemon to inject or heal a fault, such as "kill" or "heal".
+
+    Returns one line of text for each change that the daemon made.
+    """
+    return _request(state, Request(action, list(nodes)), list[str])
+
+
+def query_processes(state: ClusterState) -> dict[NodeId, ProcessInfo]:
+    """Return the address, PID and pause state of each node of a built-in protocol."""
+    return _request(state, Request("processes"), dict[NodeId, ProcessInfo])
+
+
+def create_kv_client(state: ClusterState) -> UnaryClient:
+    """Return a client for single key-value operations on the cluster."""
+    return _DatabaseClient(state) if state.is_database else UnaryClient(state.endpoints)
+
+
+class _DatabaseClient(UnaryClient):
+    """A key-value client that sends its operations to a real database through the daemon."""
+
+    def __init__(self, state: ClusterState) -> None:
+        super().__init__(state.endpoints)
+        self._state = state
+
+    async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
+        """Send one key-value operation through the daemon; return its response or error."""
+        operation = wrap_request(1, attempt.request)
+        operation.timeout_ms = max(1, attempt.node_timeout_ns // MILLISECOND_NS)
+        request = Request("operate", [attempt.node], operation=operation.SerializeToString())
+        reply = await asyncio.to_thread(_request, self._state, request, bytes)
+        result = storage_pb2.PipelineResult.FromString(reply)
+        if result.failure.reason == Unreachable.__name__:  # set by the daemon, never by a node
+            return Unreachable(attempt.node)
+        return unpack_result(result)

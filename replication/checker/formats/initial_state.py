@@ -1,0 +1,348 @@
+"""Decides the initial state of a history, and checks the history from that state.
+
+| ``--initial`` | transactions | single objects |
+|---|---|---|
+| not given | empty | the value read before any write to the object began, or else empty |
+| ``unknown`` | any state | any value |
+| ``{}`` | empty | empty |
+| other JSON | a map of keys to values | one value for all keys, or a map |
+
+The summary of a finding names every value that was assumed. If a violation would disappear with
+another initial state, the summary also names the option that selects that state.
+"""
+
+import json
+from collections.abc import Hashable, Mapping, Sequence
+from copy import copy
+from typing import Any
+
+from replication.checker.findings import Finding, Verdict
+from replication.checker.linearizability.models import ANY_STATE, NO_RESULT
+from replication.checker.linearizability.search import Budget
+from replication.checker.objects.calls import Call, CallHistory, first_sentence, group_by_key
+from replication.checker.objects.checker import ObjectFinding, check_objects, choose_model
+from replication.checker.objects.initial_search import fit_initial_values
+from replication.checker.objects.initial_values import (
+    REGISTER_MODELS,
+    UNSEEN_VALUE,
+    observed_initial_value,
+)
+from replication.checker.objects.model_inference import initial_values, key_name
+from replication.checker.objects.values import StrictBool, format_value, is_number, to_comparable
+from replication.checker.phrases import join_names, pluralize
+from replication.checker.transactions.bank import BankHistory, check_transfers
+from replication.checker.transactions.history import TransactionHistory
+from replication.checker.transactions.initial_values import deleted_keys, unwritten_initial_values
+from replication.checker.transactions.isolation import Level
+from replication.checker.transactions.levels import is_list_append
+from replication.checker.transactions.serial_search import check_isolation, search_serial_order
+from replication.errors import ConfigError
+from replication.nesting import NestingError, parse_json
+from replication.portability import shell_quote
+
+UNKNOWN_INITIAL = "unknown"  # the value of --initial that allows any initial state
+_OPTION_CHARACTERS_MAX = 60
+_VALUES_SHOWN_MAX = 3
+_DISTINCT_VALUES = "assuming that no initial value is written again"
+# Limits of the search for an initial state that has values which transactions also write.
+_SEARCH_TRANSACTIONS_MAX, _SEARCH_STEPS_MAX = 2_000, 100_000
+
+
+def parse_initial(text: str) -> Any:
+    """Parse the value of ``--initial`` as JSON, or else as a plain string."""
+    try:
+        return parse_json(text)
+    except NestingError as error:
+        raise ConfigError([f"--initial: {error}"]) from None
+    except ValueError:
+        return text
+
+
+def drop_nil_results(history: CallHistory | TransactionHistory) -> None:
+    """Mark the reads that returned nil as having no result, in place, and add a note.
+
+    Raises ConfigError for a history of transactions.
+    """
+    if isinstance(history, TransactionHistory | BankHistory):
+        raise ConfigError(["--ignore-nil-reads does not apply to transactions"])
+    nil_reads = [call for call in history.calls if call.is_completed_read and call.result is None]
+    for call in nil_reads:
+        call.result = NO_RESULT
+    history.notes.append(f"{pluralize(len(nil_reads), 'read')} of nil ignored")
+
+
+def check_object_history(
+    history: CallHistory, model: str | None, initial: str | None, budget: Budget, level: str
+) -> Finding:
+    """Check operations on single objects, starting from the state that ``initial`` selects.
+
+    ``initial`` is the text of the ``--initial`` option, or None if it was not given.
+    """
+    model = choose_model(history.calls, model)
+    by_key = group_by_key(history.calls)
+    given = _given_value(initial)
+    empty = initial_values(model, None, history.calls, history.initial_value)
+    starts, observed = starting_values(history, model, initial)
+    finding, failed = check_objects(history, model, starts, copy(budget), level)
+    _note_unused_keys(finding, given, starts, history.calls)
+    assumed = _without_empty_values(observed, empty, model)
+    if assumed and initial is None and finding.verdict is Verdict.VALID:
+        finding.coverage.notes.append("if every key was empty at first, add --initial '{}'")
+    if finding.verdict is Verdict.VALID or (
+        finding.verdict is Verdict.UNKNOWN and initial != UNKNOWN_INITIAL
+    ):
+        return state_assumption(finding, assumed)
+    _note_impossible_nil_reads(finding, history.calls, starts, model)
+    # A value that was read before any write is not in doubt, unless the user says so.
+    doubtful = {key: calls for key, calls in by_key.items() if initial or key not in observed}
+    fit = fit_initial_values(doubtful, failed, model, starts, copy(budget), level)
+    other = finding
+    if fit.starts != starts:
+        other, _ = check_objects(history, model, fit.starts, copy(budget), level)
+    values = _without_empty_values(fit.starts, empty, model)
+    if initial == UNKNOWN_INITIAL:
+        if other.verdict is Verdict.VIOLATED and not fit.is_conclusive:
+            return _undecided(other, level)
+        if other.verdict is Verdict.VIOLATED and fit.assumes_distinct_values:
+            other.summary += f"; {_DISTINCT_VALUES}"
+        return state_assumption(other, values) if other.verdict is Verdict.VALID else other
+    state_assumption(finding, assumed)
+    if other.verdict is Verdict.VALID:
+        _suggest_option(finding, _object_option(values, fit.starts, model))
+    elif fit.is_plausible:
+        _note_other_violation(finding, other)
+    return finding
+
+
+def starting_values(
+    history: CallHistory, model: str, initial: str | None
+) -> tuple[dict[Hashable, Any], dict[Hashable, Any]]:
+    """Return the initial value of each key, and those of them that were taken from early reads."""
+    default, given = history.initial_value, _given_value(initial)
+    if initial not in (None, UNKNOWN_INITIAL):
+        return initial_values(model, given, history.calls, None if given is None else default), {}
+    observed = {
+        key: value
+        for key, calls in group_by_key(history.calls).items()
+        if (value := observed_initial_value(calls, model)) is not None
+    }
+    return initial_values(model, None, history.calls, default) | observed, observed
+
+
+def _given_value(initial: str | None) -> Any:
+    return None if initial in (None, UNKNOWN_INITIAL) else parse_initial(initial or "null")
+
+
+def _without_empty_values(
+    starts: Mapping[Hashable, Any], empty: Mapping[Hashable, Any], model: str
+) -> dict[Hashable, Any]:
+    """Return the initial values in ``starts`` that differ from the state of a new object."""
+    is_register = model.endswith("register")
+    return {
+        key: value
+        for key, value in starts.items()
+        if (value != empty[key] if is_register else bool(value))
+    }
+
+
+def state_assumption(finding: Finding, values: Mapping[Hashable, Any]) -> Finding:
+    """Add the assumed initial ``values``, by key, to the summary; return the same finding."""
+    if not values or finding.verdict is Verdict.UNKNOWN:
+        return finding
+    if any(value is ANY_STATE for value in values.values()):
+        finding.summary += "; the initial values are assumed to be those that fit this order"
+        return finding
+    shown = [
+        ("a value that was never read" if value is UNSEEN_VALUE else _format_start(value))
+        + ("" if key is None else f" in {format_value(key)}")
+        for key, value in [*values.items()][:_VALUES_SHOWN_MAX]
+    ]
+    if len(values) > len(shown):
+        shown.append(f"the first values of {len(values) - len(shown):,} more")
+    role = "is assumed to be the initial value"
+    if len(values) > 1:
+        role = "are assumed to be the initial values"
+    finding.summary += f"; {join_names(shown)} {role}"
+    return finding
+
+
+def _format_start(value: Any) -> str:
+    return "locked" if value is True else format_value(value)
+
+
+def _undecided(finding: ObjectFinding, level: str) -> ObjectFinding:
+    """Withdraw a violation that an initial value that was not checked might explain."""
+    finding.verdict, finding.witnesses, finding.violations = Verdict.UNKNOWN, [], 0
+    finding.levels = {level: Verdict.UNKNOWN}
+    finding.summary = finding.reason = (
+        "the search could not check every possible initial value; give the value with --initial"
+    )
+    return finding
+
+
+def _suggest_option(finding: Finding, option: str) -> None:
+    finding.summary += f"; there is no violation with another initial state: --initial {option}"
+
+
+def _note_other_violation(finding: Finding, other: Finding) -> None:
+    """Add a note if the first violation depends on the initial state, but another one does not."""
+    if not other.witnesses:
+        outcome = "the verdict is unknown"
+    elif finding.witnesses and other.witnesses[0].operations != finding.witnesses[0].operations:
+        outcome = f"this violation remains: {first_sentence(other.witnesses[0])}"
+    else:
+        return
+    finding.coverage.notes.append(f"with --initial {UNKNOWN_INITIAL}, {outcome}")
+
+
+def _note_impossible_nil_reads(
+    finding: Finding, calls: Sequence[Call], starts: Mapping[Hashable, Any], model: str
+) -> None:
+    """Name the option for Knossos's convention if reads returned nil although no key can be nil."""
+    if (
+        model in REGISTER_MODELS
+        and None not in starts.values()
+        and any(call.is_completed_read and call.result is None for call in calls)
+        and not any(call.is_write and call.written_value is None for call in calls)
+    ):
+        finding.coverage.notes.append(
+            "if a read of nil has an unknown result, as in Knossos, add --ignore-nil-reads"
+        )
+
+
+def _note_unused_keys(
+    finding: Finding, given: Any, starts: Mapping[Hashable, Any], calls: Sequence[Call]
+) -> None:
+    if (
+        isinstance(given, dict)
+        and None not in starts
+        and to_comparable(given) not in [*starts.values()]
+    ):
+        _note_keys_not_in_history(finding, given, {key_name(call.key) for call in calls})
+
+
+def _note_keys_not_in_history(finding: Finding, given: Mapping[str, Any], names: set[str]) -> None:
+    unused = [format_value(name) for name in given if key_name(name) not in names]
+    if unused:
+        note = f"--initial names keys that no operation uses: {join_names(unused)}"
+        finding.coverage.notes.append(note)
+
+
+def _object_option(
+    values: Mapping[Hashable, Any], starts: Mapping[Hashable, Any], model: str
+) -> str:
+    """Return the ``--initial`` value for ``starts``, whose non-empty values are ``values``."""
+    if not values:
+        return shell_quote("{}")
+    first = next(iter(values.values()))
+    if model == "multi-register" or all(value == first for value in starts.values()):
+        return _format_option(first)
+    return _format_option(values)
+
+
+def _format_option(state: Any) -> str:
+    """Format an initial state for a shell; return "unknown" if it is long or is not JSON."""
+    if isinstance(state, dict):
+        state = {key_name(key): value for key, value in state.items()}
+
+    def encode(value: Any) -> bool:
+        if not isinstance(value, StrictBool):
+            raise TypeError
+        return value.text == "true"
+
+    try:
+        text = json.dumps(state, default=encode, ensure_ascii=False)
+    except TypeError:
+        return UNKNOWN_INITIAL
+    return shell_quote(text) if len(text) <= _OPTION_CHARACTERS_MAX else UNKNOWN_INITIAL
+
+
+def check_transaction_history(
+    history: TransactionHistory, initial: str | None, budget: Budget, level: Level
+) -> Finding:
+    """Check transactions for isolation, starting from the state that ``initial`` selects.
+
+    ``initial`` is the text of the ``--initial`` option, or None if it was not given.
+    """
+    given = _parse_map(initial) or {}
+    keys = {key_name(key): key for txn in history.all for _, key, _ in txn.actions} if given else {}
+    starts = {
+        keys[key_name(name)]: to_comparable(value)
+        for name, value in given.items()
+        if key_name(name) in keys
+    }
+    if initial == UNKNOWN_INITIAL:
+        return _check_from_any_state(history, budget, level, None)[0]
+    finding = check_isolation(history, level, starts, copy(budget))
+    _note_keys_not_in_history(finding, given, {*keys})
+    if finding.verdict is Verdict.VIOLATED:
+        other, option = _check_from_any_state(history, budget, level, (starts, finding))
+        if other.verdict is Verdict.VALID:
+            _suggest_option(finding, option)
+        elif other is not finding:
+            _note_other_violation(finding, other)
+    return finding
+
+
+def _check_from_any_state(
+    history: TransactionHistory,
+    budget: Budget,
+    level: Level,
+    checked: tuple[Mapping[Hashable, Any], Finding] | None,
+) -> tuple[Finding, str]:
+    """Check transactions from the initial state that suits them best.
+
+    Returns the finding, and the value of ``--initial`` that selects this state. ``checked`` is a
+    state that was already checked, with its finding, which may be returned unchanged.
+    """
+    starts = unwritten_initial_values(history, level, lists=is_list_append(history))
+    reused = checked is not None and checked[0] == starts
+    finding = (
+        checked[1] if checked and reused else check_isolation(history, level, starts, copy(budget))
+    )
+    if finding.verdict is Verdict.VALID:
+        return state_assumption(finding, starts), _format_option(starts)
+    if finding.verdict is Verdict.UNKNOWN and (deleted := deleted_keys(history) - starts.keys()):
+        # If a deleted key was not empty at first, a read of null identifies the delete.
+        filled = starts | dict.fromkeys(sorted(deleted, key=str), UNSEEN_VALUE)
+        other = check_isolation(history, level, filled, copy(budget))
+        if other.verdict is Verdict.VALID:
+            return state_assumption(other, filled), UNKNOWN_INITIAL
+    # A value that was written may be an initial value too. Only a search can tell.
+    verdict = Verdict.UNKNOWN
+    if len(history.all) <= _SEARCH_TRANSACTIONS_MAX:
+        limited = Budget(min(budget.steps, _SEARCH_STEPS_MAX), budget.memory_bytes)
+        searched = search_serial_order(history, ANY_STATE, limited)
+        if searched.verdict is Verdict.VALID:
+            return state_assumption(searched, {None: ANY_STATE}), UNKNOWN_INITIAL
+        verdict = searched.verdict
+    is_proven = verdict is Verdict.VIOLATED and level is Level.STRICT_SERIALIZABLE
+    if finding.verdict is Verdict.VIOLATED and not is_proven and not reused:
+        finding.summary += f"; {_DISTINCT_VALUES}"
+    return finding, UNKNOWN_INITIAL
+
+
+def check_bank_history(history: BankHistory, initial: str | None, level: Level) -> Finding:
+    """Check bank transfers, whose initial balances are given by ``initial`` or the first read."""
+    balances: Mapping[Any, Any] | None = _parse_map(initial)
+    if balances is not None and not all(map(is_number, balances.values())):
+        raise ConfigError([f"--initial is {initial}, expected a number for each account"])
+    finding = check_transfers(history, level, balances)
+    if (
+        balances is not None
+        and finding.verdict is Verdict.VIOLATED
+        and check_transfers(history, level).verdict is Verdict.VALID
+    ):
+        _suggest_option(finding, UNKNOWN_INITIAL)
+    return finding
+
+
+def _parse_map(initial: str | None) -> dict[str, Any] | None:
+    """Parse ``--initial`` for transactions; return None if it is missing or "unknown"."""
+    if initial is None or initial == UNKNOWN_INITIAL:
+        return None
+    given = parse_initial(initial or "null")
+    if given is not None and not isinstance(given, dict):
+        actual = format_value(to_comparable(given))
+        raise ConfigError([f"--initial is {actual}, expected a map of keys to values"])
+    return given or {}

@@ -1,0 +1,142 @@
+"""Parsing of timestamps: numbers of any unit, dates, or times of day."""
+
+import re
+from datetime import UTC, datetime
+from typing import Any, TypeAlias
+
+from replication.checker.objects.values import is_number
+from replication.errors import ConfigError
+
+Time: TypeAlias = int | float
+
+_ISO = re.compile(
+    r"(\d{4}[-/]\d\d[-/]\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d{1,9})\d*)?"
+    # Go's Time.String adds the zone's name to the offset, and a reading of the monotonic clock.
+    r"\s*(?:(Z|UTC|GMT)|([+-]\d\d(?::?\d\d)?)(?: [A-Z\d+-]{2,6})?)?(?: m=[+-][\d.]+)?",
+    re.ASCII | re.IGNORECASE,
+)
+_TIME_OF_DAY = re.compile(r"([01]?\d|2[0-3]):([0-5]\d):([0-5]\d)(?:[.,](\d{1,9})\d*)?", re.ASCII)
+_HALF_DAY_NS = 12 * 3_600 * 1_000_000_000
+_NUMBER = re.compile(r"[+-]?\d+(\.\d+)?([eE][+-]?\d+)?", re.ASCII)
+_THOUSANDS = re.compile(
+    r"([1-9]\d{0,2}([,. '\u2019\u00a0\u202f])\d{3}(?:\2\d{3})*)(?:(?!\2)[.,](\d+))?", re.ASCII
+)
+_ONE_SEPARATOR = re.compile(r"[1-9]\d{0,2}[.,]\d{3}", re.ASCII)  # a decimal mark, or thousands?
+_POINT_IS_NOT_DECIMAL = re.compile(r"[^,]*,\d+|[^.]*\.\d{3}\.[\d.]+", re.ASCII)
+_DECIMAL_COMMA = re.compile(r"(0|\d{4,}),(\d+)|(\d{1,3}),(\d{1,2}|\d{4,})", re.ASCII)
+EXPECTED = "expected a number, or a date like 2026-01-31T12:00:00.000001Z"
+
+
+def parse_timestamp(text: str) -> tuple[Time, str]:
+    """Return a timestamp and its kind: "number", "date", "date with a zone" or "time of day".
+
+    A date becomes nanoseconds since the epoch, and a time of day nanoseconds since midnight. Raises
+    ValueError if ``text`` is none of these, or is ambiguous.
+    """
+    text = _normalize_number(text.strip())
+    if _NUMBER.fullmatch(text):
+        # Float rounding may make two timestamps equal, but never reorders them.
+        return (int(text) if text.isdecimal() else float(text)), "number"
+    match = _TIME_OF_DAY.fullmatch(text)
+    if match is not None:
+        seconds = int(match[1]) * 3_600 + int(match[2]) * 60 + int(match[3])
+        return _to_nanoseconds(seconds, match[4]), "time of day"
+    match = _ISO.fullmatch(text)
+    if match is None:
+        raise ValueError(f"{text[:40]!r} is an invalid or ambiguous timestamp, {EXPECTED}")
+    day, clock, fraction, utc, offset = match.groups()
+    moment = datetime.fromisoformat(f"{day.replace('/', '-')}T{clock}{offset or '+00:00'}")
+    since_epoch = moment - datetime(1970, 1, 1, tzinfo=UTC)
+    seconds = since_epoch.days * 86_400 + since_epoch.seconds
+    return _to_nanoseconds(seconds, fraction), "date with a zone" if utc or offset else "date"
+
+
+def _to_nanoseconds(seconds: int, fraction: str | None) -> int:
+    return seconds * 1_000_000_000 + int((fraction or "0").ljust(9, "0"))
+
+
+def _normalize_number(text: str) -> str:
+    """Remove thousands separators from a number, and replace a decimal comma with a point.
+
+    "1,234" is ambiguous, so it is returned unchanged.
+    """
+    match = _THOUSANDS.fullmatch(text)
+    if match is not None and not _ONE_SEPARATOR.fullmatch(text):
+        return re.sub(r"\D", "", match[1]) + (f".{match[3]}" if match[3] else "")
+    return text.replace(",", ".") if _DECIMAL_COMMA.fullmatch(text) else text
+
+
+class TimestampReader:
+    """Parses the timestamps of one file, and rejects those that contradict its other timestamps."""
+
+    def __init__(self) -> None:
+        self.kind = ""  # see ``parse_timestamp``
+        self._earliest: Time = float("inf")  # of the times of day
+        self._latest: Time = float("-inf")
+        self._ambiguous_point = ""  # a number such as 1.234
+        self._decimal_comma = ""  # a number such as 1.234,5
+
+    def read(self, raw: Any) -> Time:
+        """Return a non-empty timestamp as a number. Raises ValueError if it is invalid."""
+        at: Time
+        at, kind = (raw, "number") if is_number(raw) else parse_timestamp(str(raw))
+        if self.kind not in ("", kind):
+            raise ValueError(f"the time is a {kind}, but others are a {self.kind}; use one format")
+        self.kind = kind
+        if kind == "time of day":
+            self._earliest, self._latest = min(self._earliest, at), max(self._latest, at)
+            if self._latest - self._earliest > _HALF_DAY_NS:
+                raise ValueError(
+                    "the times of day are more than 12 hours apart, so the history may run past "
+                    "midnight; add the date"
+                )
+        elif kind == "number" and isinstance(raw, str) and not raw.isdecimal():
+            self._check_decimal_mark(raw.strip())
+        return at
+
+    def _check_decimal_mark(self, text: str) -> None:
+        if _ONE_SEPARATOR.fullmatch(text):
+            self._ambiguous_point = text
+        elif _POINT_IS_NOT_DECIMAL.fullmatch(text):
+            self._decimal_comma = text
+        if self._ambiguous_point and self._decimal_comma:
+            raise ValueError(
+                f"the time {self._ambiguous_point} is ambiguous in a file that also has "
+                f"{self._decimal_comma}; write times without thousands separators"
+            )
+
+
+class TimestampParser:
+    """Parses the timestamps of a file in line order, and notes missing or decreasing ones."""
+
+    def __init__(self) -> None:
+        self.first_decreasing_line: int | None = None  # the first line whose timestamp decreases
+        self.first_untimed_line: int | None = None  # the first line without a timestamp
+        self.has_timestamps = False
+        self._last: Time = float("-inf")
+        self._reader = TimestampReader()
+
+    def parse(self, raw: Any, line: int, place: str) -> Time | None:
+        """Return the timestamp ``raw`` as a number, or None if it is empty.
+
+        Raises ConfigError if the timestamp is invalid, or if the file mixes formats such as numbers
+        and dates.
+        """
+        if raw is None or raw == "":
+            self.first_untimed_line = self.first_untimed_line or line
+            return None
+        try:
+            at = self._reader.read(raw)
+        except ValueError as error:
+            raise ConfigError([f"{place}:{line}: {error}"]) from None
+        if at < self._last:
+            self.first_decreasing_line = self.first_decreasing_line or line
+        self._last, self.has_timestamps = at, True
+        return at
+
+
+def timestamp_ranks(times: list[Time | None]) -> dict[Time, int]:
+    """Map each distinct timestamp to its position in sorted order, ignoring None."""
+    return {
+        time: rank for rank, time in enumerate(sorted({time for time in times if time is not None}))
+    }

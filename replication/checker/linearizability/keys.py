@@ -1,0 +1,381 @@
+"""Linearizability: every key behaves like a single copy on which operations are atomic.
+
+(Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent Objects", 1990.)
+
+Keys with only get, put and delete are checked together by the zone algorithm; keys with
+compare-and-set by a bounded search. The value of a deleted key is its delete's tombstone; a read
+that found nothing has read the initial value. Reads after healing count too.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TypeAlias
+
+from replication.checker import phrases
+from replication.checker.findings import Coverage, Finding, Verdict, Witness
+from replication.checker.linearizability.models import (
+    INITIAL,
+    build_search_steps,
+    impossible_read_witness,
+    is_refused_cas,
+    register_histories,
+    returned_write_id,
+)
+from replication.checker.linearizability.search import (
+    Budget,
+    SearchResult,
+    describe_search_failure,
+    search_objects,
+)
+from replication.checker.linearizability.zones import (
+    INITIAL_VALUE,
+    RegisterColumns,
+    find_zone_violations,
+)
+from replication.checker.phrases import pluralize
+from replication.checker.verdicts import (
+    WITNESSES_MAX,
+    Check,
+    coverage,
+    guarantees_durability,
+    is_weak_read,
+)
+from replication.checker.view import NEVER, View, end_ns
+from replication.history import Operation, OperationKind, Outcome
+
+# A violation: time, key and a lazy witness, so that only the reported ones are formatted.
+_Violation: TypeAlias = tuple[int, str, Callable[[], Witness]]
+
+
+@dataclass(slots=True)
+class _LinearizabilityResult:
+    violation_count: int
+    violations: list[_Violation]
+    undecided: list[str]  # keys
+    ambiguous_reads: int
+
+
+def check_linearizability(view: View) -> Finding:
+    return check_linearizability_with_coverage(view, coverage(view, reads=True))
+
+
+def check_linearizability_with_coverage(
+    view: View, covered: Coverage, budget: Budget | None = None
+) -> Finding:
+    """Check the operations of ``view`` for linearizability, and report ``covered`` as coverage.
+
+    ``covered`` may count more operations than ``view`` has, if those are already known to be
+    linearizable. Reads that requested a weaker consistency level are checked too. If only such
+    reads violate linearizability, no guarantee is broken, and the finding's ``promised`` is false.
+    """
+    judgement = view.cached(_check_keys) if budget is None else _check_keys(view, budget)
+    finding = _build_finding(covered, judgement)
+    # If acknowledged writes may be lost, one read shows a write and the next does not.
+    finding.promised = view.history.promises.one_order and guarantees_durability(view)
+    if finding.promised and finding.verdict is not Verdict.VALID:
+        weak = frozenset(
+            operation.index
+            for operation in view.operations
+            if operation.kind is OperationKind.GET and is_weak_read(view, operation)
+        )
+        strong = _check_keys(view, skip=weak) if weak else judgement
+        if weak and strong.violation_count:
+            finding = _build_finding(covered, strong)
+            finding.coverage.notes.append(
+                f"the check excluded {pluralize(len(weak), 'read')} at a weaker consistency level"
+            )
+        elif weak and judgement.violation_count:
+            finding.promised = False
+            finding.coverage.notes.append(
+                f"{pluralize(len(weak), 'read')} requested a weaker consistency level; "
+                "without such reads "
+                + (
+                    "every key is linearizable"
+                    if not strong.undecided
+                    else "no violation was found"
+                )
+            )
+    return finding
+
+
+def is_linearizable(view: View) -> bool:
+    """Return whether every key was fully checked and is linearizable."""
+    judgement = view.cached(_check_keys)
+    return not (judgement.violation_count or judgement.undecided or judgement.ambiguous_reads)
+
+
+def _check_keys(
+    view: View, budget: Budget | None = None, skip: frozenset[int] = frozenset()
+) -> _LinearizabilityResult:
+    by_register = register_histories(view, skip=skip)
+    swapped = {
+        key: operations
+        for key, operations in by_register.operations.items()
+        if any(operation.kind is OperationKind.COMPARE_AND_SET for operation in operations)
+    }
+    plain = [
+        operation
+        for key, of_key in by_register.operations.items()
+        if key not in swapped
+        for operation in of_key
+    ]
+    orders = search_objects(
+        swapped, lambda key: build_search_steps(view, swapped[key]), budget or Budget()
+    )
+    violations = [*_zone_violations(view, plain), *_search_violations(view, swapped, orders)]
+    impossible_reads: list[_Violation] = [
+        (end_ns(read), key, partial(impossible_read_witness, view, read, version))
+        for key, reads in by_register.impossible.items()
+        for read, version in reads
+    ]
+    return _LinearizabilityResult(
+        by_register.impossible_count + len(violations),
+        impossible_reads + violations,
+        [key for key, order in orders.items() if order.verdict is Verdict.UNKNOWN],
+        by_register.ambiguous_reads,
+    )
+
+
+def register_columns(operations: Sequence[Operation]) -> RegisterColumns:
+    """Return a row for each of ``operations``. Keys are numbered in order of first appearance."""
+    keys: dict[str, int] = {}
+    values: dict[str | None, int] = {None: INITIAL_VALUE}
+    for operation in operations:
+        if operation.kind.is_write:
+            values[operation.write_id] = len(values) - 1
+
+    def numbered(each: Operation) -> tuple[int, int, bool, int, int]:
+        write = each.kind.is_write
+        value = values[each.write_id if write else returned_write_id(each)]
+        complete_ns = NEVER if each.outcome is Outcome.UNKNOWN else end_ns(each)
+        return keys.setdefault(each.key, len(keys)), value, write, each.invoke_ns, complete_ns
+
+    return RegisterColumns.from_rows(map(numbered, operations))
+
+
+def _zone_violations(view: View, operations: Sequence[Operation]) -> Iterator[_Violation]:
+    """Yield the linearizability violations that the zone algorithm finds in ``operations``.
+
+    The operations must be on keys without compare-and-set.
+    """
+    violations = find_zone_violations(register_columns(operations))
+    assert not len(violations.unwritten_reads), "reads of unwritten values were filtered out"
+    for row in violations.future_reads.tolist():
+        read = operations[row]
+        write = view.writes[returned_write_id(read) or ""]
+        yield write.invoke_ns, read.key, partial(_future_read_witness, view, write, read)
+    for rows in violations.conflicting_values.tolist():
+        shown = [operations[row] for row in rows]
+        old, new = (_ValueZone.from_operations(view, *pair) for pair in (shown[:2], shown[2:]))
+        at_ns = max(old.last.invoke_ns, new.last.invoke_ns)
+        yield at_ns, new.last.key, partial(_stale_read_witness, view, old, new)
+
+
+def _search_violations(
+    view: View, cas_operations: dict[str, list[Operation]], orders: dict[str, SearchResult]
+) -> Iterator[_Violation]:
+    """Yield a violation for each key for which the search proved that no linearization exists.
+
+    ``cas_operations`` holds all operations of each key that has a compare-and-set, and ``orders``
+    holds the result of the search for each of those keys.
+    """
+    for key, order in orders.items():
+        if order.verdict is Verdict.VIOLATED:
+            placed = frozenset(order.placed)
+            unplaced = (
+                operation
+                for index, operation in enumerate(cas_operations[key])
+                if index not in placed
+            )
+            at_ns = min(operation.complete_ns or operation.invoke_ns for operation in unplaced)
+            yield at_ns, key, partial(_search_failure_witness, view, cas_operations[key])
+
+
+def _build_finding(covered: Coverage, result: _LinearizabilityResult) -> Finding:
+    covered_copy = replace(covered, notes=[*covered.notes])
+    if result.ambiguous_reads:
+        covered_copy.notes.append(
+            f"the check skipped {pluralize(result.ambiguous_reads, 'read')} that returned only "
+            "tombstones, from several deletes"
+        )
+    operations = pluralize(covered_copy.judged, "operation")
+    keys = {key for _, key, _ in result.violations}
+    if result.violation_count:
+        verdict = Verdict.VIOLATED
+        summary = (
+            f"{len(keys):,} of {pluralize(covered_copy.keys, 'key')} did not behave like a single "
+            f"copy: {pluralize(result.violation_count, 'violation')} among {operations}"
+        )
+    elif result.undecided:
+        verdict = Verdict.UNKNOWN
+        summary = (
+            f"the search gave up on {pluralize(len(result.undecided), 'key')} of "
+            f"{covered_copy.keys:,}: {phrases.join_names(result.undecided)}"
+        )
+    else:
+        verdict = Verdict.VALID
+        summary = f"{operations} on {pluralize(covered_copy.keys, 'key')} fit one order per key"
+    return Finding(
+        CHECK.name,
+        CHECK.title,
+        verdict,
+        summary,
+        covered_copy,
+        [make_witness() for make_witness in _earliest_witness_builders(result.violations)],
+        result.violation_count,
+        counts={"keys": len(keys)},
+    )
+
+
+def _earliest_witness_builders(violations: list[_Violation]) -> list[Callable[[], Witness]]:
+    """Choose the violations to report, and return the functions that build their witnesses.
+
+    The earliest violation of each key comes first, then the others in time order, up to
+    ``WITNESSES_MAX``.
+    """
+    first: dict[str, Callable[[], Witness]] = {}
+    further = []
+    for _, key, make_witness in sorted(violations, key=lambda violation: violation[:2]):
+        if first.setdefault(key, make_witness) is not make_witness:
+            further.append(make_witness)
+    return [*first.values(), *further][:WITNESSES_MAX]
+
+
+@dataclass(slots=True)
+class _ValueZone:
+    """One value of a key, with the operations that bound the time in which it was current."""
+
+    write_id: str | None  # None: the key before anything was written
+    first: Operation  # the first to end: the value was there by then
+    last: Operation  # the last to begin: the value was there after that
+    write: Operation | None  # if acknowledged, since it is the simplest proof
+
+    @classmethod
+    def from_operations(cls, view: View, first: Operation, last: Operation) -> "_ValueZone":
+        write_id = last.write_id if last.kind.is_write else returned_write_id(last)
+        write = view.writes.get(write_id or "")
+        known = write is not None and write.outcome is Outcome.OK
+        return cls(write_id, first, last, write if known else None)
+
+
+def _stale_read_witness(view: View, one: _ValueZone, other: _ValueZone) -> Witness:
+    """Return a witness of a stale read, given two values whose lifetimes contradict each other.
+
+    The witness has at most four operations. ``one`` must be a forward zone: a value that was
+    certainly current during some interval. If ``other`` is one too, each value was read after the
+    other was present. The value written first is then the old one, and its last read is stale.
+    """
+    old, new = one, other
+    assert new.write_id is not None, "the initial value is the oldest"
+    if (
+        old.write_id is not None
+        and _operation_if_ended_before(new.first, new.last)
+        and view.writes[new.write_id].invoke_ns < view.writes[old.write_id].invoke_ns
+    ):
+        old, new = other, one
+    bad = old.last
+    proof = _operation_if_ended_before(new.write, bad) or new.first
+    shown = [bad, proof]
+    text = (
+        f"{_describe_read(view, bad)}, although {phrases.describe_write(view, new.write_id)} had "
+        "been "
+        f"{phrases.describe_evidence(view, proof)}."
+    )
+    if old.write_id is not None:
+        write = view.writes[new.write_id or ""]
+        later = write if _operation_if_ended_before(old.first, write) else new.last
+        earlier = _operation_if_ended_before(old.write, later) or old.first
+        shown += [earlier, later]
+        had_been = f"{old.write_id} had been {phrases.describe_evidence(view, earlier)}"
+        began = f"before {later.client} began to"
+        at = f"{new.write_id} at {phrases.format_time(view, later.invoke_ns)}"
+        if later.kind is OperationKind.GET:
+            text += f" But {had_been}, {began} read {at}: the key changed value and changed back."
+        else:
+            text += f" {new.write_id} is newer: {had_been}, {began} write {at}."
+    return phrases.build_witness(text, shown, bad)
+
+
+def _operation_if_ended_before(one: Operation | None, other: Operation) -> Operation | None:
+    """Return ``one`` if it ended before ``other`` began, and None otherwise."""
+    return one if one is not None and end_ns(one) < other.invoke_ns else None
+
+
+def _describe_read(view: View, read: Operation) -> str:
+    """Describe a read, as in "c3 read c1:17 (put 'v17') of k1 from n1 at 12.413 s"."""
+    write_id = returned_write_id(read)
+    what = (
+        "found nothing in"
+        if write_id is None
+        else f"read {phrases.describe_write(view, write_id)} of"
+    )
+    begun, ended = (phrases.format_time(view, at_ns) for at_ns in (read.invoke_ns, end_ns(read)))
+    when = f"at {ended}" if begun == ended else f"between {begun} and {ended}"
+    return f"{read.client} {what} {read.key}{phrases.describe_serving_nodes(read)} {when}"
+
+
+def _future_read_witness(view: View, write: Operation, read: Operation) -> Witness:
+    began = (
+        f"before {write.client} began to write it at {phrases.format_time(view, write.invoke_ns)}"
+    )
+    return phrases.build_witness(f"{_describe_read(view, read)}, {began}.", [read, write], read)
+
+
+def _search_failure_witness(view: View, ordered: Sequence[Operation]) -> Witness:
+    """Return a witness that explains why ``ordered``, one key's operations, is not linearizable."""
+
+    def held(state: int) -> str:
+        """Describe the key's value in ``state``, which is INITIAL or the index of a write."""
+        writes = [operation for operation in ordered if operation.kind.is_write]
+        return (
+            "nothing" if state == INITIAL else phrases.describe_write(view, writes[state].write_id)
+        )
+
+    on, describe, short = (
+        f" on {ordered[0].key}",
+        partial(_describe_operation, view),
+        partial(_describe_operation_briefly, view),
+    )
+    text, shown, at_ns = describe_search_failure(
+        ordered, *build_search_steps(view, ordered), on, describe, short, held
+    )
+    return phrases.build_witness(text, shown, shown[0], at_ns)
+
+
+def _describe_operation(view: View, operation: Operation) -> str:
+    if operation.kind is OperationKind.GET:
+        return _describe_read(view, operation)
+    at = (
+        f"{phrases.describe_serving_nodes(operation)} at {phrases.format_end_time(view, operation)}"
+    )
+    if is_refused_cas(operation):
+        change = (
+            f"{phrases.quote_value(operation.expected)} to {phrases.quote_value(operation.value)}"
+        )
+        return (
+            f"{operation.client}'s compare-and-set of {operation.key} from {change} was refused{at}"
+        )
+    return f"{_describe_operation_briefly(view, operation)} was acknowledged{at}"
+
+
+def _describe_operation_briefly(view: View, operation: Operation) -> str:
+    if operation.kind is OperationKind.GET:
+        return f"{operation.client}'s read of {returned_write_id(operation) or 'nothing'}"
+    if operation.kind is OperationKind.COMPARE_AND_SET:
+        change = (
+            f"{phrases.quote_value(operation.expected)} to {phrases.quote_value(operation.value)}"
+        )
+        return f"{operation.write_id} (compare-and-set from {change})"
+    return phrases.describe_write(view, operation.write_id)
+
+
+CHECK = Check(
+    "linearizability",
+    "Linearizable",
+    "keys that did not behave like a single copy: stale reads, reads that go back in time, values "
+    "that no client wrote, several values at once",
+    "Herlihy and Wing 1990; zones: Gibbons and Korach 1997; search: Wing and Gong 1993, Lowe 2017",
+    check_linearizability,
+    may_be_guaranteed=lambda promises: promises.one_order,
+)

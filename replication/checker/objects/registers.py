@@ -1,0 +1,218 @@
+"""Checks registers with unique written values for linearizability, using the zone algorithm."""
+
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from replication.checker.findings import Witness
+from replication.checker.linearizability.zones import (
+    INITIAL_VALUE,
+    RegisterColumns,
+    find_zone_violations,
+)
+from replication.checker.objects.calls import (
+    Call,
+    LazyWitness,
+    build_witness,
+    by_invocation,
+    describe_call,
+    describe_process,
+    ended_before,
+    format_line_numbers,
+)
+from replication.checker.objects.values import format_value
+from replication.checker.view import NEVER
+from replication.history import Outcome
+
+
+def has_unique_writes(calls: Sequence[Call], start: Hashable) -> bool:
+    """Return whether one key's calls are only reads and writes of distinct values.
+
+    The values must also differ from the initial value ``start``. Each read then identifies the
+    write that it observed.
+    """
+    written = [start]
+    for call in calls:
+        if call.name == "write":
+            if call.outcome is not Outcome.FAIL:
+                written.append(call.argument)
+        elif call.name != "read":
+            return False
+    return len({*written}) == len(written)
+
+
+def find_read_of_unwritten_value(calls: Sequence[Call], start: Hashable) -> LazyWitness | None:
+    """Return a violation if a read or compare-and-set observed a value that was never written."""
+    possible, failed = {start}, dict[Hashable, Call]()
+    for call in calls:
+        if call.name in ("write", "cas"):
+            value = call.argument if call.name == "write" else call.argument[1]
+            if call.outcome is Outcome.FAIL:
+                failed.setdefault(value, call)
+            else:
+                possible.add(value)
+    for call in calls:
+        if call.is_completed_read or (call.name == "cas" and call.outcome is Outcome.OK):
+            value = call.result if call.is_completed_read else call.argument[0]
+            if value not in possible:
+                return partial(_unwritten_read_witness, call, failed.get(value))
+    return None
+
+
+def _unwritten_read_witness(call: Call, failed: Call | None) -> Witness:
+    if failed is not None:
+        clause = (
+            "whose write"
+            if call.name == "read"
+            else f"although writing {format_value(call.argument[0])}"
+        )
+        text = f"{describe_call(call)}, {clause} had failed ({format_line_numbers(failed)})."
+        return build_witness(text, [call, failed])
+    if call.name == "read" and call.result is None:
+        return build_witness(
+            f"{describe_call(call)}, although the register was never empty.", [call]
+        )
+    if call.name == "read":
+        return build_witness(f"{describe_call(call)}, which was never written.", [call])
+    expected = call.argument[0]
+    reason = (
+        "the register was never empty"
+        if expected is None
+        else f"{format_value(expected)} was never written"
+    )
+    return build_witness(f"{describe_call(call)}, although {reason}.", [call])
+
+
+def check_registers(
+    by_key: dict[Hashable, list[Call]], starts: dict[Hashable, Hashable]
+) -> dict[Hashable, LazyWitness]:
+    """Return the first linearizability violation of each key that has one.
+
+    Every read must identify the write that it observed.
+    """
+    violations: dict[Hashable, LazyWitness] = {}
+    rows: list[Call] = []
+    for key, calls in by_key.items():
+        violation = find_read_of_unwritten_value(calls, starts[key])
+        if violation is not None:
+            violations[key] = violation
+        else:
+            rows += (
+                call
+                for call in calls
+                if call.is_completed_read
+                or (call.name == "write" and call.outcome is not Outcome.FAIL)
+            )
+    keys = {key: number for number, key in enumerate(by_key)}
+    columns = RegisterColumns.from_rows(_numbered_rows(rows, keys, starts))
+    conflicts = find_zone_violations(columns)
+    assert not len(conflicts.unwritten_reads), "reads of unwritten values were filtered out"
+    for row in conflicts.future_reads.tolist():
+        violations.setdefault(rows[row].key, partial(_future_read_witness, rows[row], rows))
+    for group in conflicts.conflicting_values.tolist():
+        evidence = [rows[row] for row in group]
+        violations.setdefault(evidence[0].key, partial(_stale_read_witness, evidence, rows))
+    return violations
+
+
+def _numbered_rows(
+    rows: Sequence[Call], keys: dict[Hashable, int], starts: dict[Hashable, Hashable]
+) -> Iterator[tuple[int, int, bool, int, int]]:
+    values: dict[tuple[int, Hashable], int] = {}
+    for call in rows:
+        key, write = keys[call.key], call.name == "write"
+        value = call.argument if write else call.result
+        if write or value != starts[call.key]:
+            number = values.setdefault((key, value), len(values))
+        else:
+            number = INITIAL_VALUE
+        yield (
+            key,
+            number,
+            write,
+            call.invoke_ns,
+            NEVER if call.complete_ns is None else call.complete_ns,
+        )
+
+
+def _observed_write(read: Call, rows: Sequence[Call]) -> Call | None:
+    """Return the write that a read observed, or None for the initial value.
+
+    If ``read`` is itself a write, it is returned.
+    """
+    if read.name == "write":
+        return read
+    return next(
+        (
+            call
+            for call in rows
+            if call.name == "write" and call.key == read.key and call.argument == read.result
+        ),
+        None,
+    )
+
+
+def _future_read_witness(read: Call, rows: Sequence[Call]) -> Witness:
+    write = _observed_write(read, rows)
+    assert write is not None, "reads of unwritten values were filtered out"
+    text = (
+        f"{describe_call(read)} before {describe_process(write)} "
+        f"began to write it ({format_line_numbers(write)})."
+    )
+    return build_witness(text, [read, write])
+
+
+@dataclass(slots=True)
+class _ValueZone:
+    """One value of a key, with the operations that bound the time in which it was current."""
+
+    first: Call  # first to complete: the value was written by then
+    last: Call  # last to be invoked: the value was current after that
+    write: Call | None  # None for the initial value
+
+
+def _stale_read_witness(shown: Sequence[Call], rows: Sequence[Call]) -> Witness:
+    """Return a witness of a stale read, in which each of two values was seen after the other.
+
+    ``shown`` holds two calls per value: the first to complete and the last to be invoked.
+    """
+    old, new = (
+        _ValueZone(first, last, _observed_write(last, rows))
+        for first, last in (shown[:2], shown[2:])
+    )
+    if (
+        old.write is not None
+        and new.write is not None
+        and ended_before(new.first, new.last)
+        and by_invocation(new.write) < by_invocation(old.write)
+    ):
+        old, new = new, old
+    stale_read = old.last
+    proof = (
+        new.write if new.write is not None and ended_before(new.write, stale_read) else new.first
+    )
+    text = (
+        f"{describe_call(stale_read)}, although "
+        f"{describe_call(proof, past_perfect=True)} before that."
+    )
+    if old.write is None:
+        return build_witness(text, [stale_read, proof])
+    assert new.write is not None, "the initial value is the oldest"
+    earlier = old.write if ended_before(old.write, new.last) else old.first
+    if ended_before(earlier, new.write):
+        text += (
+            f" {_format_zone_value(new)} is newer: {describe_call(earlier, past_perfect=True)} "
+            "before "
+            f"{describe_process(new.write)} began to "
+            f"write it ({format_line_numbers(new.write)})."
+        )
+        return build_witness(text, [stale_read, proof, earlier, new.write])
+    text += (
+        f" But {describe_call(earlier, past_perfect=True)} before "
+        f"{describe_call(new.last)}: the value went back and forth."
+    )
+    return build_witness(text, [stale_read, proof, earlier, new.last])
+
+
+def _format_zone_value(value: _ValueZone) -> str:
+    return format_value(value.write.argument if value.write is not None else None)

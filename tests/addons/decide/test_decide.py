@@ -1,0 +1,429 @@
+"""``replication decide``: requirements, recommendations, their runs and matching products."""
+
+import re
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from replication import api
+from replication.addons.cli import decide
+from replication.addons.decide.candidates import Candidate, candidates, rank_leaders, region_of
+from replication.addons.decide.measure import decide as run_trials
+from replication.addons.decide.needs import (
+    QUESTIONS,
+    Needs,
+    make_needs,
+    needs_toml,
+    parse_typed_answer,
+    read_needs,
+)
+from replication.addons.decide.page import render_page, terminal_lines
+from replication.addons.decide.products import (
+    load_products,
+    matching_products,
+    product_test_command,
+    recommended_settings,
+)
+from replication.addons.decide.recommend import Advice
+from replication.addons.decide.trials import (
+    CRASH,
+    FAULT_FREE,
+    RATE_MAX,
+    check_simulatable,
+    scenario_tables,
+    summarize_metric,
+    trial_rate,
+)
+from replication.analysis.analyse import analyse
+from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.errors import ConfigError
+from replication.plan.scenario import read_scenario
+from replication.protocol import Family
+from replication.report import run_directory
+from replication.simulation.execute import simulate
+from tests.support.advice_sample import THREE_CONTINENTS, advice_for, fake_trials, output_for
+
+
+@pytest.mark.parametrize(
+    ("needs", "expected"),
+    [
+        (Needs(), "consensus"),
+        (Needs(longest_outage_ns=60 * 10**9), "synchronous"),
+        (Needs(longest_outage_ns=60 * 10**9, may_lose_writes=True), "synchronous"),
+        (Needs(can_merge=True, longest_outage_ns=300_000_000), "quorum-merged"),
+        (Needs(can_merge=True, together=True), "consensus"),
+        (Needs(may_lose_writes=True, may_read_stale=True, can_merge=True), "leaders-merged"),
+        (Needs(may_lose_writes=True, may_read_stale=True), "quorum-last"),
+    ],
+    ids=["ledger", "slow failover", "lossy ledger", "cart", "bank", "offline cart", "cache"],
+)
+def test_different_requirements_get_different_recommendations(needs: Needs, expected: str) -> None:
+    advice = advice_for(needs)
+    assert advice.advised.key == expected
+    assert not advice.missed
+    assert terminal_lines(advice)[0] in render_page(advice)
+
+
+def test_advice_states_the_data_loss_on_power_loss() -> None:
+    advice = advice_for(Needs(may_lose_writes=True, may_read_stale=True))
+    expected = "A write is synced up to 10 s after it is acknowledged"
+    assert f"with Cassandra: {expected}" in "\n".join(terminal_lines(advice))
+    assert expected in render_page(advice)
+
+
+def test_advice_names_the_leader_location() -> None:
+    output = output_for(Needs(regions=THREE_CONTINENTS, longest_outage_ns=60 * 10**9))
+    assert "Place the leader in Frankfurt" in output
+    assert "takes a third region" not in output
+
+
+def test_advice_warns_if_one_region_holds_the_majority() -> None:
+    assert "2 of the 3 machines are in Ireland" in output_for(Needs(("eu-west", "us-east")))
+
+
+def test_scaled_down_rate_and_capped_key_count_are_stated() -> None:
+    needs = Needs(reads_per_s=5_000, writes_per_s=1_000, keys=1_000_000)
+    check_simulatable(needs, candidates(needs)[:1], "needs.toml")
+    output = output_for(needs)
+    assert "scaled down to 3,000 of your 6,000 operations per second" in output
+    assert "capped at 100,000 of your 1,000,000" in output
+    assert "Note:" not in output_for(Needs(can_merge=True, together=True))
+
+
+def test_largest_values_are_tested_at_a_rate_that_fits_in_memory() -> None:
+    needs = Needs(reads_per_s=3_000, writes_per_s=1, value_bytes=2**20)
+    check_simulatable(needs, candidates(needs)[:1], "needs.toml")
+    assert trial_rate(needs) < 200
+
+
+def test_advice_names_the_client_patterns_that_the_requirements_need() -> None:
+    bank = output_for(Needs(longest_outage_ns=60 * 10**9, together=True))
+    assert "Transactions with PostgreSQL with Patroni: the default level, READ COMMITTED" in bank
+    assert "SELECT ... FOR UPDATE" in bank
+    assert "Unique names" not in bank
+    lossy = Needs(
+        longest_outage_ns=60 * 10**9, together=True, may_lose_writes=True, may_read_stale=True
+    )
+    assert "Transactions with Redis with Sentinel: WATCH every key" in output_for(lossy)
+    assert "What must the application do?" not in output_for(Needs())
+
+
+def test_unmet_requirements_are_reported() -> None:
+    advice = advice_for(Needs(longest_outage_ns=10_000_000))
+    assert "No design meets all your requirements" in "\n".join(terminal_lines(advice))
+    assert [need.description for need in advice.missed] == [
+        "writes resume within 10 ms after a failure"
+    ]
+
+
+def test_lossless_designs_survive_the_loss_of_a_machine() -> None:
+    """Multi-leader acknowledges a write before any other node has it."""
+    needs = Needs(can_merge=True, may_read_stale=True)
+    lossless = next(
+        entry for entry in advice_for(needs).needs if entry.description.startswith("no acknowl")
+    )
+    safe = {entry.key for entry, met in lossless.met_by.items() if met}
+    assert safe == {"consensus", "synchronous", "quorum-merged"}
+
+
+def test_requirements_change_the_candidate_settings() -> None:
+    strict, lax = candidates(Needs()), candidates(Needs(may_read_stale=True, may_lose_writes=True))
+    assert [candidate.settings.get("default_read") for candidate in strict[:2]] == [
+        "linearizable",
+        "primary",
+    ]
+    assert {candidate.settings.get("default_read") for candidate in lax[:3]} == {"local"}
+    quorums = [
+        (candidate.settings["w"], candidate.settings["r"]) for candidate in (strict[3], lax[3])
+    ]
+    assert quorums == [(2, 2), (1, 1)]
+    assert candidates(Needs(w=3, r=1))[3].settings["w"] == 3
+    explicit = make_needs({"n": 3, "w": 2, "r": 2, "may_read_stale": True}, "x")
+    assert candidates(explicit)[3].settings["r"] == 2
+
+
+def test_leader_is_placed_where_round_trips_are_shortest() -> None:
+    """With two regions, the leader is in the one that has two of the three nodes."""
+    for regions in (
+        ("eu-west", "us-east"),
+        THREE_CONTINENTS,
+        ("ap-southeast", "eu-central", "us-east"),
+    ):
+        needs = Needs(regions=regions)
+        first = rank_leaders(needs)[0]
+        assert region_of(needs, first) == ("eu-west" if len(regions) == 2 else "eu-central")
+        assert [candidate.settings["priority"] for candidate in candidates(needs)[:3]] == (
+            [", ".join(rank_leaders(needs))] * 3
+        )
+
+
+@pytest.mark.parametrize("rate", [10, 2_400, 50_000])
+@pytest.mark.parametrize("regions", [(), THREE_CONTINENTS, ("sa-east", "ap-southeast", "eu-north")])
+def test_no_operation_waits_for_its_client(rate: int, regions: tuple[str, ...]) -> None:
+    """There are more clients than concurrent operations (Little's law)."""
+    needs = Needs(regions=regions, reads_per_s=rate // 2, writes_per_s=rate // 2, keys=10_000)
+    plan = read_scenario(scenario_tables(needs, candidates(needs)[0], FAULT_FREE), "x", "x").plan
+    assert plan.cautions == ()
+    assert len(plan.workload.key_names()) == 10_000
+    assert plan.scenario["workload"]["arrival"]["rate"] == f"{min(rate, RATE_MAX)}/s"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "needs",
+    [
+        Needs(("eu-central", "us-east", "ap-southeast"), reads_per_s=500, writes_per_s=100),
+        Needs(reads_per_s=500, writes_per_s=100),
+    ],
+    ids=["three regions", "one data centre"],
+)
+@pytest.mark.parametrize("number", [0, 1, 3], ids=["consensus", "synchronous", "quorum"])
+def test_trial_latencies_match_an_ordinary_simulation(needs: Needs, number: int) -> None:
+    """The ordinary simulation has different arrivals, more clients and another seed."""
+    candidate = candidates(needs)[number]
+    measured = scenario_tables(needs, candidate, FAULT_FREE)
+    ordinary = scenario_tables(needs, candidate, FAULT_FREE)
+    ordinary["run"] |= {"duration": "4s", "warmup": "2s", "operation_timeout": "4s"}
+    ordinary["workload"]["arrival"] = {"kind": "open", "rate": "600/s"}
+    results = []
+    for raw, seed in ((measured, 1), (ordinary, 2)):
+        plan = replace(read_scenario(raw, candidate.key, "test").plan, seed=seed)
+        results.append(analyse(simulate(plan, Family(candidate.side), load_only=True).history))
+    one, other = results
+    assert one.writes.p50_ms == pytest.approx(other.writes.p50_ms, rel=0.1)
+    assert one.reads.p50_ms == pytest.approx(other.reads.p50_ms, rel=0.1)
+    if candidate.has_leader and needs.regions:
+        assert one.leader_regions == other.leader_regions == ["eu-central"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("key", ["consensus", "synchronous", "quorum-last"])
+def test_crash_trial_measures_an_outage_only_if_there_is_a_failover(key: str) -> None:
+    needs = Needs()
+    [candidate] = [entry for entry in candidates(needs) if entry.key == key]
+    plan = read_scenario(scenario_tables(needs, candidate, CRASH), key, "the needs").plan
+    side = analyse(simulate(plan, Family(candidate.side)).history)
+    outage_ns, resolution_ns = (
+        metric_value(side, f"write-outage{end}") for end in ("", "-resolution")
+    )
+    assert outage_ns is not None
+    assert resolution_ns is not None
+    assert outage_ns > 4 * resolution_ns if candidate.has_leader else outage_ns == 0
+
+
+def test_run_with_queued_operations_gives_no_latency() -> None:
+    trial = fake_trials(candidates(Needs())[0])[0]
+    assert summarize_metric([trial], FAULT_FREE, "write-p50").value == 1.5
+    on_time = trial.side.driver
+    for driver in (replace(on_time, planned=10**7, sent=10**7), replace(on_time, sent=99)):
+        late = replace(trial, side=replace(trial.side, driver=driver))
+        assert summarize_metric([late], FAULT_FREE, "write-p50").value is None
+
+
+def test_metric_is_the_median_over_seeds_and_links_to_its_run() -> None:
+    trials = [fake_trials(candidates(Needs())[0])[0] for _ in range(5)]
+    for trial, took_ms in zip(trials, (5, 1, 4, 2, 3), strict=True):
+        trial.side.writes.p50_ms = took_ms
+    summary = summarize_metric(trials, FAULT_FREE, "write-p50")
+    assert (summary.value, summary.worst, summary.trial) == (3, 5, trials[4])
+
+
+def test_every_product_has_settings_and_a_valid_test_command() -> None:
+    keys = {candidate.key for candidate in candidates(Needs())}
+    assert {key for system in load_products() for key in system.like} == keys
+    for needs in (
+        Needs(longest_outage_ns=10**12),
+        Needs(regions=THREE_CONTINENTS, may_read_stale=True),
+    ):
+        for candidate in candidates(needs):
+            for system in matching_products(needs, candidate):
+                assert system.source
+                assert system.transactions or not candidate.has_leader
+                assert system.ordering or not candidate.has_leader or candidate.copies == 1
+                assert bool(system.model) == bool(system.outage_basis) == candidate.has_leader
+                assert "{" not in recommended_settings(needs, system).replace("{ w:", "")
+                arguments = product_test_command(needs, candidate, system).split()
+                if arguments:
+                    assert arguments[:2] == ["replication", "run"]
+                    side, name = arguments[4], arguments[6]
+                    changes = [f"cluster.{side}={name}", *arguments[8::2]]
+                    backend = api.load_scenario(arguments[2], changes).plan.backends
+                    assert name in [choice.name for choice in backend.values()]
+
+
+def test_cassandra_is_not_offered_as_keeping_siblings() -> None:
+    for needs in (Needs(), Needs(regions=THREE_CONTINENTS)):
+        merging = [entry for entry in candidates(needs) if entry.settings.get("versions") == "dvv"]
+        names = {system.name for entry in merging for system in matching_products(needs, entry)}
+        assert names
+        assert names <= {"Riak KV", "CouchDB"}
+
+
+def test_product_must_suit_the_regions_and_the_amount_of_data() -> None:
+    consensus, *_, multi_leader = candidates(Needs())
+    large = Needs(keys=10**8, value_bytes=1_000)
+    assert [product.name for product in matching_products(large, consensus)] == [
+        "CockroachDB",
+        "MongoDB",
+    ]
+    assert matching_products(Needs(), multi_leader) == []
+    assert matching_products(Needs(regions=THREE_CONTINENTS), multi_leader)
+
+
+FIGURE = re.compile(r'<a href="(.+?)/report.html" data-measure="(.+?)" title="(.+?)">(.+?)</a>')
+
+
+@pytest.mark.long
+def test_every_number_on_the_page_matches_the_run_it_links_to(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def two_candidates(needs: Needs) -> tuple[Candidate, ...]:
+        return candidates(needs)[::5]
+
+    monkeypatch.setattr("replication.addons.decide.measure.candidates", two_candidates)
+    monkeypatch.setattr("replication.addons.decide.recommend.candidates", two_candidates)
+    monkeypatch.setattr("replication.addons.decide.trials.FAULT_SEEDS", 1)
+    needs = Needs(
+        regions=THREE_CONTINENTS[:2], reads_per_s=50, writes_per_s=50, keys=50, can_merge=True
+    )
+    progress: list[str] = []
+    advice, path = run_trials(needs, tmp_path, progress.append, seed=3, workers=1)
+    assert progress[0] == "comparing the designs: run 1 of 10"
+    assert any(line.startswith("trying other requirements") for line in progress)
+    text = path.read_text()
+    figures = FIGURE.findall(text)
+    assert len(figures) == 4 * 2
+    for folder, name, with_range, median in figures:
+        findings = run_directory.read_findings(path.parent / folder)
+        [side] = findings.sides.values()
+        assert format_metric(name, metric_value(side, name)) == median
+        assert with_range.startswith(median)
+    assert {entry.run.seed for entry in advice.trials[advice.advised]} == {3, 4, 5}
+    assert all((path.parent / link).is_file() for link in re.findall(r'href="(\d.+?)"', text))
+    output = "\n".join(terminal_lines(advice))
+    assert "Its clients: no outage. Clients elsewhere: no writes until it healed." in output
+    assert re.search(r"A write takes [\d.]+ ms from Frankfurt and [\d.]+ ms from Virginia", output)
+    assert advice.traffic is not None
+    assert (advice.traffic.value or 0) > 0
+    assert [entry.verdict for entry in run_directory.list_runs(tmp_path)] == ["valid"]
+    for scenario_path in re.findall(r"replication simulate (\S+) --seed 3", text):
+        assert api.load_scenario(scenario_path).plan.cautions == ()
+
+
+def test_typed_answers_are_parsed_leniently() -> None:
+    keys = {key.name: key for key in QUESTIONS}
+    for name, text, expected in (
+        ("regions", "Frankfurt, eu-west-1 and Tokyo", ["eu-central", "eu-west", "ap-northeast"]),
+        ("regions", "us-east eu-west", ["us-east", "eu-west"]),
+        ("regions", "São Paulo", ["sa-east"]),
+        ("regions", "", []),
+        ("reads_per_s", "2,000", 2_000),
+        ("reads_per_s", "10k", 10_000),
+        ("writes_per_s", "400/s", 400),
+        ("value_bytes", "2 KB", 2_048),
+        ("longest_outage", "1 minute", "1m"),
+        ("longest_outage", "10 sec", "10s"),
+        ("may_read_stale", "Yes", True),
+        ("may_read_stale", "n", False),
+    ):
+        assert parse_typed_answer(keys[name], text) == expected, text
+    for name, text, message in (
+        ("regions", "Atlantis", "unknown region Atlantis. Built-in regions:"),
+        ("reads_per_s", "2.000", "omit the dot, which is ambiguous"),
+        ("longest_outage", "30", 'expected "30 s" or "30 minutes"'),
+        ("longest_outage", "soon", "is not a duration"),
+        ("may_read_stale", "maybe", "neither yes nor no"),
+    ):
+        with pytest.raises(ValueError, match=re.escape(message)):
+            parse_typed_answer(keys[name], text)
+
+
+def test_all_errors_in_a_file_are_reported_at_once() -> None:
+    with pytest.raises(ConfigError) as caught:
+        make_needs({"read_per_s": 1, "can_merge": "maybe", "w": 4, "longest_outage": "soon"}, "x")
+    output = "\n".join(caught.value.problems)
+    for message in ("did you mean", "neither yes nor no", "at most n = 3", "longest_outage"):
+        assert message in output
+    round_trips = {"oslo": {"paris": "30ms"}, "rome": {"paris": "20ms"}}
+    with pytest.raises(ConfigError, match="no round-trip time between oslo and rome"):
+        make_needs({"regions": ["oslo", "rome"], "round_trips": round_trips}, "x")
+    assert "can_merge = false" in needs_toml()
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("value_bytes = 2_000_000", "value_bytes is 2,000,000, expected 0 to 1,048,576"),
+        ("n = 5000", "n is 5,000, expected at most 1,000"),
+        ('round_trips = { a = { b = "far" } }', "round_trips.a.b: "),
+        ('round_trips = { a = { b = "10h" } }', "10h is too long, expected at most 2000ms"),
+        (
+            'regions = ["all", "b"]\nround_trips = { all = { b = "10ms" } }',
+            "these requirements give a test scenario that cannot run",
+        ),
+    ],
+)
+def test_errors_name_the_users_file(tmp_path: Path, text: str, message: str) -> None:
+    path = tmp_path / "mine.toml"
+    path.write_text(text)
+    with pytest.raises(ConfigError) as caught:
+        run_trials(read_needs(path), tmp_path / "runs", pytest.fail, source=str(path))
+    assert all(problem.startswith(f"{path}: ") for problem in caught.value.problems)
+    assert message in caught.value.problems[0]
+    assert not (tmp_path / "runs").exists()
+
+
+def test_command_shows_progress_and_says_that_an_empty_file_gives_the_defaults(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fake_decide(
+        needs: Needs, runs: Path, on_progress: Callable[[str], None], **_: object
+    ) -> tuple[Advice, Path]:
+        for message in ("comparing: run 1 of 2", "comparing: run 2 of 2", "writing: 1 of 1"):
+            on_progress(message)
+        return advice_for(needs), runs
+
+    monkeypatch.setattr("replication.addons.decide.measure.decide", fake_decide)
+    monkeypatch.chdir(tmp_path)
+    Path("empty.toml").touch()
+    result = CliRunner().invoke(decide.decide_command, ["empty.toml"])
+    assert result.stderr.splitlines() == [
+        "empty.toml states no requirements, so the defaults are used.",
+        "comparing: run 1 of 2",
+        "writing: 1 of 1",
+    ]
+    assert "This advice is for the default requirements" in result.stdout
+
+
+def test_custom_regions_keep_their_names() -> None:
+    round_trips = {"frankfurt": {"virginia": "92ms"}}
+    needs = make_needs({"regions": ["Frankfurt", "virginia"], "round_trips": round_trips}, "x")
+    assert needs.regions == ("frankfurt", "virginia")
+    assert needs.distances_ns["virginia", "frankfurt"] == 92_000_000
+
+
+def test_invalid_answer_is_asked_again_and_valid_ones_are_saved(tmp_path: Path) -> None:
+    saved = tmp_path / "runs" / "needs.toml"
+
+    @click.command()
+    def ask() -> None:
+        decide._prompt_for_requirements(saved)
+
+    typed = ["Atlantis", "Frankfurt, Virginia", "2,000", "400", "", "", "1", "1 minute"]
+    answer = CliRunner().invoke(ask, input="\n".join([*typed, "no", "yes", "y", "n", ""]))
+    assert answer.exit_code == 0, answer.output
+    assert "unknown region Atlantis" in answer.output
+    assert 'expected "1 s" or "1 minutes"' in answer.output
+    expected = Needs(("eu-central", "us-east"), None, 2_000, 400, longest_outage_ns=60 * 10**9)
+    assert read_needs(saved) == replace(expected, may_read_stale=True, can_merge=True)
+
+    interrupted = CliRunner().invoke(
+        ask, input="Tokyo\n"
+    )  # the next call starts from the saved answers
+    assert "eu-central, us-east" in interrupted.output
+    assert read_needs(saved).regions == ("ap-northeast",)
+    assert read_needs(saved).reads_per_s == 2_000

@@ -1,0 +1,240 @@
+"""The start of a run on an attached cluster: addresses, roles and modes, and lagging followers."""
+
+import asyncio
+import contextlib
+import socket
+import subprocess
+import time
+from collections.abc import AsyncIterator, Callable, Iterator
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from leader.databases.postgresql_server import PostgresqlServer
+from leader.databases.redis_server import PACKAGE
+from replication import api
+from replication.addons.engines.attach import run
+from replication.addons.engines.attach.run import AttachedCluster
+from replication.addons.engines.engine import Host
+from replication.addons.engines.install.packages import find_installation
+from replication.plan.model import LinkRule
+from replication.protocol import Family
+from replication.system import NodeFailed
+from replication.v1 import control_pb2, event_pb2, storage_pb2
+
+
+@contextlib.asynccontextmanager
+async def attach(folder: Path, site: str, nodes: int) -> AsyncIterator[AttachedCluster]:
+    file = folder / "shop.toml"
+    file.write_text(f'prefix = "mine/"\n{site}')
+    overrides = [f'cluster.leader="attach:{file}"', f"cluster.nodes={nodes}"]
+    overrides += [f"leaderless.dynamo.{setting}=2" for setting in "nrw"]
+    plan = api.load_scenario("real-crash", overrides).plan
+    cluster = AttachedCluster(plan.nodes, plan.backends[Family.LEADER], folder / "run", Random(0))
+    try:
+        await cluster.start()
+        yield cluster
+    finally:
+        await cluster.stop()
+    assert not cluster.failures
+
+
+def refusal(folder: Path, site: str, nodes: int) -> str:
+    async def start() -> None:
+        async with attach(folder, site, nodes):
+            pass
+
+    with pytest.raises(NodeFailed) as caught:
+        asyncio.run(start())
+    return str(caught.value)
+
+
+class FakePostgresql:
+    """Stands in for PostgreSQL servers, whose standbys get the table after three reads."""
+
+    def __init__(self) -> None:
+        self.primaries = {"n2"}
+        self.has_table = False
+        self.early_reads = 0
+
+    async def status(self, host: Host) -> control_pb2.NodeStatus:
+        role = event_pb2.ROLE_LEADER if host.node in self.primaries else event_pb2.ROLE_FOLLOWER
+        return control_pb2.NodeStatus(role=role, serving=True, term=1, leader="n2")
+
+    async def create_test_table(self, host: Host) -> None:
+        self.has_table |= host.node in self.primaries
+
+    async def read(self, host: Host, *_: object) -> None:
+        if host.node not in self.primaries and self.early_reads < 3:
+            self.early_reads += 1
+            raise RuntimeError('relation "store" does not exist')
+
+    async def contents(self, *_: object) -> dict[str, str]:
+        return {}
+
+    connect = delete_prefix = drop_test_table = contents
+
+
+@pytest.fixture
+def servers(monkeypatch: pytest.MonkeyPatch) -> FakePostgresql:
+    fake = FakePostgresql()
+    for name in vars(FakePostgresql):
+        if not name.startswith("_"):
+            monkeypatch.setattr(PostgresqlServer, name, getattr(fake, name))
+    monkeypatch.setattr(run, "POLL_S", 0.0)
+    monkeypatch.setattr(run, "ROLES_TIMEOUT_S", 0.0)
+    return fake
+
+
+POSTGRESQL = 'engine = "postgresql"\nnodes = { n1 = "127.0.0.1:1", n2 = "127.0.0.1:2" }\n'
+
+
+def test_start_waits_for_a_lagging_standby(tmp_path: Path, servers: FakePostgresql) -> None:
+    async def start() -> None:
+        async with attach(tmp_path, POSTGRESQL, 2) as cluster:
+            assert cluster.is_up("n1")
+
+    asyncio.run(start())
+    assert servers.early_reads == 3
+
+
+@pytest.mark.parametrize(
+    ("primaries", "message"),
+    [({"n1", "n2"}, "n1 and n2 are each a leader"), (set(), "none of n1, n2 is the leader")],
+)
+def test_wrong_roles_are_refused_before_a_table_is_created(
+    tmp_path: Path, servers: FakePostgresql, primaries: set[str], message: str
+) -> None:
+    servers.primaries = primaries
+    assert message in refusal(tmp_path, POSTGRESQL, 2)
+    assert not servers.has_table
+
+
+def test_port_is_looked_up_again_after_a_restart(tmp_path: Path, servers: FakePostgresql) -> None:
+    port = tmp_path / "port"
+    site = POSTGRESQL.replace("127.0.0.1:2", f"$(echo warning >&2; cat {port})")
+    assert f"cat {port}` gives no address" in refusal(tmp_path, site, 2)
+    port.write_text("0.0.0.0:3\n")
+    site += f'[faults]\nkill = "true"\nstart = "echo 0.0.0.0:4 > {port}"\n'
+
+    async def restart() -> None:
+        async with attach(tmp_path, site, 2) as cluster:
+            assert cluster.engine.hosts["n2"].port(5432) == 3
+            await cluster.kill("n2")
+            await cluster.start_node("n2")
+            host = cluster.engine.hosts["n2"]
+            assert (host.binds, host.port(5432)) == ("127.0.0.1", 4)
+
+    asyncio.run(restart())
+
+
+def test_report_says_what_a_command_did_instead(tmp_path: Path, servers: FakePostgresql) -> None:
+    site = POSTGRESQL + (
+        '[faults]\nkill = "echo kubectl delete pod x --now"\nstart = "true"\n'
+        'cut = "echo instead: {node} was unplugged"\nheal = "true"\n'
+    )
+
+    async def inject() -> str:
+        async with attach(tmp_path, site, 2) as cluster:
+            assert cluster.observations().conditions == ""
+            assert "SIGTERM" in (await cluster.kill("n1")).description
+            await cluster.set_links([LinkRule("n2", "n1", loss=1), LinkRule("n1", "n2", loss=1)])
+            return cluster.observations().conditions
+
+    conditions = asyncio.run(inject())
+    assert "Instead of a crash, the pod was deleted" in conditions
+    assert "Instead of a partition between the nodes, n2 was unplugged." in conditions
+
+
+@pytest.fixture
+def start_redis(tmp_path: Path) -> Iterator[Callable[..., Any]]:
+    """A function that starts Redis with some lines of configuration and returns a client."""
+    redis = pytest.importorskip("redis")
+    installation = find_installation("redis", PACKAGE)
+    if installation.missing:
+        pytest.skip("Redis is not installed")
+    processes: list[subprocess.Popen[bytes]] = []
+
+    def start(*lines: str, sentinel: bool = False) -> Any:
+        with socket.socket() as first, socket.socket() as second:
+            first.bind(("127.0.0.1", 0))
+            second.bind(("127.0.0.1", 0))
+            port, bus_port = first.getsockname()[1], second.getsockname()[1]
+        file = tmp_path / f"{port}.conf"
+        common = [f"port {port}", "bind 127.0.0.1", "repl-diskless-sync-delay 0"]
+        file.write_text("\n".join([*common, *lines]).format(bus_port=bus_port))
+        command = ["redis-server", str(file), *(["--sentinel"] if sentinel else [])]
+        options: Any = {"cwd": tmp_path, "env": installation.environment}
+        processes.append(subprocess.Popen(command, stdout=subprocess.DEVNULL, **options))
+        client = redis.Redis("127.0.0.1", port, password="secret" if sentinel else None)
+        client.endpoint = f"127.0.0.1:{port}"
+        while processes[-1].poll() is None:
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):
+                return client
+            time.sleep(0.01)
+        raise AssertionError("Redis did not start")
+
+    yield start
+    for process in processes:
+        process.kill()
+        process.wait()
+
+
+@pytest.mark.long
+def test_redis_modes_and_roles_are_confirmed_with_the_servers(
+    tmp_path: Path, start_redis: Callable[..., Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(run, "ROLES_TIMEOUT_S", 0.0)
+    master, stranger = start_redis(), start_redis()
+    shard = start_redis("cluster-enabled yes", "cluster-port {bus_port}")
+    sentinel = start_redis(sentinel=True)
+
+    def site(engine: str, *servers: Any) -> str:
+        nodes = ", ".join(f'n{n} = "{server.endpoint}"' for n, server in enumerate(servers, 1))
+        return f'engine = "{engine}"\nnodes = {{ {nodes} }}\n' + "sentinels = {}" * (
+            engine == "redis"
+        )
+
+    for other, message in (
+        (sentinel, f"n2 reports: {sentinel.endpoint} is a Sentinel, not a data node"),
+        (shard, 'runs in cluster mode; set engine = "redis_cluster"'),
+        (stranger, "n1 and n2 are each a leader"),
+    ):
+        assert message in refusal(tmp_path, site("redis", master, other), 2)
+    message = refusal(tmp_path, site("redis_cluster", *[master] * 6), 6)
+    assert 'does not run in cluster mode; set engine = "redis"' in message
+    assert [server.dbsize() for server in (master, stranger, shard)] == [0, 0, 0]
+
+
+@pytest.mark.long
+def test_separate_sentinel_may_know_the_master_by_an_alias(
+    tmp_path: Path, start_redis: Callable[..., Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SENTINEL_PASSWORD", "secret")
+    monkeypatch.setattr(run, "ROLES_TIMEOUT_S", 30.0)
+    master = start_redis("bind 127.0.0.1 127.0.0.2")
+    port = master.endpoint.partition(":")[2]
+    replica = start_redis(f"replicaof 127.0.0.2 {port}")
+    while not master.role()[2]:
+        time.sleep(0.01)
+    monitor = f"sentinel monitor shop 127.0.0.2 {port} 1"
+    sentinel = start_redis(monitor, "requirepass secret", sentinel=True)
+    site = f"""
+        engine = "redis"
+        nodes = {{ n1 = "{replica.endpoint}", n2 = "{master.endpoint}" }}
+        sentinels = {{ n1 = "{sentinel.endpoint}", n2 = "{sentinel.endpoint}" }}
+        sentinel_password_from = "SENTINEL_PASSWORD"
+    """
+    assert "add it to aliases" in refusal(tmp_path, site, 2)
+
+    async def write() -> None:
+        aliases = f'aliases = {{ n2 = ["$(echo 127.0.0.2:{port})"] }}'
+        async with attach(tmp_path, site + aliases, 2) as cluster:
+            engine, key = cluster.engine, f"mine/{tmp_path.name}/a"
+            await engine.write(engine.hosts["n2"], key, "1", storage_pb2.CONSISTENCY_UNSPECIFIED)
+            assert master.dbsize() == 1
+
+    asyncio.run(write())
+    assert master.dbsize() == 0

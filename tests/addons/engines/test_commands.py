@@ -1,0 +1,63 @@
+"""Running subprocesses to completion on a busy event loop."""
+
+import asyncio
+import time
+from pathlib import Path
+
+import pytest
+import uvloop
+
+from replication.addons.engines.commands import run_subprocess
+from replication.addons.engines.engine import CommandFailed, Host
+from replication.addons.engines.sandbox.partition_proxy import PartitionProxy
+from replication.cluster.process import process_state
+from replication.system import NodeFailed
+
+
+@pytest.mark.parametrize("given", ["", "unread input\n" * 100_000])
+def test_program_may_exit_before_reading_its_input(given: str) -> None:
+    async def run() -> None:
+        # Block the event loop from the program's start to its exit.
+        asyncio.get_running_loop().call_soon(time.sleep, 0.1)
+        assert (await run_subprocess("true", stdin_text=given)).exit_code == 0
+
+    uvloop.run(run())
+
+
+def test_program_reads_only_the_given_input(tmp_path: Path) -> None:
+    host = Host("n1", "", "", tmp_path, environment={"WHO": "n1"})
+    assert uvloop.run(host.run("cat", given="one\ntwo\n")) == "one\ntwo\n"
+    assert uvloop.run(host.run("sh", "-c", "cat; pwd; echo $WHO")) == f"{tmp_path}\nn1\n"
+    with pytest.raises(CommandFailed, match=r"^sh failed on n1: no$"):
+        uvloop.run(host.run("sh", "-c", "echo no >&2; exit 3"))
+
+
+def test_exited_proxy_fails_every_request(tmp_path: Path) -> None:
+    async def run() -> None:
+        proxy = PartitionProxy(["n1"], tmp_path, [-1])
+        with pytest.raises(NodeFailed, match=r"(?s)the partition proxy exited: .*port"):
+            await proxy.start()
+        for _ in range(50):
+            with pytest.raises(NodeFailed, match="the partition proxy exited"):
+                await proxy.set_rules([])
+            await asyncio.sleep(0.001)  # the loop notices the exit in several steps
+        await proxy.stop()
+
+    uvloop.run(run())
+
+
+def test_cancelled_command_kills_its_children(tmp_path: Path) -> None:
+    """The children of initdb would keep writing while their folder is deleted."""
+    child = tmp_path / "child"
+
+    async def run() -> None:
+        script = "sleep 30 & echo $! > part; mv part child; wait"
+        task = asyncio.create_task(run_subprocess("sh", "-c", script, folder=tmp_path))
+        while not child.exists() and not task.done():  # noqa: ASYNC110
+            await asyncio.sleep(0.001)
+        task.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await task
+        assert process_state(int(child.read_text())) in "XZ"
+
+    uvloop.run(run())

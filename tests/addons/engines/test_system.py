@@ -1,0 +1,109 @@
+"""Real databases under fault scenarios, where they are installed."""
+
+import asyncio
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from replication import api
+from replication.addons.engines.engine import (
+    Host,
+)
+from replication.addons.engines.install import packages
+from replication.addons.engines.sandbox import namespaces, processes
+from replication.addons.engines.sandbox.processes import DatabaseNode
+from replication.analysis.findings import RunFindings
+from replication.backends.registry import load_backend
+from replication.cluster.process import process_state
+from replication.protocol import Family
+
+LEADER = (Family.LEADER,)
+
+
+def test_remaining_processes_of_a_node_are_killed_after_one_exits(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Redis may exit on a full disk, while its Sentinel keeps the port that the next one needs."""
+    monkeypatch.setattr(processes, "supports_namespaces", lambda: False)
+
+    async def run() -> None:
+        failed = asyncio.Event()
+        host = Host("n1", "127.0.0.1", "127.0.0.1", tmp_path)
+        node = DatabaseNode(host, signal.SIGTERM, lambda _: failed.set())
+        for clean_up in (node.kill, lambda: node.start([["sleep", "60"]])):
+            await node.start([["true"], ["sleep", "60"]])
+            await failed.wait()
+            failed.clear()
+            [survivor] = node.pids()
+            await clean_up()
+            assert process_state(survivor) == "X"
+        await node.kill()
+
+    asyncio.run(run())
+
+
+def skip_reason(name: str) -> str:
+    """Return why the database ``name`` can't run here; "" when it can."""
+    engine = load_backend(name).engine
+    assert engine is not None
+    missing = packages.find_installation(name, engine.package).missing
+    if missing:
+        return f"{name} is not installed: {', '.join(missing)}"
+    return "" if namespaces.supports_namespaces() else f"{name}: no user namespaces here"
+
+
+SHORT = (
+    *("run.duration=8s", "run.warmup=1s", "run.settle=4s"),
+    *("fault[1].at=2s", "fault[1].for=3s", "workload.arrival.rate=60/s"),
+)
+
+
+@pytest.mark.long
+@pytest.mark.engines
+@pytest.mark.processes
+@pytest.mark.parametrize(
+    ("scenario", "name"),
+    [("real-partition", "etcd"), ("real-crash", "postgresql")],  # .ci/run has etcd and Redis crash
+)
+def test_database_meets_its_guarantees(scenario: str, name: str, tmp_path: Path) -> None:
+    if why := skip_reason(name):
+        pytest.skip(why)
+    chosen = api.load_scenario(scenario, [f"cluster.leader={name}", *SHORT])
+    assert_guarantees_met(api.run(chosen, LEADER, runs=tmp_path))
+
+
+@pytest.mark.long
+@pytest.mark.engines
+@pytest.mark.processes
+def test_leader_is_isolated_without_namespaces(tmp_path: Path) -> None:
+    if why := skip_reason("etcd"):
+        pytest.skip(why)
+    disable_namespaces = "ip link set lo up; echo 0 > /proc/sys/user/max_user_namespaces"
+    subprocess.run(
+        [
+            *(
+                *namespaces.UNSHARE_PREFIX,
+                "sh",
+                "-c",
+                f'{disable_namespaces}; exec "$0" "$@"',
+                sys.executable,
+            ),
+            *("-m", "replication", "run", "real-partition", "--side", "leader", "--leader", "etcd"),
+            *(f"--set={override}" for override in SHORT),
+        ],
+        cwd=tmp_path,
+        check=False,  # the exit code depends on this machine's load
+    )
+    findings = api.check_run(tmp_path / "runs" / "latest")
+    assert_guarantees_met(findings)
+    assert not findings.sides["leader"].faults[0].evidence[0].startswith("0 messages between nodes")
+
+
+def assert_guarantees_met(findings: RunFindings) -> None:
+    side = findings.sides["leader"]
+    assert side.problems == []
+    assert [fault.problem for fault in side.faults] == [None]
+    assert findings.verdict != "violated"

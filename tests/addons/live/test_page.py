@@ -1,0 +1,264 @@
+"""The live page in a real browser: kill a node, partition the network, heal it, rewind."""
+
+import json
+import os
+import re
+import shutil
+from collections.abc import Iterator
+from functools import partial
+from hashlib import blake2b
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from threading import Thread
+from typing import Any
+from urllib.parse import urljoin
+
+import pytest
+
+from replication.addons.live.engine import Engine
+from replication.addons.live.library import InstalledScenarios
+from replication.addons.live.server import Server
+from replication.addons.live.site import export
+
+playwright = pytest.importorskip("playwright.sync_api")
+CHROMIUM = shutil.which("chromium") or shutil.which("google-chrome")
+
+pytestmark = [
+    pytest.mark.skipif(CHROMIUM is None, reason="no Chromium on this machine"),
+    pytest.mark.long,
+]
+LIMIT_MS = 120_000  # generous, for a busy machine; no assertion depends on it
+
+
+@pytest.fixture(scope="module")
+def address() -> Iterator[str]:
+    with Server() as server:
+        thread = Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
+        thread.start()
+        yield server.address
+        server.shutdown()
+        thread.join()
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Any]:
+    with playwright.sync_playwright() as driver:
+        # An emulated GPU takes eight times as long for a frame as none.
+        args = ["--no-sandbox", "--disable-gpu"]
+        chromium = driver.chromium.launch(executable_path=CHROMIUM, args=args)
+        yield chromium
+        chromium.close()
+
+
+DRAWN = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
+
+
+class Page:
+    """The live page, driven through Playwright."""
+
+    def __init__(self, browser: Any, address: str) -> None:
+        self.page = browser.new_page(viewport={"width": 1600, "height": 900})
+        self.errors: list[str] = []
+        self.page.on("pageerror", lambda error: self.errors.append(str(error)))
+        self.page.set_default_timeout(LIMIT_MS)
+        self.page.goto(address)
+        self.page.wait_for_selector(".node circle")
+        self.page.click("#speeds button:last-child")
+
+    @property
+    def seconds(self) -> float:
+        return float(self.page.inner_text("#clock").split()[0])
+
+    def wait_until(self, script: str) -> None:
+        self.page.wait_for_function(script)
+
+    def wait_for(self, side: str, text: str) -> None:
+        state = f"[data-side={side}] .state"
+        self.wait_until(f"document.querySelector('{state}').textContent.includes('{text}')")
+
+    def wait_until_drawn(self) -> None:
+        """Wait for the next frame, which shows the effect of earlier keys and clicks."""
+        self.page.evaluate(DRAWN)
+
+    def node_position(self, side: str, node: str) -> tuple[float, float]:
+        circle = f"[data-side={side}] [data-node={node}] circle"  # recreated when the node changes
+        script = f"(() => {{ const at = document.querySelector('{circle}').getBoundingClientRect();"
+        found = self.page.evaluate(
+            f"{script} return [at.x + at.width / 2, at.y + at.height / 2] }})()"
+        )
+        return found[0], found[1]
+
+
+def test_manual_faults_and_rewind(browser: Any, address: str) -> None:
+    page = Page(browser, address)
+    page.wait_until("parseFloat(document.getElementById('clock').textContent) > 0.5")
+
+    # Kill a node on both sides, and restart it.
+    both = "[...document.querySelectorAll('[data-node=n4]')]"
+    page.page.mouse.click(*page.node_position("leader", "n4"))
+    page.wait_until(f"{both}.every(node => /down/.test(node.ariaLabel))")
+    page.page.mouse.click(*page.node_position("leaderless", "n4"))
+    page.wait_until(f"!{both}.some(node => /down/.test(node.ariaLabel))")
+
+    # Drag a line through the network: the partition creates conflicting carts.
+    (left, above), (right, below) = (
+        page.node_position("leader", "n5"),
+        page.node_position("leader", "n3"),
+    )
+    page.page.mouse.move(left + 40, above - 90)
+    page.page.mouse.down()
+    page.page.mouse.move(right + 120, below - 40, steps=4)
+    page.page.mouse.up()
+    page.wait_for("leaderless", "2 versions")
+    page.wait_for("leader", "wait")
+    cut = page.seconds
+    done = page.page.evaluate("decodeURIComponent(location.hash)")
+    assert re.findall("kill|start|cut", done) == ["kill", "start", "cut"]
+
+    page.page.keyboard.press("h")
+    page.wait_for("leader", "Available")
+
+    # Rewind to before the partition.
+    page.page.keyboard.press("Space")
+    while page.seconds > cut:
+        page.page.keyboard.press("ArrowLeft")
+        page.wait_until_drawn()
+    assert page.seconds <= cut
+    assert page.errors == []
+
+
+def test_lesson_pauses_at_its_caption(browser: Any, address: str) -> None:
+    page = Page(browser, f"{address}#scenario=leader-crash")
+    page.page.wait_for_selector("#moment.now")
+    assert "leader" in page.page.inner_text("#moment p")
+    stopped = page.seconds
+    page.page.click("#moment button")
+    page.wait_until(f"parseFloat(document.getElementById('clock').textContent) > {stopped + 0.2}")
+    assert page.errors == []
+
+
+def test_loss_banner_follows_the_timeline(browser: Any, address: str) -> None:
+    """Rewinding restores the earlier state, and the lesson asks its question again."""
+    page = Page(browser, f"{address}#scenario=async-loses-writes")
+    loss, other = (f"[data-side={side}] .loss" for side in ("leader", "leaderless"))
+    page.page.wait_for_selector("#moment.now")
+    first = page.page.inner_text("#moment p")
+    assert "Nothing lost" in page.page.inner_text(loss)
+    page.page.click("#moment button")
+    page.page.wait_for_selector("#moment.asks")
+    assert "1 LOST" in page.page.inner_text(loss)
+    assert "Nothing lost" in page.page.inner_text(other)
+    question = page.page.inner_text("#moment p")
+    page.page.click("#moment button")
+    page.wait_until_drawn()
+    assert page.page.inner_text("#moment p") != question
+    under = page.page.evaluate(
+        """() => {const box = document.getElementById("moment").getBoundingClientRect();
+            const others = [...document.querySelectorAll(".side, #time")];
+            return others.map(node => node.getBoundingClientRect())
+                .some(at => at.top < box.bottom && at.bottom > box.top); }"""
+    )
+    assert not under, "the caption covers nothing"
+
+    while page.seconds > 3:
+        page.page.keyboard.press("ArrowLeft")
+        page.wait_until_drawn()
+    assert page.page.inner_text("#moment p") == first
+    assert "Nothing lost" in page.page.inner_text(loss)
+    page.page.keyboard.press("Space")
+    page.page.wait_for_selector("#moment.asks")
+    assert page.page.inner_text("#moment p") == question
+    assert "1 LOST" in page.page.inner_text(loss)
+    assert page.errors == []
+
+
+def test_waits_are_measured_from_the_client_request(browser: Any, address: str) -> None:
+    """Between a refusal and its next request, a client is not served but is not waiting either."""
+    page = browser.new_page()
+    page.goto(urljoin(address, "state.js"))
+    found = page.evaluate(
+        """async () => {
+            const {MS, Side} = await import("/state.js"), side = new Side(["c1"]);
+            const asked = t => ({f: "asked", source: "c1", t: t * MS, at: null});
+            const ended = (t, answered) => ({f: "ended", c: "c1", t: t * MS, answered});
+            side.addFacts([{f: "fault", number: 1, t: 0, sides: []}], 0);
+            side.addFacts([asked(0), asked(300), ended(400, false)], 0);
+            side.addFacts([asked(900), ended(1200, true)], 0);
+            const stateAt = t => [side.unserved(t * MS).length, side.longestWaits(t * MS)];
+            return [200, 600, 1100, 1300].map(stateAt);
+        }"""
+    )
+    assert [count for count, _ in found] == [1, 1, 1, 0]
+    assert [waited for _, waited in found] == [[200e6], [400e6], [400e6], [400e6]]
+
+
+PYODIDE = os.environ.get("PYODIDE", "")
+in_browser = pytest.mark.skipif(
+    not PYODIDE, reason="PYODIDE is not set: a folder with Python for browsers (npm pack pyodide)"
+)
+LESSON: list[dict[str, Any]] = [
+    {"open": {"seed": 1}},
+    {"run": 500},
+    {"do": ["kill", "n2"]},
+    {"run": 1200},
+    {"do": ["start", "n2"]},
+    {"do": ["cut", [["n1", "n2"], ["n3", "n4", "n5"]]]},
+    {"run": 1000},
+    {"do": ["heal"]},
+    {"run": 300},
+]
+
+
+class QuietFileHandler(SimpleHTTPRequestHandler):
+    def log_message(self, format: str, *args: Any) -> None:
+        pass
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """The exported site, served by a plain static web server."""
+    folder = tmp_path_factory.mktemp("site")
+    export(folder, PYODIDE)
+    with ThreadingHTTPServer(
+        ("127.0.0.1", 0), partial(QuietFileHandler, directory=str(folder))
+    ) as server:
+        thread = Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
+        thread.start()
+        yield f"http://127.0.0.1:{server.server_port}/"
+        server.shutdown()
+        thread.join()
+
+
+def digest(sides: Any) -> str:
+    return blake2b(json.dumps(sides, sort_keys=True).encode(), digest_size=8).hexdigest()
+
+
+@in_browser
+def test_the_same_clicks_give_the_same_facts_in_a_browser(browser: Any, site: str) -> None:
+    engine = Engine(InstalledScenarios())
+    here = [engine.answer(question)["sides"] for question in LESSON]
+    engine.close()
+    page = browser.new_page()
+    page.goto(f"{site}engine.js")  # a page that starts no engine itself
+    answers = page.evaluate(
+        """async questions => {
+            const page = document.documentElement.dataset;
+            Object.assign(page, {engine: "worker", pyodide: "./pyodide/"});
+            const {connect} = await import("/engine.js"), ask = await connect(), answers = [];
+            for (const question of questions) answers.push((await ask(question)).sides);
+            return JSON.stringify(answers);
+        }""",
+        LESSON,
+    )
+    assert digest(json.loads(answers)) == digest(here)
+
+
+@pytest.mark.long
+@in_browser
+def test_exported_site_makes_no_external_requests(browser: Any, site: str) -> None:
+    page = browser.new_page()
+    page.set_default_timeout(10 * LIMIT_MS)
+    asked: list[str] = []
+    page.on("request", lambda request: asked.append(request.url))
+    page.goto(site)
+    page.wait_for_selector(".node circle")
+    assert [url for url in asked if not url.startswith((site, "data:", "blob:"))] == []

@@ -1,0 +1,54 @@
+"""The pages of the database results, and the files that must be left alone."""
+
+import shutil
+
+import pytest
+
+from replication.addons.record import files, runs
+from replication.addons.record.databases import load_databases
+from replication.errors import ConfigError
+from tests.support.harness.database_results import ETCD, LOSSY, REDIS, SAFE, failures
+from tests.support.paths import ROOT
+
+
+def test_pages_show_the_finding_its_control_and_its_command(tmp_path):
+    runs.write_runs(tmp_path, failures(LOSSY, 4, 5, 6) + failures(SAFE, 0, 0, 0))
+    table = files.write_pages(tmp_path, [ETCD, REDIS]).read_text(encoding="utf-8")
+    assert "settings, Redis with Sentinel lost acknowledged writes in a failover" in table
+    assert "(record/redis.md) | 1.5s | 250 ms | **15 of 300** |" in table.replace("1.5 s", "1.5s")
+    page = (tmp_path / "record" / "redis.md").read_text(encoding="utf-8")
+    assert "replication systems --get redis=9.0.0" in page
+    assert "Positive control: Redis with Sentinel (15 of 300)." in page
+    assert "--leader redis --set copies=1 --set run.duration=14s --seeds 1-3" in page
+
+
+def test_only_generated_pages_are_deleted(tmp_path):
+    runs.write_runs(tmp_path, failures(LOSSY, 1, 1, 1))
+    files.write_pages(tmp_path, [REDIS])
+    (tmp_path / "record" / "my-notes.md").write_text("# Notes\n\n[Back](../record.md)\n")
+    earlier = "# Redis lost 3\n\n| seed | release |\n|---|---|\n\n[The record](../record.md)\n"
+    (tmp_path / "record" / "redis-cut.md").write_text(earlier)
+    runs.write_runs(tmp_path, [])
+    files.write_pages(tmp_path, [REDIS])
+    assert [path.name for path in (tmp_path / "record").iterdir()] == ["my-notes.md"]
+
+
+@pytest.mark.parametrize("name", ["record.md", "record/redis.md"])
+def test_file_of_the_user_is_never_overwritten(name, tmp_path):
+    (tmp_path / "record").mkdir()
+    (tmp_path / name).write_text("# Database results\n\nMy own.\n")
+    with pytest.raises(ConfigError, match="was not written by this command"):
+        files.write_pages(tmp_path, [REDIS])
+    assert (tmp_path / name).read_text().endswith("My own.\n")
+
+
+@pytest.mark.long
+def test_published_pages_are_those_of_the_published_runs(tmp_path):
+    shutil.copy(ROOT / "docs" / runs.FILE, tmp_path)
+    files.write_pages(tmp_path, load_databases())
+
+    def pages(folder):
+        paths = [folder / "record.md", *(folder / "record").iterdir()]
+        return {path.name: path.read_text(encoding="utf-8") for path in paths}
+
+    assert pages(tmp_path) == pages(ROOT / "docs")

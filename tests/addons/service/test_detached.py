@@ -1,0 +1,211 @@
+"""Clusters that outlive the command that started them."""
+
+import asyncio
+import json
+import os
+import shutil
+import signal
+import subprocess
+import time
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from replication.addons.service.control import SOCKET_FILE
+from replication.addons.service.detached import (
+    run_fault_action,
+    start_protocol_cluster,
+    stop_cluster,
+)
+from replication.addons.service.discovery import user_clusters
+from replication.addons.service.requests import query_overview
+from replication.addons.service.state import (
+    SPEC_FILE,
+    STATE_FILE,
+    ClusterState,
+    list_states,
+    process_start_ticks,
+    read_state,
+)
+from replication.backends.registry import load_backend
+from replication.client.grpc_client import UnaryClient
+from replication.client.session import Session
+from replication.cluster.control import ControlClient
+from replication.cluster.launcher import ClusterSpec
+from replication.cluster.process import process_state
+from replication.errors import ConfigError
+from replication.history import OperationKind
+from replication.plan.model import BackendChoice, PlannedClient, PlannedOperation, Route
+from replication.protocol import Family, StorageResponse
+from replication.system import NodeFailed
+from replication.v1 import storage_pb2
+
+RAFT = "leader.raft:backend"
+
+
+def spec(folder: Path, nodes: tuple[str, ...] = ("n1", "n2", "n3")) -> ClusterSpec:
+    settings = load_backend(RAFT).settings_type()
+    return ClusterSpec(nodes, BackendChoice("raft", RAFT, settings), Family.LEADER, folder)
+
+
+def all_exit(state: ClusterState, within_s: float = 60) -> bool:
+    pids = [state.supervisor_pid, *state.pids.values()]
+    deadline = time.monotonic() + within_s
+    while any(process_state(pid) not in "XZ" for pid in pids):
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(0.01)
+    return True
+
+
+def perform(state: ClusterState, planned: PlannedOperation) -> StorageResponse | None:
+    async def run_operation() -> StorageResponse | None:
+        client = UnaryClient(state.endpoints)
+        nodes = tuple(state.endpoints)
+        session = Session(PlannedClient("me", nodes[0], Route.FOLLOW), state.family, nodes, 10**10)
+        try:
+            _, response = await client.run(session, planned)
+            return response
+        finally:
+            await client.close()
+
+    return asyncio.run(run_operation())
+
+
+@pytest.mark.processes
+def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
+    tmp_path: Path,
+) -> None:
+    folder = tmp_path / "up" / "mine"
+    first = start_protocol_cluster("mine", spec(folder))
+    try:
+        assert first.is_alive
+        assert (folder / STATE_FILE).stat().st_mode & 0o777 == 0o600
+        assert (folder / SOCKET_FILE).stat().st_mode & 0o777 == 0o600
+        assert [state.name for state in list_states(tmp_path / "up")] == ["mine"]
+        control_status = asyncio.run(_serving_nodes(first))
+        assert control_status == ["n1", "n2", "n3"]
+        put = PlannedOperation("me", 1, None, OperationKind.PUT, "k", value="kept")
+        assert isinstance(perform(first, put), storage_pb2.PutResponse)
+        with pytest.raises(ConfigError, match="mine is already up"):
+            start_protocol_cluster("mine", spec(folder))
+    finally:
+        assert stop_cluster(first)
+    assert all_exit(first)
+    assert read_state(folder) is None
+    assert not (folder / SOCKET_FILE).exists()
+    assert not stop_cluster(first), "it is already down"
+
+    again = start_protocol_cluster("mine", spec(folder))
+    try:
+        get = PlannedOperation("me", 2, None, OperationKind.GET, "k")
+        response = perform(again, get)
+        assert isinstance(response, storage_pb2.GetResponse)
+        assert [version.value for version in response.versions] == [b"kept"]
+        os.kill(again.supervisor_pid, signal.SIGKILL)
+        assert all_exit(again), "the nodes exit with their daemon"
+        stale = read_state(folder)
+        assert stale is not None
+        assert not stale.is_alive
+        assert not stop_cluster(stale)
+        assert not (folder / STATE_FILE).exists()
+    finally:
+        stop_cluster(again)
+
+
+async def _serving_nodes(state: ClusterState) -> list[str]:
+    control = ControlClient(state.endpoints, state.secret)
+    try:
+        found = await control.statuses(state.endpoints)
+        return sorted(node for node, answer in found.items() if answer.status.serving)
+    finally:
+        await control.close()
+
+
+@pytest.mark.processes
+def test_a_cluster_that_cannot_start_reports_the_reason(tmp_path: Path) -> None:
+    for node in ("n1", "n2", "n3"):
+        (tmp_path / node).mkdir(parents=True)
+        (tmp_path / node / "store.log").write_bytes(b"this was never a store, whatever it is")
+    with pytest.raises(NodeFailed, match="DATA_LOSS"):
+        start_protocol_cluster("broken", spec(tmp_path))
+    assert read_state(tmp_path) is None
+
+
+def test_data_of_another_kind_of_cluster_is_not_touched(tmp_path: Path) -> None:
+    five = spec(tmp_path, ("n1", "n2", "n3", "n4", "n5"))
+    (tmp_path / SPEC_FILE).write_text(
+        '{"name": "x", "family": "leader", "nodes": ["n1"], "sync": "always", "seed": 0,'
+        f'"backend": {{"name": "raft", "path": "{RAFT}", "settings": {{}}}}}}'
+    )
+    with pytest.raises(ConfigError, match="1-node raft cluster"):
+        start_protocol_cluster("x", five)
+
+
+def test_a_process_that_reuses_the_pid_is_not_the_daemon(tmp_path: Path) -> None:
+    started = process_start_ticks(os.getpid())
+    assert started is not None
+    state = ClusterState(
+        "x", tmp_path, Family.LEADER, "raft", {}, "secret", os.getpid(), started, {}
+    )
+    assert state.is_alive
+    assert not replace(state, supervisor_started=started - 1).is_alive
+    state.write()
+    assert read_state(tmp_path) == state
+
+
+def test_a_corrupt_state_file_is_a_config_error(tmp_path: Path) -> None:
+    (tmp_path / STATE_FILE).write_text("{")
+    with pytest.raises(ConfigError, match=STATE_FILE):
+        read_state(tmp_path)
+
+
+def test_a_cluster_of_an_earlier_release_can_be_stopped_but_not_controlled(tmp_path: Path) -> None:
+    with subprocess.Popen(["sleep", "60"]) as supervisor:
+        record = {
+            "name": "old",
+            "folder": str(tmp_path),
+            "family": "leader",
+            "backend": "raft",
+            "endpoints": {},
+            "secret": "",
+            "pids": {},
+            "starts": 2,
+            "supervisor_pid": supervisor.pid,
+            "supervisor_started": process_start_ticks(supervisor.pid),
+        }
+        (tmp_path / STATE_FILE).write_text(json.dumps(record))
+        state = read_state(tmp_path)
+        assert state is not None
+        try:
+            with pytest.raises(ConfigError, match=r"another release.*`replication down old`"):
+                run_fault_action(state, "heal")
+            with pytest.raises(ConfigError, match="another release"):
+                query_overview(state)
+        finally:
+            assert stop_cluster(state)
+        assert all_exit(state, 0)
+    assert read_state(tmp_path) is None
+
+
+@pytest.mark.processes
+@pytest.mark.long
+def test_a_cluster_is_found_without_its_path_and_stops_when_its_folder_is_deleted(
+    tmp_path: Path,
+) -> None:
+    folder = tmp_path / "runs" / "up" / "raft"
+    first = start_protocol_cluster("raft", spec(folder, ("n1",)))
+    try:
+        assert first.supervisor_pid in [state.supervisor_pid for state in user_clusters()]
+        (tmp_path / "runs").rename(tmp_path / "trash")
+        second = start_protocol_cluster("raft", spec(folder, ("n1",)))
+        try:
+            assert all_exit(first, 0), "the old daemon cannot touch the new cluster's files"
+            assert [state for state in user_clusters() if state.folder == folder] == [second]
+            shutil.rmtree(tmp_path / "runs", ignore_errors=True)
+            assert all_exit(second)
+        finally:
+            stop_cluster(second)
+    finally:
+        stop_cluster(first)

@@ -1,0 +1,53 @@
+"""Timestamps as programs, spreadsheets and people write them."""
+
+from pathlib import Path
+
+import pytest
+
+from replication.checker.findings import Verdict
+from replication.checker.formats.times import parse_timestamp
+from tests.support.history_text import check_text, error_message
+
+
+@pytest.mark.parametrize(
+    ("text", "same"),
+    [
+        ("2,340.5", "2340.5"),
+        ("2.340,5", "2340.5"),
+        ("2 340,5", "2340.5"),
+        ("2'340", "2340"),
+        ("2,340,000", "2340000"),
+        ("0,125", "0.125"),
+        ("2026-03-01 08:00:00.25 +0000 UTC", "2026-03-01T08:00:00.25Z"),
+        ("2026-03-01 09:00:00.25 +0100 CET m=+3.000000001", "2026-03-01T08:00:00.25Z"),
+        ("2026-03-01 05:00:00 -0300 -03", "2026-03-01T08:00:00Z"),
+        ("2026/03/01 08:00:00.25", "2026-03-01T08:00:00.25"),
+        ("8:00:00,25", "08:00:00.250"),
+    ],
+)
+def test_spellings_of_one_time_are_equal(text: str, same: str) -> None:
+    assert parse_timestamp(text) == parse_timestamp(same)
+
+
+@pytest.mark.parametrize(
+    "text", ["2,340", "2,340,5", "2.340.5", "24:00:00", "2026-03-01 08:00:00 CET"]
+)
+def test_an_ambiguous_time_is_rejected(text: str) -> None:
+    with pytest.raises(ValueError, match="invalid or ambiguous"):
+        parse_timestamp(text)
+
+
+def table(*times: str) -> str:
+    return "op;value;start;end\nwrite;1;{};{}\nread;;{};{}\n".format(*times)
+
+
+def test_times_of_day_are_ordered_unless_they_may_cross_midnight(tmp_path: Path) -> None:
+    stale = table("09:59:59.5", "09:59:59.9", "10:00:00", "10:00:00.1")
+    assert check_text(tmp_path, stale).verdict is Verdict.VIOLATED
+    late = table("23:59:59.5", "23:59:59.9", "00:00:00", "00:00:00.1")
+    assert "may run past midnight" in error_message(tmp_path, late)
+
+
+def test_a_point_is_not_read_as_decimal_next_to_decimal_commas(tmp_path: Path) -> None:
+    message = error_message(tmp_path, table("998,5", "999,5", "1.001", "1.002,5"))
+    assert message.startswith("history:3: the time 1.001 is ambiguous in a file that also has")

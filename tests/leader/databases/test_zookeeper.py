@@ -1,0 +1,37 @@
+"""ZooKeeper: cleanup of the client connection."""
+
+import asyncio
+import socket
+import sys
+import traceback
+from pathlib import Path
+from unittest.mock import AsyncMock
+
+import pytest
+
+from leader.databases.zookeeper import CLIENT_PORT, Zookeeper, ZookeeperSettings
+from replication.addons.engines.engine import (
+    Host,
+)
+
+
+def test_cancelled_zookeeper_connect_leaves_no_waiting_thread(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """After Ctrl-C the program would wait for that thread."""
+    monkeypatch.setattr(Zookeeper, "status", AsyncMock())
+
+    async def run(port: int) -> None:
+        host = Host("n1", "127.0.0.1", "127.0.0.1", tmp_path, ports={CLIENT_PORT: port})
+        engine = Zookeeper(ZookeeperSettings(), {"n1": host})
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(engine.connect(host), 0.1)
+        await engine.close()
+        stacks = map(traceback.extract_stack, sys._current_frames().values())
+        assert not [
+            frame for stack in stacks for frame in stack if "kazoo/client" in frame.filename
+        ]
+
+    with socket.socket() as unresponsive:
+        unresponsive.bind(("127.0.0.1", 0))
+        asyncio.run(run(unresponsive.getsockname()[1]))

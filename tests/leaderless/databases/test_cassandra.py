@@ -1,0 +1,63 @@
+"""The CQL that the Cassandra adapter sends for transactions."""
+
+import asyncio
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from leaderless.databases.cassandra import Cassandra, CassandraSettings
+from replication.addons.engines.engine import Host, StoredValue
+from replication.addons.engines.transaction import Transaction, TransferMode
+from replication.errors import Conflict
+
+HOST = Host("n1", "", "", Path())
+
+
+class RecordingCassandra(Cassandra):
+    """Records each query instead of sending it, and answers with fixed rows."""
+
+    def __init__(self, mode: TransferMode | None, rows: list[Any]) -> None:
+        super().__init__(CassandraSettings(), {"n1": HOST})
+        self.transfer_mode, self.rows = mode, rows
+        self.sent: list[tuple[str, Sequence[object], str]] = []
+
+    async def _query(
+        self, host: Host, query: str, values: Sequence[object], level: str
+    ) -> list[Any]:
+        self.sent.append((query, values, level))
+        return self.rows
+
+
+@pytest.mark.parametrize(
+    ("mode", "is_precheck", "level"),
+    [
+        (TransferMode.RECOMMENDED, False, "SERIAL"),
+        (TransferMode.RECOMMENDED, True, "QUORUM"),
+        (TransferMode.NAIVE, False, "QUORUM"),
+    ],
+)
+def test_accounts_are_read_in_one_query(mode: TransferMode, is_precheck: bool, level: str) -> None:
+    engine = RecordingCassandra(mode, [("a", "90", 7)])
+    values = asyncio.run(engine.transact(HOST, Transaction(["b", "a"], is_precheck=is_precheck)))
+    assert values == [None, StoredValue("90", 7000)]
+    assert [sent[1:] for sent in engine.sent] == [([["b", "a"]], level)]
+
+
+def test_checks_become_conditions_of_the_batch() -> None:
+    engine = RecordingCassandra(TransferMode.RECOMMENDED, [(False,)])
+    transfer = Transaction(checks={"a": "100", "b": None}, writes={"a": "90", "b": "110"})
+    with pytest.raises(Conflict):
+        asyncio.run(engine.transact(HOST, transfer))
+    ((query, values, _),) = engine.sent
+    assert query.count("WHERE bank = 'bank' AND key = ? IF held = ?") == 2
+    assert values == ["90", "a", "100", "110", "b", None]
+
+
+def test_other_workloads_keep_one_partition_per_key() -> None:
+    engine = RecordingCassandra(None, [])
+    asyncio.run(engine.transact(HOST, Transaction(writes={"a": "1", "b": "2"})))
+    insert = "INSERT INTO lab.store (key, held) VALUES (?, ?)"
+    batch = f"BEGIN BATCH {insert}; {insert}; APPLY BATCH"
+    assert engine.sent == [(batch, ["a", "1", "b", "2"], "QUORUM")]

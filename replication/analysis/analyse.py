@@ -65,6 +65,7 @@ from replication.history import History, Outcome, Phase
 from replication.plan.describe import describe_expectation
 from replication.plan.metrics import find_metric
 from replication.plan.model import Expectation
+from replication.plan.quantity import Quantity
 
 Clock = Callable[[], float]  # seconds; only to time the checks
 
@@ -312,10 +313,12 @@ def _evaluate_check_expectation(
 
 
 def _is_within_bounds(expectation: Expectation, value: float) -> bool:
-    return (
-        (expectation.below is None or value < expectation.below)
-        and (expectation.above is None or value > expectation.above)
-        and (expectation.equals is None or value == expectation.equals)
+    quantity = partial(Quantity.of, expectation.measure or "")
+    bounds = {"<": expectation.below, ">": expectation.above, "=": expectation.equals}
+    return all(
+        quantity(value).satisfies(comparison, quantity(bound))
+        for comparison, bound in bounds.items()
+        if bound is not None
     )
 
 

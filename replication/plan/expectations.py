@@ -4,22 +4,13 @@ from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 from replication.plan.check import SelectedBackends
-from replication.plan.metrics import (
-    is_fraction,
-    metric_path,
-    unit_ns,
-)
+from replication.plan.metrics import metric_path, metric_unit, unit_ns
 from replication.plan.model import Expectation
 from replication.plan.problems import Problems, did_you_mean, format_path
-from replication.plan.schema import (
-    Bound,
-    Document,
-    ExpectTable,
-    Section,
-    WhenTable,
-)
+from replication.plan.quantity import Quantity
+from replication.plan.schema import Bound, Document, ExpectTable, Section, WhenTable
 from replication.plan.settings import read_settings, setting_names
-from replication.plan.units import NANOSECONDS_PER_UNIT, parse_duration_ns, parse_percentage
+from replication.plan.units import NANOSECONDS_PER_UNIT
 from replication.protocol import Family
 
 _BOUND_KEYS = ("below", "above", "equals")
@@ -83,23 +74,17 @@ def _parse_bounds(table: ExpectTable, here: Problems) -> Iterator[tuple[str, flo
 
     Durations and percentages are converted to the unit of the metric.
     """
+    metric = table.measure or ""
     for name in _BOUND_KEYS:
         value: Bound | None = getattr(table, name)
-        if isinstance(value, str) and is_fraction(table.measure or ""):
+        if isinstance(value, str):
             try:
-                yield name, parse_percentage(value)
+                bound = Quantity.parse(value, metric_unit(metric))
             except ValueError as error:
                 here.add(name, str(error))
-        elif isinstance(value, str):
-            unit = unit_ns(table.measure or "")
-            if not unit:
-                here.add(name, f'"{value}" is text, expected a number')
-                continue
-            try:
-                yield name, parse_duration_ns(value) / unit
-            except ValueError as error:
-                here.add(name, str(error))
-        elif value and _lacks_duration_unit(table.measure or "", value):
+            else:
+                yield name, bound.amount / (unit_ns(metric) or 1)
+        elif value and _lacks_duration_unit(metric, value):
             here.add(name, f'{value:g} has no unit, write "{value:g}s" or "{value:g}ms"')
         elif value is not None:
             yield name, float(value)

@@ -115,6 +115,11 @@ _UNITS_NS = {"ns": 1.0, "us": 1e3, "ms": 1e6}
 _UNITS = {**dict.fromkeys(_UNITS_NS, Unit.DURATION), "share": Unit.SHARE, "bytes": Unit.BYTES}
 
 
+def _unit_of_path(path: str) -> Unit:
+    tokens = path.rpartition(".")[2].split("_")
+    return next((_UNITS[token] for token in tokens if token in _UNITS), Unit.COUNT)
+
+
 def _define_metrics(subject: MetricGroup, *rows: tuple[Any, ...]) -> Iterator[Metric]:
     """Yield one Metric in the group ``subject`` for each row of (name, label, path, ...).
 
@@ -122,10 +127,7 @@ def _define_metrics(subject: MetricGroup, *rows: tuple[Any, ...]) -> Iterator[Me
     it), ``better``, ``is_primary`` and ``builtin_only``.
     """
     for name, template, path, *rest in rows:
-        tokens = path.rpartition(".")[2].split("_")
-        unit = next((_UNITS[token] for token in tokens if token in _UNITS), Unit.COUNT)
-        if rest and isinstance(rest[0], Unit):
-            unit = rest.pop(0)
+        unit = rest.pop(0) if rest and isinstance(rest[0], Unit) else _unit_of_path(path)
         label = template.format_map(_DEFAULT_PLACEHOLDERS)
         yield replace(Metric(name, label, path, unit, subject, *rest), label_template=template)
 
@@ -483,12 +485,15 @@ def unit_ns(path: str) -> float:
     return next((_UNITS_NS[token] for token in tokens if token in _UNITS_NS), 0)
 
 
+def metric_unit(name: str) -> Unit:
+    """Return the unit of the metric with this name or path, which need not be in the catalogue."""
+    metric = find_metric(name)
+    return _unit_of_path(name) if metric is None else metric.unit
+
+
 def is_fraction(name: str) -> bool:
     """Return whether the metric with this name or path is a fraction from 0 to 1."""
-    measure = find_metric(name)
-    if measure is not None:
-        return measure.unit is Unit.SHARE
-    return "share" in name.rpartition(".")[2].split("_")
+    return metric_unit(name) is Unit.SHARE
 
 
 def metric_label(name: str) -> str:

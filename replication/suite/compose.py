@@ -21,7 +21,7 @@ from replication.report.documents.model import (
     text_cell,
 )
 from replication.report.documents.products import products_table
-from replication.report.documents.series import Series
+from replication.report.documents.series import Figure, Series, describe_source
 from replication.report.documents.tables import (
     column_head,
     metric_label,
@@ -77,7 +77,7 @@ def fill_text(
     that ``is_neutral`` names no setting, so it accepts such results.
     """
     line: list[Span] = []
-    sources: set[str] = set()
+    figures: list[Figure] = []
     simulated = results.needs_simulated_runs(references_in(text))
     for kind, part in parse_text(text):
         if isinstance(part, Reference):
@@ -86,14 +86,14 @@ def fill_text(
                 return None
             line.append(figure.number())
             line += [Span(figure.denominator())] if with_denominators else []
-            sources.add(figure.median.run.provenance)
+            figures.append(figure)
         elif kind == "system":
             line.append(Span(results.system(part)))
         else:
             pieces = enumerate(part.split("`"))
             line += (Span(piece, "code" if index % 2 else "") for index, piece in pieces)
-    if sources:
-        line.append(Span(f" ({' and '.join(sorted(sources))})", "note"))
+    if figures:
+        line.append(Span(f" ({describe_source(figures)})", "note"))
     return line if text.strip() else None
 
 

@@ -235,4 +235,10 @@ _Parser = Callable[[str], list[Reference]]
 
 
 def _condition_references(text: str) -> list[Reference]:
-    return parse_condition(text).references
+    """Return the references of a condition; raise ValueError if their units differ."""
+    condition = parse_condition(text)
+    left, right = condition.left.unit, condition.right.unit
+    known = not any(measure_problem(r.metric.removeprefix(RATIO)) for r in condition.references)
+    if known and left is not right:
+        raise ValueError(f'"{text}" compares unlike units: {left} and {right}')
+    return condition.references

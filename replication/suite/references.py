@@ -5,27 +5,26 @@
     scaling.seven.ratio.throughput        the metric, divided by that of the variant ``relative_to``
     scaling.seven.throughput > 1.5 * scaling.three.throughput
     crash.leader.lost-writes = 0
+    crash.leader.write-p99 < 100ms
 
 Text embeds a reference in braces. ``{leader}`` and ``{leaderless}`` are the names of the systems.
 """
 
-import operator
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 
+from replication.plan.metrics import Unit, metric_unit
+from replication.plan.quantity import Quantity
+from replication.report.documents.series import RATIO
 from replication.suite.schema import SIDES
 
 _REFERENCE = re.compile(r"([\w-]+\.[\w-]+)\.(control\.)?(\S+)")
 _NUMBER = r"[0-9]+(?:\.[0-9]+)?"
-_CONDITION = re.compile(rf"(\S+) (<=|>=|<|>|=) (?:({_NUMBER})|(?:({_NUMBER}) \* )?(\S+))")
-_OPERATORS: dict[str, Callable[[float, float], bool]] = {
-    "<": operator.lt,
-    "<=": operator.le,
-    "=": operator.eq,
-    ">=": operator.ge,
-    ">": operator.gt,
-}
+_CONDITION = re.compile(
+    rf"(?P<left>\S+) (?P<comparison><=|>=|<|>|=) "
+    rf"(?:(?P<number>{_NUMBER}) ?(?P<unit>[^\d\s.]*)|(?:(?P<factor>{_NUMBER}) \* )?(?P<right>\S+))"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,24 +35,26 @@ class Reference:
     metric: str
     control: bool = False
 
+    @property
+    def unit(self) -> Unit:
+        """The unit for comparisons, in which counts and ratios are plain numbers."""
+        unit = Unit.NUMBER if self.metric.startswith(RATIO) else metric_unit(self.metric)
+        return Unit.NUMBER if unit is Unit.COUNT else unit
+
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """``left`` compared with ``factor`` times ``right``, or with ``factor`` alone."""
+    """``left`` compared with ``factor`` times ``right``."""
 
     left: Reference
     comparison: str
     factor: float
-    right: Reference | None
+    right: Reference | Quantity
 
     @property
     def references(self) -> list[Reference]:
         """The one or two results that the condition compares."""
-        return [self.left] if self.right is None else [self.left, self.right]
-
-    def is_met(self, left: float, right: float = 1) -> bool:
-        """Return whether the condition holds for these values of its references."""
-        return _OPERATORS[self.comparison](left, self.factor * right)
+        return [side for side in (self.left, self.right) if isinstance(side, Reference)]
 
 
 def parse_reference(text: str) -> Reference:
@@ -70,9 +71,18 @@ def parse_condition(text: str) -> Condition:
     if match is None:
         example = "crash.leader.write-outage > 2 * crash.leaderless.write-outage"
         raise ValueError(f'"{text}" is not a condition, expected one such as "{example}"')
-    left, comparison, constant, factor, right = match.groups()
-    other = None if right is None else parse_reference(right)
-    return Condition(parse_reference(left), comparison, float(constant or factor or 1), other)
+    left = parse_reference(match["left"])
+    right: Reference | Quantity
+    if match["right"]:
+        right = parse_reference(match["right"])
+    elif match["unit"]:
+        try:
+            right = Quantity.parse(match["number"] + match["unit"], left.unit)
+        except ValueError as error:
+            raise ValueError(f'"{text}": {error}') from None
+    else:
+        right = Quantity(float(match["number"]), left.unit)
+    return Condition(left, match["comparison"], float(match["factor"] or 1), right)
 
 
 def parse_text(text: str) -> Iterator[tuple[str, str | Reference]]:

@@ -9,6 +9,7 @@ from typing import Literal
 
 from replication.analysis.findings import RunFindings, Verdict
 from replication.errors import ConfigError, check_format
+from replication.plan.quantity import Quantity
 from replication.report import run_directory
 from replication.report.documents.series import Figure, Run, Series
 from replication.suite.cases import Case
@@ -148,17 +149,21 @@ class Results:
             )
         ]
 
-        def value(reference: Reference, measured: bool, index: int) -> float | None:
-            series = self.series[reference.case_id]
+        def value(operand: Reference | Quantity, measured: bool, index: int) -> Quantity | None:
+            if isinstance(operand, Quantity):
+                return operand
+            series = self.series[operand.case_id]
             runs = series.runs if measured else series.simulated or series.measured
-            runs = series.controls_for(runs[0]) if reference.control else runs
-            return series.value(runs[index % len(runs)], reference.metric)
+            runs = series.controls_for(runs[0]) if operand.control else runs
+            return series.quantity(runs[index % len(runs)], operand.metric)
 
         def holds(measured: bool, index: int) -> bool:
             for condition in parsed:
-                values = [value(reference, measured, index) for reference in condition.references]
-                known = [number for number in values if number is not None]
-                if len(known) < len(values) or not condition.is_met(*known):
+                left = value(condition.left, measured, index)
+                right = value(condition.right, measured, index)
+                if not (
+                    left and right and left.satisfies(condition.comparison, right, condition.factor)
+                ):
                     return False
             return True
 

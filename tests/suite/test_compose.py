@@ -35,18 +35,20 @@ def lines_of(block):
     return []
 
 
-def test_headline_table_and_chart_show_the_number_of_the_linked_run(finished):
+def test_headline_table_and_chart_show_the_median_and_link_to_the_worse_run(finished):
     _, folder = finished
     results = read_results(folder)
     [headline] = (span for span in next(conclusion_lines(results)) if span.href)
-    side = read_findings((folder / headline.href).parent).sides["leader"]
-    assert metric_value(side, "write-outage") > 0
-    assert headline.text == format_metric("write-outage", metric_value(side, "write-outage"))
+    sides = [run.side for run in results.series["crash.leader"].runs]
+    outages = [metric_value(side, "write-outage") for side in sides]
+    linked = read_findings((folder / headline.href).parent).sides["leader"]
+    assert metric_value(linked, "write-outage") == max(outages) > min(outages)
+    assert headline.text == format_metric("write-outage", sum(outages) / 2)
     assert headline in overview_table(results).rows[0][1][-1]
     chart = next(block for block in compose(results).blocks if isinstance(block, Chart))
     main = results.series["crash.leader"].figure("fault-failed-or-slow").number()
-    side = read_findings((folder / main.href).parent).sides["leader"]
-    assert main.text == format_metric("fault-failed-or-slow", side.windows[1].failed_or_slow_share)
+    shares = [side.windows[1].failed_or_slow_share for side in sides]
+    assert main.text == format_metric("fault-failed-or-slow", sum(shares) / 2)
     assert chart.data.rows[0][1][0][0] == main
     assert re.search(r'"bar-value">(.*?)<', chart.html)[1] == f"{main.text} (no fault: 0 %)"
 

@@ -206,9 +206,14 @@ def path_segment(name: str) -> str:
     return re.sub("[ .-]", "_", name)
 
 
+def _format_count(value: float) -> str:
+    # Rounding the median of 0 and 1 lost writes would report no loss.
+    return f"{value:,.1f}" if value % 1 == 0.5 else amounts.format_count(round(value))
+
+
 _FORMATTERS: Mapping[Unit, Callable[[float], str]] = {
     Unit.SHARE: amounts.format_percentage,
-    Unit.COUNT: lambda value: amounts.format_count(round(value)),
+    Unit.COUNT: _format_count,
     Unit.RATE: amounts.format_rate,
     Unit.BYTES: amounts.format_bytes,
     Unit.NUMBER: amounts.format_number,

@@ -15,7 +15,7 @@ from replication.report.documents.model import (
     Table,
     text_cell,
 )
-from replication.report.documents.series import Series
+from replication.report.documents.series import Series, describe_source
 from replication.report.documents.tables import series_by_column
 from replication.report.formats import format_time
 
@@ -75,13 +75,15 @@ def _outcome(series: Series) -> Line:
     """Return one sentence on how a system's conflicts ended."""
     if not series.runs:
         return [Span(f"{series.name}: not run: {series.unavailable}.")]
-    parts: list[Line] = [
-        [Span(f"{label} "), figure.number(), Span(figure.denominator())]
+    shown = [
+        (label, figure)
         for label, metric in _OUTCOMES
         if (figure := series.figure(metric)) and (figure.median.value or metric in _MISSING)
     ]
+    parts = [[Span(f"{label} "), f.number(), Span(f.denominator())] for label, f in shown]
     spans = [span for part in parts for span in (Span("; "), *part)][1:] or [Span("no conflicts")]
-    provenance = Span(f" ({series.runs[0].provenance}).", "note")
+    source = describe_source(figure for _, figure in shown) or series.runs[0].provenance
+    provenance = Span(f" ({source}).", "note")
     return [Span(f"{series.name}: "), *spans, provenance, *_losses_by_period(series)]
 
 
@@ -102,8 +104,10 @@ def _losses_by_period(series: Series) -> Line:
     before, during, after = (
         Span(f"{counts[i]:,}", "strong", run.href, run.command) for i in range(3)
     )
+    which = " of one run" if len(series.runs) > 1 else ""
     return [
-        *(Span(" Of the lost writes, "), before, Span(" were acknowledged before the fault, ")),
+        Span(f" Of the lost writes{which}, "),
+        *(before, Span(" were acknowledged before the fault, ")),
         *(during, Span(" during it and "), after, Span(" after it.")),
     ]
 

@@ -7,7 +7,7 @@ from replication.analysis.records.service import FailoverStep, StepName
 from replication.plan.metrics import SLOW_REQUEST
 from replication.report.documents import charts, timelines
 from replication.report.documents.model import Block, Bullets, Heading, Line, Paragraph, Span
-from replication.report.documents.series import Series
+from replication.report.documents.series import Series, describe_source
 from replication.report.documents.tables import metric_label, series_by_column
 from replication.wording.amounts import format_duration_ns
 
@@ -92,7 +92,8 @@ def _outcome(series: Series) -> Line:
     if lost:
         parts.append([lost.number(), Span(f"{lost.denominator()} lost")])
     spans = [span for part in parts for span in (Span("; "), *part)][1:]
-    return [Span(f"{series.name}: "), *spans, Span(f" ({series.runs[0].provenance}).", "note")]
+    source = describe_source([affected, outage, lost]) or series.runs[0].provenance
+    return [Span(f"{series.name}: "), *spans, Span(f" ({source}).", "note")]
 
 
 def _step_rows(all_series: Sequence[Series]) -> Iterator[charts.BarRow]:

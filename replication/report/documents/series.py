@@ -3,12 +3,20 @@
 Headlines, tables and charts all take their numbers from ``Series.figure``, so they agree.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
+from statistics import median
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.lookup import NO_OUTAGE, format_metric, metric_value
+from replication.analysis.metrics.lookup import (
+    NO_OUTAGE,
+    combine_seeds,
+    format_metric,
+    metric_value,
+)
+from replication.plan.metrics import PreferredDirection, Unit, find_metric
+from replication.plan.quantity import Quantity
 from replication.report.documents.denominators import describe_denominator, describe_unserved
 from replication.report.documents.model import Span
 
@@ -44,8 +52,22 @@ class Figure:
     """The value of a metric that a report shows, and the samples that give its spread."""
 
     metric: str
-    median: Sample  # the lower median, so that the value is that of an actual run
+    samples: Sequence[Sample]  # those that the median is taken of, in ascending order
     spread: Sequence[Sample]  # in ascending order; simulated if there is one measured run
+
+    @property
+    def median(self) -> Sample:
+        """The median, with its run. If it lies between two runs, that is the worse of them."""
+        known = find_metric(self.metric.removeprefix(RATIO))
+        worst = min if known and known.better is PreferredDirection.MORE else max
+        run = worst(self._middle, key=lambda sample: sample.value).run
+        return Sample(median(sample.value for sample in self.samples), run)
+
+    @property
+    def _middle(self) -> Sequence[Sample]:
+        """The sample that has the median, or the two that it is the mean of."""
+        low, high = self.samples[(len(self.samples) - 1) // 2], self.samples[len(self.samples) // 2]
+        return [low] if low.value == high.value else [low, high]
 
     @property
     def text(self) -> str:
@@ -58,7 +80,8 @@ class Figure:
 
     def denominator(self) -> str:
         """Return what the median is a part of, such as " of 443 reads"; "" if it is no part."""
-        return describe_denominator(self.metric, self.median.run.side)
+        sides = combine_seeds([sample.run.side for sample in self._middle])
+        return describe_denominator(self.metric, sides)
 
     def provenance_and_spread(self) -> list[Span]:
         """Return a note such as "measured; simulated 310 ms to 520 ms"."""
@@ -89,6 +112,19 @@ class Figure:
         return format_metric(self.metric, sample.value)
 
 
+def describe_source(figures: Iterable[Figure | None]) -> str:
+    """Return the note for a sentence with these figures, such as "simulated, medians of 3 runs".
+
+    Each median is taken by itself, so no single run need have all the numbers of the sentence.
+    """
+    shown = [figure for figure in figures if figure]
+    source = " and ".join(sorted({figure.median.run.provenance for figure in shown}))
+    counts = {len(figure.samples) for figure in shown}
+    if len(shown) < 2 or counts == {1}:
+        return source
+    return f"{source}, medians of {'up to ' if len(counts) > 1 else ''}{max(counts)} runs"
+
+
 @dataclass(slots=True)
 class Series:
     """All runs of one system with one configuration in one experiment."""
@@ -102,6 +138,14 @@ class Series:
     unavailable: str = ""  # why the system has no runs
     redundancy: str = ""  # "3 nodes, 3 copies, tolerates 1 failure"
     relative_to: "Series | None" = None
+
+    @classmethod
+    def of(cls, sides: Sequence[SideFindings]) -> "Series":
+        """Return the series of one or more runs of a system, without links to their reports."""
+        series = cls(sides[0].family, sides[0].title)
+        for side in sides:
+            (series.simulated if side.simulated else series.measured).append(Run(side, "", ""))
+        return series
 
     @property
     def name(self) -> str:
@@ -121,7 +165,7 @@ class Series:
         if not samples:
             return None
         spread = samples if len(samples) > 1 else self._samples(self.simulated, metric) or samples
-        return Figure(metric, samples[(len(samples) - 1) // 2], spread)
+        return Figure(metric, samples, spread)
 
     def control_figure(self, metric: str) -> Figure | None:
         """Return a metric of the control runs; None if there is none with that metric."""
@@ -149,6 +193,14 @@ class Series:
         partner = next((theirs for ours, theirs in pairs if ours is run), None)
         divisor = partner and metric_value(partner.side, metric.removeprefix(RATIO))
         return value / divisor if divisor else None
+
+    def quantity(self, run: Run, metric: str) -> Quantity | None:
+        """Return ``value`` with its unit."""
+        value = self.value(run, metric)
+        if value is None:
+            return None
+        is_ratio = metric.startswith(RATIO)
+        return Quantity(value, Unit.NUMBER) if is_ratio else Quantity.of(metric, value)
 
     def typical_run(self, metric: str) -> Run:
         """Return the run that has the median of ``metric``, or else the first run."""

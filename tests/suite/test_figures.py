@@ -1,0 +1,86 @@
+"""One value, one median and one comparison, wherever a scenario runs."""
+
+import json
+from statistics import median
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from replication import api
+from replication.analysis.metrics.lookup import combine_seeds, format_metric, metric_value
+from replication.errors import ConfigError
+from replication.plan.metrics import METRICS
+from replication.report.documents.model import plain_text
+from replication.report.run_directory import find_run, read_all_findings
+from replication.suite.compose import fill_text
+from replication.suite.load import load_suite
+from replication.suite.results import read_results
+from tests.support.harness.small_suite import SUITE, invoke, write_suite
+
+
+@pytest.mark.parametrize(
+    ("condition", "holds"),
+    [
+        ("write-max < 1000000", False),  # bare numbers are nanoseconds, although it is stored in ms
+        ("write-max > 100000000", True),
+        ("write-max > 100ms", True),
+        ("write-max > 1.5 min", False),
+        ("write-outage > 100ms", True),
+        ("write-max > 0.5 * crash.leader.write-outage", True),
+        ("write-p50 < crash.leader.write-outage", True),
+        ("writes-acknowledged <= 100%", True),
+        ("writes-acknowledged < 2 %", False),
+    ],
+)
+def test_a_condition_compares_in_one_unit(finished, condition, holds):
+    assert read_results(finished[1]).evaluate([f"crash.leader.{condition}"]) == [holds] * 2
+
+
+@pytest.mark.parametrize(
+    "condition",
+    ["elected > 5%", "lost-writes < 1ms", "stale-share < 1s", "elected > crash.w2.lost-writes"],
+)
+def test_unlike_units_are_refused(suite_file, condition):
+    suite_file.write_text(SUITE.replace("crash.w2.elected > 0", f"crash.w2.{condition}"))
+    with pytest.raises(ConfigError, match=condition):
+        load_suite(suite_file)
+
+
+def test_a_sentence_with_several_medians_says_so(finished):
+    results = read_results(finished[1])
+    text = "{crash.leader.write-outage} and {crash.leader.writes-acknowledged}"
+    assert plain_text(fill_text(text, results)).endswith("(simulated, medians of 2 runs)")
+    del results.series["crash.leader"].simulated[1]
+    assert plain_text(fill_text(text, results)).endswith("(simulated)")
+
+
+def test_the_median_of_no_loss_and_one_loss_is_not_zero():
+    assert format_metric("lost-writes", median([0, 1])) == "0.5"
+
+
+@pytest.mark.long
+@settings(max_examples=3)
+@given(first=st.integers(1, 1000), count=st.integers(2, 4), rate=st.integers(20, 60))
+def test_a_scenario_has_the_same_figures_alone_in_a_sweep_and_in_a_suite(
+    tmp_path_factory, first, count, rate
+):
+    folder = tmp_path_factory.mktemp("figures")
+    suite, scenario = write_suite(folder), folder / "crash.toml"
+    seeds, override = range(first, first + count), f"rate={rate}/s"
+    options = ["--seeds", f"{first}-{seeds[-1]}", "--set", override, "--side", "leader"]
+    options += ["--out", folder / "runs", "--workers", 1, "--format", "json"]
+    loaded = api.load_scenario(scenario, [override])
+    alone = [
+        api.simulate(loaded, seed, folder / "alone", families=["leader"]).sides["leader"]
+        for seed in seeds
+    ]
+    invoke("simulate", scenario, "--medians", *options)
+    swept = [run.sides["leader"] for run in read_all_findings(find_run(folder / "runs", "latest"))]
+    assert json.loads(invoke("simulate", suite, *options).stdout)
+    series = read_results(folder / "runs" / "latest").series["crash.leader"]
+    for name in (metric.name for metric in METRICS):
+        values = [value for side in alone if (value := metric_value(side, name)) is not None]
+        expected, figure = median(values) if values else None, series.figure(name)
+        assert metric_value(combine_seeds(swept), name) == expected, name
+        assert (figure and figure.median.value) == expected, name

@@ -31,6 +31,7 @@ EDITS = [
     Edit(*match.groups())
     for match in re.finditer(r"^```py\n# (\S+), ([^\n]+)\n(.*?)^```$", GUIDE, re.S | re.M)
 ]
+OPTION, NEW_KEY = "supported_on_databases=True", 'optional_keys=("count",)'
 
 
 def edited(source: str, edit: Edit) -> str:
@@ -103,9 +104,9 @@ def test_the_metric_and_the_fault_work_as_written(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("old", "new", "error"),
     [
-        ("FaultKind.FLICKER:", "None:", "has no entry in the table in replication/plan/fault_k"),
+        ('"flicker", FaultSpec(', '"flicker"; (lambda *_, **__: 0)(', "has no FaultSpec after"),
         ("@handles(FaultKind.FLICKER)", "", "has no handler in replication/runner/faults.py"),
-        ('("delay",)', '("count",)', 'declares the key "count", which is not a field of'),
+        (OPTION, NEW_KEY, 'declares the key "count", which is not a field of'),
     ],
     ids=["declaration", "handler", "key"],
 )
@@ -122,9 +123,7 @@ def test_a_new_key_reaches_the_handler(tmp_path: Path) -> None:
     field = Edit(
         "replication/plan/schema.py", "after `torn:`", 'count: int = schema_field(2, "pauses")\n'
     )
-    edits = [
-        edit._replace(code=edit.code.replace('("delay",)', '("delay", "count")')) for edit in EDITS
-    ]
+    edits = [edit._replace(code=edit.code.replace(OPTION, NEW_KEY)) for edit in EDITS]
     copy_source(tmp_path, [*edits, field])
     fault = 'fault=[{kind="flicker", at="2s", target="n1", delay="5ms", count=3}]'
     plan = f"replication.load_scenario('steady', [{fault!r}]).plan"

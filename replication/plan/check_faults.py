@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 
-from replication.plan.fault_kinds import CLIENT_LINK_FAULTS
 from replication.plan.faults import TARGET_EXPRESSIONS, FaultTarget, TargetRole, parse_target
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from replication.plan.parts import (
@@ -18,12 +17,8 @@ from replication.plan.parts import (
 from replication.plan.problems import Problems, did_you_mean, format_alternatives
 from replication.plan.region_names import closest_region
 from replication.plan.regions import assign_regions, expand_regions, find_region, is_region
-from replication.plan.schema import (
-    Document,
-    FaultTable,
-    TargetTable,
-)
-from replication.plan.units import duration_text
+from replication.plan.schema import Document, FaultTable, TargetTable
+from replication.plan.units import duration_text, format_for_message
 from replication.protocol import Family
 
 # The shapes of partitions that need a target.
@@ -46,17 +41,14 @@ def _check_targets(document: Document, problems: Problems) -> None:
         here, kind, spare = problems.at("fault", index), fault.kind, joining.get(id(fault))
         if kind is None or not here.is_valid("kind", "target"):
             continue
-        if kind is FaultKind.SPLIT and fault.side is Family.LEADERLESS:
-            here.add("side", "a leaderless cluster has no ranges to split")
-        if kind is FaultKind.TRANSFER and fault.side is Family.LEADERLESS:
-            here.add("side", "a leaderless cluster has no leadership to transfer")
+        if kind.needs_leader and fault.side is Family.LEADERLESS:
+            here.add("side", f"a leaderless cluster has no {kind.spec.leaderless_lacks}")
         if fault.side is not None and isinstance(fault.target, TargetTable):
             here.add(
                 "target",
                 f"expected one target, since the fault applies only to the {fault.side} side",
             )
-        adds_node = kind in (FaultKind.JOIN, FaultKind.REPLACE)
-        if adds_node and problems.is_valid(("cluster", "spares"), ("cluster", "nodes")):
+        if kind.spec.adds_member and problems.is_valid(("cluster", "spares"), ("cluster", "nodes")):
             if not spares:
                 here.add("kind", f'"{kind}" needs a spare node, but cluster.spares is 0')
             elif spare is None:
@@ -82,11 +74,11 @@ def _check_targets(document: Document, problems: Problems) -> None:
             ):
                 _check_target_membership(target, members, away, document, place)
                 _check_region_targets(target, fault, sorted(members - away), document, place)
-            if kind in (FaultKind.LEAVE, FaultKind.REPLACE) and target.role is TargetRole.NAMED:
+            if kind.spec.removes_member and target.role is TargetRole.NAMED:
                 away.update(
                     expand_regions(target.arguments, _node_regions(document), sorted(members))
                 )
-        if adds_node and spare is not None:
+        if spare is not None:
             members.add(spare)
 
 
@@ -153,11 +145,9 @@ def _check_target(
     clients = [name for name in target.arguments if name in client_names(document)]
     if target.role is TargetRole.NAMED and clients and (fault.after or fault.message):
         here.add((), f'"{clients[0]}" is a client, but after and message apply only to nodes')
-    elif target.role is TargetRole.NAMED and clients and kind not in CLIENT_LINK_FAULTS:
-        message = (
-            "is a client, which is a valid target only for "
-            f"kind = {format_alternatives(CLIENT_LINK_FAULTS)}"
-        )
+    elif target.role is TargetRole.NAMED and clients and not kind.spec.affects_clients:
+        kinds = format_alternatives(other for other in FaultKind if other.spec.affects_clients)
+        message = f"is a client, which is a valid target only for kind = {kinds}"
         here.add((), f'"{clients[0]}" {message}')
 
 
@@ -218,7 +208,8 @@ def _check_region_targets(
 
     ``members`` are the nodes that belong to the cluster when the fault starts.
     """
-    placement, shape = _node_regions(document), partition_shape(fault)
+    kind, placement, shape = fault.kind, _node_regions(document), partition_shape(fault)
+    assert kind is not None, "a fault without a kind is skipped"
     members = [node for node in placement if node in members]
     regions = [
         name
@@ -227,23 +218,15 @@ def _check_region_targets(
     ]
     for region in regions:
         nodes = [node for node in members if placement[node] == region]
-        single = (
-            fault.kind in (FaultKind.LEAVE, FaultKind.REPLACE) or shape in _SINGLE_TARGET_SHAPES
-        )
         if not nodes:
             here.add((), f'no node is in "{region}" at that time')
-        elif single and len(nodes) > 1:
-            what = (
-                f'shape = "{shape}"' if shape in _SINGLE_TARGET_SHAPES else f"kind = {fault.kind}"
-            )
-            here.add(
-                (),
-                f'"{region}" has {len(nodes)} nodes, '
-                f"expected {format_alternatives(nodes)} for {what}",
-            )
-    if not regions or not here.is_valid() or fault.kind is None or not fault.kind.affects_links:
+        elif len(nodes) > 1 and (kind.spec.removes_member or shape in _SINGLE_TARGET_SHAPES):
+            what = f'shape = "{shape}"' if shape in _SINGLE_TARGET_SHAPES else f"kind = {kind}"
+            expected = f"expected {format_alternatives(nodes)} for {what}"
+            here.add((), f'"{region}" has {len(nodes)} nodes, {expected}')
+    if not regions or not here.is_valid() or not kind.affects_links:
         return
-    if fault.kind is FaultKind.PARTITION:
+    if kind is FaultKind.PARTITION:
         if set(members) <= set(expand_regions(target.arguments, placement, members)):
             here.add((), "the target includes every node, expected at least one on the other side")
     elif len({placement[node] for node in members}) == 1:
@@ -254,6 +237,7 @@ def _format_node_range(nodes: tuple[str, ...]) -> str:
     return nodes[0] if len(nodes) == 1 else f"{nodes[0]} to {nodes[-1]}"
 
 
+_COMMON_KEYS = ("kind", "at", "after", "effects", "side", "target")
 _END_TIME_KEYS = ("for", "until")  # keys of every fault that is not momentary
 
 
@@ -310,16 +294,8 @@ def _check_fault_times(fault: FaultTable, document: Document, here: Problems) ->
 
 
 def _allowed_keys(kind: FaultKind) -> tuple[str, ...]:
-    return (
-        "kind",
-        "at",
-        "after",
-        "effects",
-        "side",
-        "target",
-        *kind.spec.keys,
-        *(() if kind.is_momentary else _END_TIME_KEYS),
-    )
+    end_keys = () if kind.is_momentary else _END_TIME_KEYS
+    return (*_COMMON_KEYS, *kind.spec.keys, *end_keys)
 
 
 def _check_fault_keys(fault: FaultTable, kind: FaultKind, here: Problems) -> None:
@@ -336,11 +312,11 @@ def _check_fault_keys(fault: FaultTable, kind: FaultKind, here: Problems) -> Non
 
 def _check_fault_parameters(fault: FaultTable, kind: FaultKind, here: Problems) -> None:
     """Report a fault whose parameters are missing, contradictory or would have no effect."""
-    form = kind.spec
-    jitters = kind is FaultKind.DELAY and fault.jitter
-    if form.required_key_hint and not getattr(fault, form.keys[0]) and not jitters:
-        here.add_missing(form.keys[0], form.required_key_hint)
-    if kind in (FaultKind.DUPLICATE, FaultKind.REORDER) and fault.hold == 0:
+    required, jitters = kind.spec.required_key, kind is FaultKind.DELAY and fault.jitter
+    if required and not getattr(fault, required.name) and not jitters:
+        example = format_for_message(required.example)
+        here.add_missing(required.name, f"{required.meaning}, such as {example}")
+    if "hold" in kind.spec.keys and fault.hold == 0:
         here.add("hold", '"0s" delays no message, expected more than 0s')
     if kind is FaultKind.CLOCK:
         if not fault.offset and not fault.drift_ppm and here.is_valid("drift_ppm"):

@@ -11,7 +11,6 @@ from replication.plan.faults import (
     ALL_TARGETS,
     TargetRole,
     describe_fault_action,
-    describe_link_effect,
     describe_link_peers,
     describe_region_links,
     parse_target,
@@ -284,10 +283,9 @@ def _describe_injection_and_healing(fault: PlannedFault, placement: Mapping[str,
         )
         links = "every link between nodes" if targets_all else links
         links = describe_region_links(regions, endpoints) if regions else links
-        return f"{describe_link_effect(fault)} on {links}; heal {end}"
-    action = describe_fault_action(
-        fault, "" if fault.kind is FaultKind.TRANSFER and targets_all else target_text
-    )
+        return f"{describe_fault_action(fault)} on {links}; heal {end}"
+    has_target = not (fault.kind.needs_leader and targets_all)
+    action = describe_fault_action(fault, target_text if has_target else "")
     template = fault.kind.spec.lifecycle_template
     if fault.disk is not None and fault.takes_down:
         template = "{action}; restart {it} {end}"

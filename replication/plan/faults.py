@@ -13,7 +13,6 @@ from random import Random
 from typing import TypeAlias
 
 from replication.node.link_faults import FIELDS
-from replication.plan.fault_kinds import CLIENT_LINK_FAULTS
 from replication.plan.model import (
     ClockFault,
     ClusterView,
@@ -277,36 +276,46 @@ def resolve(
     """Resolve ``fault`` to the nodes and links that it affects in the cluster state ``view``.
 
     ``earlier`` is the same fault as resolved for the cluster that ran first. Its nodes and
-    partition sides are reused if the scenario has one target for both clusters. Raises Unresolvable
-    if no node matches the target. ``rng`` is used only if there is a choice, so the call can then
-    be repeated with the same generator.
+    partition sides are reused if the scenario has one target for both clusters. Raises
+    UnresolvableTarget if no node matches the target. ``rng`` is used only if there is a choice, so
+    the call can then be repeated with the same generator.
     """
     same = earlier if fault.shared_target else None
     if fault.kind is FaultKind.PARTITION:
         return _resolve_partition(fault, view, rng, same)
     role = parse_target(fault.targets[view.family]).role
     if fault.kind.needs_leader and role is TargetRole.ALL:  # to the most suitable node
-        return ResolvedFault(fault, (), (), (), describe_fault_action(fault, ""))
+        return ResolvedFault(fault, (), (), (), describe_fault_action(fault))
     nodes, description = _resolve_targets(fault, view, rng, same)
     if fault.kind.affects_links:
         return _resolve_link_fault(fault, view, nodes, description)
     return ResolvedFault(fault, nodes, (), (), describe_fault_action(fault, description))
 
 
-def describe_fault_action(fault: PlannedFault, target: str) -> str:
+def describe_fault_action(fault: PlannedFault, target: str = "") -> str:
     """Describe what the fault does to ``target``, such as "kill the leader (n3)"."""
     if fault.clock is not None:
         return describe_clock_fault(fault.clock, target)
     if fault.disk is not None:
         return describe_disk_fault(fault.disk, target)
-    if fault.kind is FaultKind.SPLIT:
-        return f"split the range at {fault.parameters['key']}"
-    if not target:
+    if fault.kind is FaultKind.TRANSFER and not target:
         return "transfer the leadership"
     delay = duration_text(fault.delay_ns)
-    return fault.kind.spec.action_template.format(
-        kind=fault.kind, target=target, delay=delay, spare=fault.spare
-    )
+    longest = f" to {duration_text(fault.delay_ns + fault.jitter_ns)}" if fault.jitter_ns else ""
+    values = {
+        **fault.parameters,
+        **{key: f"{getattr(fault, key) * 100:g}%" for key in ("loss", "duplicate", "reorder")},
+        "kind": fault.kind,
+        "target": target,
+        "spare": fault.spare,
+        "messages": f"{fault.message} messages".lstrip(),
+        "delay": delay,
+        "delay_range": delay + longest,
+        "jitter": duration_text(fault.jitter_ns),
+        "hold": duration_text(fault.hold_ns),
+        "bandwidth": bandwidth_text(fault.bytes_per_s),
+    }
+    return fault.kind.spec.action_template.format_map(values)
 
 
 def describe_clock_fault(clock: ClockFault, target: str) -> str:
@@ -574,14 +583,14 @@ def _resolve_link_fault(
     effects = {name: getattr(fault, name) for name in (*FIELDS, "message")}
     links = tuple(LinkRule(source, destination, **effects) for source, destination in pairs)
     nodes = tuple(name for name in names if name in view.nodes)
-    return ResolvedFault(fault, nodes, (), links, f"{describe_link_effect(fault)} on {place}")
+    return ResolvedFault(fault, nodes, (), links, f"{describe_fault_action(fault)} on {place}")
 
 
 def _links_between_regions(
     regions: Sequence[str], kind: FaultKind, view: ClusterView
 ) -> Iterator[tuple[str, str]]:
     """Yield the links into and out of each of ``regions``, as source and destination."""
-    clients = view.clients if kind in CLIENT_LINK_FAULTS else ()
+    clients = view.clients if kind.spec.affects_clients else ()
     for one, other in product((*view.nodes, *clients), view.nodes) if regions else ():
         ends = view.regions[one], view.regions[other]
         if ends[0] != ends[1] and any(end in regions for end in ends):
@@ -606,24 +615,6 @@ def describe_link_peers(names: Sequence[str]) -> str:
     """
     clients = [name for name in names if name.startswith("c")]
     return "the nodes" if clients and len(clients) == len(names) else "other nodes"
-
-
-def describe_link_effect(fault: PlannedFault) -> str:
-    """Describe the effect of a link fault, such as "delay messages by 100ms to 120ms"."""
-    hold, messages = duration_text(fault.hold_ns), f"{fault.message} messages".lstrip()
-    match fault.kind:
-        case FaultKind.LOSS:
-            return f"drop {fault.loss * 100:g}% of the {messages}"
-        case FaultKind.DUPLICATE:
-            return (
-                f"duplicate {fault.duplicate * 100:g}% of the {messages} (copies up to {hold} late)"
-            )
-        case FaultKind.REORDER:
-            return f"reorder {fault.reorder * 100:g}% of the {messages} (up to {hold} late)"
-        case FaultKind.BANDWIDTH:
-            return f"limit the bandwidth to {bandwidth_text(fault.bytes_per_s)}"
-    most = f" to {duration_text(fault.delay_ns + fault.jitter_ns)}" if fault.jitter_ns else ""
-    return f"delay {messages} by {duration_text(fault.delay_ns)}{most}"
 
 
 class Action(StrEnum):

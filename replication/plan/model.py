@@ -153,9 +153,7 @@ class PlannedFault(MessageFault):
     def takes_down(self) -> bool:
         """Whether this fault keeps its nodes down, either until it is healed or permanently."""
         downs = (DiskEffect.FULL, DiskEffect.LOSE_UNSYNCED)
-        ends = self.disk is not None and self.disk.effect in downs
-        kinds = (FaultKind.KILL, FaultKind.STOP, FaultKind.WIPE, FaultKind.REPLACE)
-        return ends or self.kind in kinds
+        return self.kind.spec.takes_down or (self.disk is not None and self.disk.effect in downs)
 
     @property
     def needs_simulation(self) -> bool:

@@ -350,7 +350,7 @@ def assign_spares(document: Document) -> dict[int, str]:
     A join without a target, and every replace, takes the next free spare. A fault for which no
     spare is left is omitted.
     """
-    joins = [fault for fault in document.fault if fault.kind in (FaultKind.JOIN, FaultKind.REPLACE)]
+    joins = [fault for fault in document.fault if fault.kind and fault.kind.spec.adds_member]
     joins.sort(key=lambda fault: fault.at or 0)
     named = {
         id(fault): target_expression(fault.target)
@@ -382,7 +382,7 @@ def _build_fault(number: int, table: FaultTable, spare: str | None) -> PlannedFa
         until_ns=table.until if table.for_ is None else table.at + table.for_,
         targets=targets,
         shared_target=shared and table.after is None,  # each side has its own events
-        shape=partition_shape(table) if table.kind == "partition" else None,
+        shape=partition_shape(table) if table.kind is FaultKind.PARTITION else None,
         sides=tuple(tuple(side) for side in table.sides or ()),
         direction=table.direction or Direction.INBOUND,
         delay_ns=(table.delay or 0) if disk is None else 0,

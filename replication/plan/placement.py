@@ -3,7 +3,6 @@
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from replication.plan.fault_kinds import FaultKind
 from replication.plan.parts import member_names
 from replication.plan.problems import Path, Problems
 from replication.plan.regions import assign_regions
@@ -11,8 +10,6 @@ from replication.plan.schema import Document
 from replication.plan.validation import read_document
 from replication.promises import LOCAL_QUORUM
 from replication.protocol import Family
-
-_MEMBERSHIP_CHANGES = (FaultKind.JOIN, FaultKind.LEAVE, FaultKind.REPLACE)
 
 
 def uses_per_region_placement(tables: dict[str, Any]) -> bool:
@@ -55,13 +52,12 @@ def add_region_placement_settings(
         problems.add(cause, f"{what} needs regions; set for example {example}")
         return {**table, "per_region": False}
     for index, fault in enumerate(document.fault):
-        if fault.kind in _MEMBERSHIP_CHANGES and fault.side in (None, family):
+        if fault.kind and fault.kind.spec.changes_members and fault.side in (None, family):
             reason = f'is not supported with per-region placement (per_region, "{LOCAL_QUORUM}")'
             problems.add(("fault", index, "kind"), f'"{fault.kind}" {reason}')
     members: dict[str, list[str]] = {}
-    for node, region in assign_regions(
-        document.cluster.regions, member_names(document), {}
-    ).items():
+    placement = assign_regions(document.cluster.regions, member_names(document), {})
+    for node, region in placement.items():
         members.setdefault(region, []).append(node)
     groups = ", ".join(" ".join(nodes) for nodes in members.values())
     return {"region_members": groups, **table, "per_region": True}

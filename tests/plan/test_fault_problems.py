@@ -110,7 +110,7 @@ FAULTS = [
     (FAULT.replace("kill", "loss"), ".loss: missing, expected the fraction of messages to drop"),
     (
         FAULT.replace("kill", "delay"),
-        '.delay: missing, expected a duration such as "100ms"',
+        '.delay: missing, expected the delay of each message, such as "100ms"',
     ),
     (
         FAULT.replace("kill", "delay") + "delay = 100",
@@ -118,7 +118,7 @@ FAULTS = [
     ),
     (FAULT.replace("kill", "duplicate"), ".duplicate: missing, expected the fraction of messages"),
     (FAULT.replace("kill", "reorder"), ".reorder: missing, expected the fraction of messages"),
-    (FAULT.replace("kill", "jitter"), '.jitter: missing, expected a duration such as "20ms"'),
+    (FAULT.replace("kill", "jitter"), ".jitter: missing, expected the longest delay of a message"),
     (FAULT.replace("kill", "bandwidth"), ".bandwidth: missing, expected the limit per link, such"),
     (
         FAULT.replace("kill", "bandwidth") + 'bandwidth = "64"',

@@ -15,6 +15,7 @@ from replication.addons.live.carts import CartTracker
 from replication.addons.live.losses import LossDetector
 from replication.errors import Conflict
 from replication.history import NodeEvent, Operation, OperationKind, Outcome
+from replication.plan.fault_kinds import fault_spec
 from replication.protocol import NodeId
 from replication.v1 import control_pb2, event_pb2
 from replication.wording import phrases
@@ -30,18 +31,6 @@ _WRITE = re.compile(r"\b(?:[0-9a-f]{4}-)?c(\d+):(\d+)\b")
 _PREFIX = re.compile(r"^[0-9a-f]{4}-(?=c\d)")
 _DOT = re.compile(r" \(n\d+#\w+:\d+\)")  # the dot of a version
 _KEY = re.compile(r"\bk(\d{4})\b")
-FAULT_DESCRIPTIONS = {
-    "kill": "{} crashed",
-    "pause": "{} is paused",
-    "clock": "the clock of {} is skewed",
-}
-FAULT_DESCRIPTIONS |= {
-    "stop": "{} was shut down",
-    "loss": "messages of {} are dropped",
-    "delay": "messages of {} are delayed",
-    "jitter": "messages of {} are delayed",
-    "duplicate": "messages of {} are duplicated",
-}
 UNKNOWN_STATE = ("", 0, "", 0)
 INACTIVE_ROLES = ("down", "paused")  # shown instead of a role
 
@@ -110,11 +99,10 @@ class FactEmitter:
         """Tell the live page that fault ``number`` was injected into ``nodes``.
 
         ``sides`` are the groups of a network partition. ``default_description`` is shown if
-        ``FAULT_DESCRIPTIONS`` has no text for ``kind``.
+        ``kind`` has no ``status_template``.
         """
-        description = FAULT_DESCRIPTIONS.get(kind, default_description).format(
-            phrases.join_names(nodes) if nodes else ""
-        )
+        template = fault_spec(kind).status_template or default_description
+        description = template.format(phrases.join_names(nodes) if nodes else "")
         if len(sides) > 1:
             description = "the network is partitioned"
         self.emit(

@@ -37,6 +37,7 @@ HOW_TO_REGENERATE = "run: uv run python tests/support/manual.py"
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 # The manual says to install these, or they belong to the reader's application.
 OPTIONAL = {"matplotlib", "pandas", "alembic", "django", "sqlalchemy", "shop"}
+WRITTEN_BY_THE_READER = {"replication/analysis/metrics/slow_writes.py"}
 # Required parts of a scenario, which an example may omit.
 REQUIRED_PARTS = {
     "title": 'title = "t"\n',
@@ -187,6 +188,12 @@ def test_command_examples_parse(line: str, tmp_path: Path, monkeypatch: pytest.M
     for name in context.params.get("scenarios") or [context.params.get("scenario")]:
         if name and not name.endswith(".toml") and not find_suite(name):
             find_scenario(name.partition(":")[0])
+
+
+@pytest.mark.parametrize("page", TEXTS, ids=lambda page: page.stem)
+def test_source_paths_exist(page: Path) -> None:
+    paths = re.findall(r"`((?:replication|tests|protos|\.ci)/[\w/.-]+)`", page.read_text("utf-8"))
+    assert {path for path in paths if not (manual.ROOT / path).exists()} <= WRITTEN_BY_THE_READER
 
 
 def anchor(heading: str) -> str:

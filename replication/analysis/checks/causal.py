@@ -1,9 +1,7 @@
 """Causal consistency: a read sees every write it depends on, or a write that replaced it.
 
-An operation depends on the earlier ones of its client, on the writes that it read, and on
-everything that those depend on (Lamport 1978; Ahamad et al. 1995). With unique write ids this is
-checked in polynomial time, by looking for bad patterns (Bouajjani, Enea, Guerraoui and Hamza, "On
-verifying causal consistency", POPL 2017, table 1):
+With unique write ids this is checked in polynomial time, by looking for bad patterns in the causal
+order (Bouajjani, Enea, Guerraoui and Hamza, "On verifying causal consistency", POPL 2017, table 1):
 
 - CyclicCO: an operation depends on itself;
 - WriteCOInitRead: a read finds nothing although it depends on a write of the key;
@@ -21,12 +19,11 @@ return it. But the client's later operations need not follow it, since it may ta
 time. The same applies to a failed write that was nevertheless read.
 """
 
-from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from graphlib import CycleError, TopologicalSorter
 from itertools import islice
+from operator import attrgetter
 
 import numpy as np
 from numpy.typing import NDArray
@@ -35,6 +32,7 @@ from replication.analysis.checks.lineage import Lineage
 from replication.analysis.checks.newest import NewestWriteIndex, WriteFrontier
 from replication.analysis.checks.sessions import IS_GUARANTEED
 from replication.checker import phrases
+from replication.checker.causal_graph import CausalGraph
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
 from replication.checker.view import View, by_invocation, end_ns
@@ -45,19 +43,15 @@ CELLS_MAX = 24_000_000  # operations times chains: 96 MB
 
 
 @dataclass(slots=True)
-class CausalGraph:
-    """The graph of causal dependencies between operations.
+class VectorClockGraph(CausalGraph[Operation]):
+    """A causal graph that stores each node's past as a vector clock, with one entry per chain.
 
-    A node is an index into ``operations``. A chain is a sequence of one client's operations that do
-    not overlap in time. ``compute_closure`` computes each node's causal past as a vector clock with
-    one entry per chain.
+    A chain is a sequence of one client's operations that do not overlap in time.
     """
 
-    operations: list[Operation]
     chain: list[int]  # of each node; -1: a write that was not acknowledged, in no chain
     position: list[int]  # in its chain, from 1
-    chain_count: int
-    predecessors: list[list[int]]  # direct predecessors of each
+    chain_count: int = 0
     writer: dict[str, int] = field(default_factory=dict)  # write id -> node
     # For each write outside the chains, its first read in each chain.
     readers: dict[int, dict[int, int]] = field(default_factory=dict)
@@ -68,23 +62,14 @@ class CausalGraph:
         """Whether the vector clocks of all operations need more memory than a check may use."""
         return len(self.operations) * self.chain_count > CELLS_MAX
 
-    def compute_closure(self) -> list[int] | None:
-        """Compute the causal past of every operation and store it in ``past``.
-
-        Returns None on success. If the dependencies form a cycle, returns the nodes of that cycle.
-        """
+    def _store_closure(self, order: Sequence[int]) -> None:
         self.past = np.zeros((len(self.operations), self.chain_count), dtype=np.int32)
-        try:
-            for node in TopologicalSorter(dict(enumerate(self.predecessors))).static_order():
-                past = self.past[node]
-                for parent in self.predecessors[node]:
-                    np.maximum(past, self.past[parent], out=past)
-                    if self.chain[parent] >= 0 and past[self.chain[parent]] < self.position[parent]:
-                        past[self.chain[parent]] = self.position[parent]
-        except CycleError as error:
-            cycle: list[int] = error.args[1]
-            return cycle[1:]  # the first is also the last
-        return None
+        for node in order:
+            past = self.past[node]
+            for parent in self.predecessors[node]:
+                np.maximum(past, self.past[parent], out=past)
+                if self.chain[parent] >= 0 and past[self.chain[parent]] < self.position[parent]:
+                    past[self.chain[parent]] = self.position[parent]
 
     def precedes(self, one: int, other: int) -> bool:
         """Return whether ``one`` is in the causal past of ``other``."""
@@ -112,59 +97,19 @@ class CausalGraph:
         return path
 
 
-class CausalWriteIndex:
-    """An index for finding the writes of a key that are in an operation's causal past.
-
-    Writes are grouped by key and by chain (a sequence of one client's non-overlapping operations).
-    """
-
-    def __init__(self, order: CausalGraph) -> None:
-        self._order = order
-        self._by_key: dict[str, dict[int, tuple[list[int], list[int]]]] = defaultdict(dict)
-
-    def add(self, write: int, at: int) -> None:
-        """Record that ``write`` is visible to node ``at`` and to the later nodes of its chain."""
-        key, chain = self._order.operations[write].key, self._order.chain[at]
-        positions, nodes = self._by_key[key].setdefault(chain, ([], []))
-        positions.append(self._order.position[at])
-        nodes.append(write)
-
-    def latest_visible_writes(self, node: int) -> Iterator[int]:
-        """Yield the latest writes to the key of ``node`` that are in its causal past.
-
-        At most one write is yielded per chain (a sequence of one client's operations).
-        """
-        past = self._order.past[node]
-        for chain, (positions, nodes) in self._by_key[self._order.operations[node].key].items():
-            amount = bisect_right(positions, int(past[chain]))
-            if amount:
-                yield nodes[amount - 1]
-
-    def writes_by_chain(self, key: str) -> Iterator[list[int]]:
-        for _, nodes in self._by_key[key].values():
-            yield nodes
-
-
-def _client_session(operation: Operation) -> Hashable:
-    return operation.client
-
-
 def causal_order(
     operations: Iterable[Operation],
-    session_of: Callable[[Operation], Hashable] = _client_session,
+    session_of: Callable[[Operation], Hashable] = attrgetter("client"),
     *,
     order_failed_operations: bool = False,
-) -> CausalGraph:
+) -> VectorClockGraph:
     """Build the causal graph of ``operations`` from session order and reads-from edges.
 
-    ``session_of`` returns the session of an operation. With ``order_failed_operations``, failed
-    operations count as rejections by the store and are ordered like successful ones. The transitive
-    closure is not computed yet.
+    With ``order_failed_operations``, failed operations count as rejections by the store and are
+    ordered like successful ones. The transitive closure is not computed yet.
     """
     by_start = sorted(operations, key=by_invocation)
-    order = CausalGraph(
-        by_start, [-1] * len(by_start), [0] * len(by_start), 0, [[] for _ in by_start]
-    )
+    order = VectorClockGraph(by_start, {}, [-1] * len(by_start), [0] * len(by_start))
     chains_of: dict[Hashable, list[int]] = defaultdict(list)  # by session
     last: list[int] = []  # of each chain
     for node, operation in enumerate(by_start):
@@ -207,11 +152,8 @@ def _ended_before(one: Operation, other: Operation) -> bool:
     return end_ns(one) < other.invoke_ns
 
 
-def _last_node_ended_before(order: CausalGraph, node: int, operation: Operation) -> int | None:
-    """Return the latest node of a chain that ended before ``operation`` began, or None.
-
-    The search starts at ``node`` and walks backwards along its chain of one client's operations.
-    """
+def _last_node_ended_before(order: VectorClockGraph, node: int, operation: Operation) -> int | None:
+    """Walk back along the chain of ``node`` to the latest one that ended before ``operation``."""
     chain = order.chain[node]
     current: int | None = node
     while current is not None and not _ended_before(order.operations[current], operation):
@@ -227,7 +169,7 @@ def check_causal(view: View) -> Finding:
     If the store guarantees this only to clients that stay with one node, each pair of client and
     node counts as a separate session.
     """
-    finding = _check_causal_by_session(view, _client_session)
+    finding = _check_causal_by_session(view, attrgetter("client"))
     if not view.history.promises.causal:
         return finding
     if finding.verdict is Verdict.VIOLATED:
@@ -285,7 +227,7 @@ def _check_causal_by_session(view: View, session_of: Callable[[Operation], Hasha
     )
 
 
-def _find_missed_writes(view: View, order: CausalGraph) -> tuple[int, list[tuple[int, int]]]:
+def _find_missed_writes(view: View, order: VectorClockGraph) -> tuple[int, list[tuple[int, int]]]:
     """Find the reads that miss a write on which they causally depend.
 
     Returns the number of reads checked (those that depend on a write of their key), and one pair of
@@ -297,12 +239,8 @@ def _find_missed_writes(view: View, order: CausalGraph) -> tuple[int, list[tuple
         newer, older = order.writer[one.write_id or ""], order.writer[other.write_id or ""]
         return order.precedes(older, newer) and lineage.supersedes(one, other)
 
-    newest, writes, judged, violations = (
-        NewestWriteIndex(view, covers),
-        _build_visible_write_index(order, lineage),
-        0,
-        [],
-    )
+    newest, writes = NewestWriteIndex(view, covers), _VisibleWriteIndex(order, lineage)
+    judged, violations = 0, []
     for node, operation in enumerate(order.operations):
         if operation.kind is not OperationKind.GET or next(writes.frontier_at(node), None) is None:
             continue
@@ -323,31 +261,35 @@ def _find_missed_writes(view: View, order: CausalGraph) -> tuple[int, list[tuple
 class _VisibleWriteIndex:
     """An index of the newest writes that each client has seen, by key.
 
-    For each key and chain (a sequence of one client's operations), it keeps a frontier: the visible
-    writes that no other visible write supersedes. A read may miss any one of them, so tracking only
-    the latest write is not enough. A sibling, or a write with an unknown outcome that was read,
-    replaces nothing that its writer had not read.
+    For each key and chain, it keeps a frontier: the visible writes that no other visible write
+    supersedes. A read may miss any one of them, so tracking only the latest write is not enough. A
+    sibling, or a write with an unknown outcome that was read, replaces nothing that its writer had
+    not read. The latter becomes visible to a client when that client first reads it.
     """
 
-    def __init__(self, order: CausalGraph, lineage: Lineage) -> None:
+    def __init__(self, order: VectorClockGraph, lineage: Lineage) -> None:
         self._order = order
         self._lineage = lineage
-        self._frontiers: dict[str, dict[int, WriteFrontier[int]]] = defaultdict(
-            dict
-        )  # by key and chain
+        # By key and chain.
+        self._frontiers: dict[str, dict[int, WriteFrontier[int]]] = defaultdict(dict)
+        for node, operation in enumerate(order.operations):
+            if order.chain[node] < 0:
+                continue
+            if operation.kind.is_write:
+                self._add(node, node)
+            for version in operation.seen:
+                source = order.writer.get(version.write_id)
+                if source is not None and order.chain[source] < 0:
+                    self._add(source, node)
 
-    def add(self, write: int, at: int) -> None:
+    def _add(self, write: int, at: int) -> None:
         """Record that ``write`` is visible to node ``at`` and to the later nodes of its chain."""
         key, chain = self._order.operations[write].key, self._order.chain[at]
         known = self._frontiers[key].setdefault(chain, WriteFrontier(self._covers))
         known.add(write, self._order.position[at])
 
     def _covers(self, one: int, other: int) -> bool:
-        """Return whether tracking write ``one`` makes it unnecessary to track write ``other``.
-
-        That is the case if ``one`` is or supersedes ``other``: a read that misses ``other`` then
-        also misses ``one``. Both arguments are indexes into the causal graph's operations.
-        """
+        """Return whether a read that misses write ``other`` also misses write ``one``."""
         newer, older = self._order.operations[one], self._order.operations[other]
         return one == other or (
             self._lineage.supersedes(newer, older)
@@ -362,30 +304,11 @@ class _VisibleWriteIndex:
             yield from known.newest_writes_at(int(past[chain]))
 
 
-def _build_visible_write_index(order: CausalGraph, lineage: Lineage) -> _VisibleWriteIndex:
-    """Build the index of the writes that are visible to each client.
-
-    An acknowledged write is visible to its client at once. A write with an unknown outcome becomes
-    visible to a client when that client first reads it.
-    """
-    known = _VisibleWriteIndex(order, lineage)
-    for node, operation in enumerate(order.operations):
-        if order.chain[node] < 0:
-            continue
-        if operation.kind.is_write:
-            known.add(node, node)
-        for version in operation.seen:
-            source = order.writer.get(version.write_id)
-            if source is not None and order.chain[source] < 0:
-                known.add(source, node)
-    return known
-
-
-def _misses_write(lineage: Lineage, order: CausalGraph, read: int, write: int) -> bool:
+def _misses_write(lineage: Lineage, order: VectorClockGraph, read: int, write: int) -> bool:
     """Return whether ``read`` returned a state of its key that does not reflect ``write``.
 
-    Both arguments are nodes of ``order``. The version lineage decides. Under last-write-wins, a
-    read also misses the write if it returned only versions that causally precede that write.
+    The version lineage decides. Under last-write-wins, a read also misses the write if it returned
+    only versions that causally precede that write.
     """
     operation, missed = order.operations[read], order.operations[write]
     if lineage.misses_write(operation, missed):
@@ -408,24 +331,17 @@ def _cycle_witness(view: View, cycle: list[Operation]) -> Witness:
 
 
 def _missed_write_witness(
-    view: View, order: CausalGraph, read_node: int, write_node: int
+    view: View, order: VectorClockGraph, read_node: int, write_node: int
 ) -> Witness:
     read, write = order.operations[read_node], order.operations[write_node]
     path = [order.operations[node] for node in order.dependency_path(write_node, read_node)]
-    reason = (
-        f"it depends on {phrases.describe_write(view, write.write_id)}: "
-        f"{_describe_dependency_path(view, path)}"
-    )
-    return phrases.missed_write_witness(view, read, reason, [*path, *view.source_writes(read.seen)])
-
-
-def _describe_dependency_path(view: View, path: list[Operation]) -> str:
-    """Describe the chain of dependencies that leads from a write to the read that missed it."""
     steps = [phrases.describe_operation(view, operation) for operation in path[:-1]]
     if len(steps) > _PATH_MAX:
         left_out = len(steps) - _PATH_MAX
         steps = [*steps[: _PATH_MAX // 2], f"{left_out} more", *steps[-_PATH_MAX // 2 :]]
-    return ", then ".join(steps)
+    missed = phrases.describe_write(view, write.write_id)
+    reason = f"it depends on {missed}: {', then '.join(steps)}"
+    return phrases.missed_write_witness(view, read, reason, [*path, *view.source_writes(read.seen)])
 
 
 CHECK = Check(

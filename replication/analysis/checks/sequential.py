@@ -11,15 +11,14 @@ has three answers:
 - UNKNOWN otherwise.
 """
 
-from bisect import bisect_left
-from collections import Counter, defaultdict
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
 from collections.abc import Iterator
-from graphlib import TopologicalSorter
-from heapq import heappop, heappush
 
-from replication.analysis.checks.causal import CausalGraph, CausalWriteIndex, causal_order
+from replication.analysis.checks.causal import VectorClockGraph, causal_order
 from replication.analysis.checks.sessions import IS_GUARANTEED
 from replication.checker import phrases
+from replication.checker.causal_graph import ROUNDS_MAX, describe_cycle
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.linearizability.keys import is_linearizable
 from replication.checker.linearizability.models import (
@@ -31,14 +30,12 @@ from replication.checker.linearizability.models import (
 )
 from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
 from replication.checker.view import View
-from replication.history import Operation, OperationKind
+from replication.history import OperationKind
 
-_ROUNDS_MAX = 12
 _CYCLE_SHOWN_MAX = 12
 
-_CheckResult = tuple[
-    Verdict, str, list[Witness], int
-]  # verdict, summary, witnesses, violation count
+# The verdict, the summary, the witnesses and the number of violations.
+_CheckResult = tuple[Verdict, str, list[Witness], int]
 
 
 def check_sequential(view: View) -> Finding:
@@ -72,20 +69,16 @@ def _infer_total_order(view: View, by_register: RegisterHistories) -> _CheckResu
     if order.is_too_large:
         return Verdict.UNKNOWN, "too many operations and concurrent clients to check", [], 0
     inference = _OrderingEdgeInference(order)
-    for _ in range(_ROUNDS_MAX):
+    for _ in range(ROUNDS_MAX):
         cycle = order.compute_closure() or inference.path_to_empty_read()
         if cycle:
             return _cycle_violation(view, order, cycle)
         if not inference.add_implied_edges():
             break
     else:
-        return (
-            Verdict.UNKNOWN,
-            f"the search for a total order gave up after {_ROUNDS_MAX} rounds",
-            [],
-            0,
-        )
-    if _finds_valid_order_greedily(order):
+        summary = f"the search for a total order gave up after {ROUNDS_MAX} rounds"
+        return Verdict.UNKNOWN, summary, [], 0
+    if inference.finds_valid_order():
         operations = phrases.pluralize(len(order.operations), "operation")
         return Verdict.VALID, f"one order of {operations} explains every read", [], 0
     summary = "the search neither found a valid order nor ruled one out"
@@ -95,38 +88,32 @@ def _infer_total_order(view: View, by_register: RegisterHistories) -> _CheckResu
 class _OrderingEdgeInference:
     """Extends a causal graph with the ordering edges that sequential consistency implies."""
 
-    def __init__(self, order: CausalGraph) -> None:
+    def __init__(self, order: VectorClockGraph) -> None:
         self._order = order
-        self._reads: list[tuple[int, int | None]] = []  # (read, the write that it returned)
-        self._writes = CausalWriteIndex(order)
+        self._sources: dict[int, int | None] = {}  # by read: the write that it returned
+        self._writes: dict[str, dict[int, list[int]]] = defaultdict(dict)  # by key and chain
         self._edges: set[tuple[int, int]] = set()
         for node, operation in enumerate(order.operations):
             if operation.kind is OperationKind.GET:
                 seen = returned_write_id(operation)
-                source = None if seen is None else order.writer.get(seen)
-                if seen is None or source is not None:
-                    self._reads.append((node, source))
+                self._sources[node] = None if seen is None else order.writer[seen]
             elif order.chain[node] >= 0 and not is_refused_cas(operation):
-                self._writes.add(node, node)
+                self._writes[operation.key].setdefault(order.chain[node], []).append(node)
 
     def path_to_empty_read(self) -> list[int] | None:
-        """Find a read that returned nothing although a write of its key precedes it.
-
-        Returns the graph nodes on the path from the write to the read, or None if there is no such
-        read.
-        """
-        for read, source in self._reads:
+        """Return the path from a write to a read of its key that returned nothing, if any."""
+        for read, source in self._sources.items():
             if source is None:
-                for write in self._writes.latest_visible_writes(read):
+                for write in self._latest_visible_writes(read):
                     return self._order.dependency_path(write, read)
         return None
 
     def add_implied_edges(self) -> bool:
         """Add the edges that the current order implies, and return whether any of them was new."""
         added = False
-        for read, source in self._reads:
+        for read, source in self._sources.items():
             if source is not None:
-                for write in self._writes.latest_visible_writes(read):
+                for write in self._latest_visible_writes(read):
                     if write != source:
                         added |= self._add_edge(write, source)
             for write in self._overwriting_writes(read, source):
@@ -142,14 +129,18 @@ class _OrderingEdgeInference:
         self._order.predecessors[other].append(one)
         return True
 
-    def _overwriting_writes(self, read: int, source: int | None) -> Iterator[int]:
-        """Yield the writes that overwrite ``source``, the write that ``read`` returned.
-
-        Only the first such write of each chain (a sequence of one client's operations) is yielded.
-        ``source`` is None if the read found nothing.
-        """
+    def _latest_visible_writes(self, read: int) -> Iterator[int]:
+        """Yield each chain's latest write to the key of ``read`` that is in its causal past."""
         order = self._order
-        for nodes in self._writes.writes_by_chain(order.operations[read].key):
+        past = order.past[read]
+        for chain, nodes in self._writes[order.operations[read].key].items():
+            if count := bisect_right(nodes, int(past[chain]), key=order.position.__getitem__):
+                yield nodes[count - 1]
+
+    def _overwriting_writes(self, read: int, source: int | None) -> Iterator[int]:
+        """Yield each chain's first write that overwrites ``source``; None is the initial value."""
+        order = self._order
+        for nodes in self._writes[order.operations[read].key].values():
             if source is None:
                 yield nodes[0]
             elif order.chain[source] >= 0:
@@ -159,69 +150,28 @@ class _OrderingEdgeInference:
                 if first < len(nodes):
                     yield nodes[first]
 
+    def finds_valid_order(self) -> bool:
+        operations = self._order.operations
 
-def _finds_valid_order_greedily(order: CausalGraph) -> bool:
-    """Return whether a greedy search finds a total order that explains every read.
+        def comparison_fits(node: int, current: int | None) -> bool:
+            swap = operations[node]
+            if swap.kind is not OperationKind.COMPARE_AND_SET:
+                return True
+            value = None if current is None else operations[current].value
+            return (swap.expected == value) != is_refused_cas(swap)
 
-    Operations are placed one at a time, in roughly real-time order. An operation that does not fit
-    yet is retried after the next operation on its key.
-    """
-    operations = order.operations
-    nothing = {operation.key: -1 - node for node, operation in enumerate(operations)}
-
-    def read_by(read: Operation) -> int:
-        seen = returned_write_id(read)
-        return nothing[read.key] if seen is None else order.writer[seen]
-
-    source = [None if operation.kind.is_write else read_by(operation) for operation in operations]
-    unread = Counter(writer for writer in source if writer is not None)
-    state = dict(nothing)
-
-    def fits(node: int) -> bool:
-        """Return whether operation ``node`` can be placed next in the order.
-
-        A write can be placed only after all reads of the value that it overwrites.
-        """
-        operation, current = operations[node], state[operations[node].key]
-        if source[node] is not None:
-            return current == source[node]
-        if operation.kind is OperationKind.COMPARE_AND_SET:
-            matches = operation.expected == (None if current < 0 else operations[current].value)
-            if is_refused_cas(operation) or not matches:
-                return is_refused_cas(operation) and not matches
-        return not unread[current]
-
-    sorter = TopologicalSorter(dict(enumerate(order.predecessors)))
-    sorter.prepare()
-    waiting: dict[str, list[int]] = defaultdict(list)
-    ready = sorted(sorter.get_ready())  # nodes are numbered in order of time
-    placed = 0
-    while ready:
-        node = heappop(ready)
-        key = operations[node].key
-        if not fits(node):
-            waiting[key].append(node)
-            continue
-        placed += 1
-        read = source[node]
-        if read is not None:
-            unread[read] -= 1
-        elif not is_refused_cas(operations[node]):
-            state[key] = node
-        sorter.done(node)
-        for candidate in (*sorter.get_ready(), *waiting.pop(key, ())):
-            heappush(ready, candidate)
-    return placed == len(operations)
+        writes = {
+            node
+            for node, operation in enumerate(operations)
+            if operation.kind.is_write and not is_refused_cas(operation)
+        }
+        return self._order.finds_valid_order_greedily(self._sources, writes, comparison_fits)
 
 
-def _cycle_violation(view: View, order: CausalGraph, cycle: list[int]) -> _CheckResult:
+def _cycle_violation(view: View, order: VectorClockGraph, cycle: list[int]) -> _CheckResult:
     shown = [order.operations[node] for node in cycle[:_CYCLE_SHOWN_MAX]]
-    steps = "; ".join(phrases.describe_operation(view, operation) for operation in shown)
-    rest = f"; and {len(cycle) - len(shown)} more" if len(cycle) > len(shown) else ""
-    text = (
-        "Given each client's own order, these operations form a cycle, in which each must "
-        f"precede the next: {steps}{rest}."
-    )
+    steps = [phrases.describe_operation(view, operation) for operation in shown]
+    text = describe_cycle("client", steps, len(cycle))
     at_ns = max((operation.complete_ns or operation.invoke_ns) for operation in shown)
     witness = phrases.build_witness(text, shown, shown[-1], at_ns)
     operations = phrases.pluralize(len(cycle), "operation")

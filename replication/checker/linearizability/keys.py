@@ -25,12 +25,14 @@ from replication.checker.linearizability.models import (
 from replication.checker.linearizability.search import (
     Budget,
     SearchResult,
-    describe_search_failure,
+    first_violation,
     search_objects,
 )
 from replication.checker.linearizability.zones import (
     INITIAL_VALUE,
     RegisterColumns,
+    ValueZone,
+    explain_stale_read,
     find_zone_violations,
 )
 from replication.checker.phrases import pluralize
@@ -167,7 +169,10 @@ def _zone_violations(view: View, operations: Sequence[Operation]) -> Iterator[_V
         yield write.invoke_ns, read.key, partial(_future_read_witness, view, write, read)
     for rows in violations.conflicting_values.tolist():
         shown = [operations[row] for row in rows]
-        old, new = (_ValueZone.from_operations(view, *pair) for pair in (shown[:2], shown[2:]))
+        old, new = (
+            ValueZone(first, last, view.writes.get(last.write_id or returned_write_id(last) or ""))
+            for first, last in (shown[:2], shown[2:])
+        )
         at_ns = max(old.last.invoke_ns, new.last.invoke_ns)
         yield at_ns, new.last.key, partial(_stale_read_witness, view, old, new)
 
@@ -242,64 +247,30 @@ def _earliest_witness_builders(violations: list[_Violation]) -> list[Callable[[]
     return [*first.values(), *further][:WITNESSES_MAX]
 
 
-@dataclass(slots=True)
-class _ValueZone:
-    """One value of a key, with the operations that bound the time in which it was current."""
-
-    write_id: str | None  # None: the key before anything was written
-    first: Operation  # the first to end: the value was there by then
-    last: Operation  # the last to begin: the value was there after that
-    write: Operation | None  # if acknowledged, since it is the simplest proof
-
-    @classmethod
-    def from_operations(cls, view: View, first: Operation, last: Operation) -> "_ValueZone":
-        write_id = last.write_id if last.kind.is_write else returned_write_id(last)
-        write = view.writes.get(write_id or "")
-        known = write is not None and write.outcome is Outcome.OK
-        return cls(write_id, first, last, write if known else None)
-
-
-def _stale_read_witness(view: View, one: _ValueZone, other: _ValueZone) -> Witness:
-    """Return a witness of a stale read, given two values whose lifetimes contradict each other.
-
-    The witness has at most four operations. ``one`` must be a forward zone: a value that was
-    certainly current during some interval. If ``other`` is one too, each value was read after the
-    other was present. The value written first is then the old one, and its last read is stale.
-    """
-    old, new = one, other
-    assert new.write_id is not None, "the initial value is the oldest"
-    if (
-        old.write_id is not None
-        and _operation_if_ended_before(new.first, new.last)
-        and view.writes[new.write_id].invoke_ns < view.writes[old.write_id].invoke_ns
-    ):
-        old, new = other, one
-    bad = old.last
-    proof = _operation_if_ended_before(new.write, bad) or new.first
-    shown = [bad, proof]
+def _stale_read_witness(
+    view: View, one: ValueZone[Operation], other: ValueZone[Operation]
+) -> Witness:
+    stale = explain_stale_read(one, other, _was_acknowledged_before)
+    newer = stale.newer.write_id
     text = (
-        f"{_describe_read(view, bad)}, although {phrases.describe_write(view, new.write_id)} had "
-        "been "
-        f"{phrases.describe_evidence(view, proof)}."
+        f"{_describe_read(view, stale.read)}, although {phrases.describe_write(view, newer)} had "
+        f"been {phrases.describe_evidence(view, stale.proof)}."
     )
-    if old.write_id is not None:
-        write = view.writes[new.write_id or ""]
-        later = write if _operation_if_ended_before(old.first, write) else new.last
-        earlier = _operation_if_ended_before(old.write, later) or old.first
-        shown += [earlier, later]
-        had_been = f"{old.write_id} had been {phrases.describe_evidence(view, earlier)}"
-        began = f"before {later.client} began to"
-        at = f"{new.write_id} at {phrases.format_time(view, later.invoke_ns)}"
+    if stale.order:
+        earlier, later = stale.order
+        evidence = phrases.describe_evidence(view, earlier)
+        older = earlier.write_id or returned_write_id(earlier)
+        began = f"{older} had been {evidence}, before {later.client} began to"
+        at = f"{newer} at {phrases.format_time(view, later.invoke_ns)}"
         if later.kind is OperationKind.GET:
-            text += f" But {had_been}, {began} read {at}: the key changed value and changed back."
+            text += f" But {began} read {at}: the key changed value and changed back."
         else:
-            text += f" {new.write_id} is newer: {had_been}, {began} write {at}."
-    return phrases.build_witness(text, shown, bad)
+            text += f" {newer} is newer: {began} write {at}."
+    return phrases.build_witness(text, [stale.read, stale.proof, *stale.order], stale.read)
 
 
-def _operation_if_ended_before(one: Operation | None, other: Operation) -> Operation | None:
-    """Return ``one`` if it ended before ``other`` began, and None otherwise."""
-    return one if one is not None and end_ns(one) < other.invoke_ns else None
+def _was_acknowledged_before(one: Operation, other: Operation) -> bool:
+    return one.outcome is Outcome.OK and end_ns(one) < other.invoke_ns
 
 
 def _describe_read(view: View, read: Operation) -> str:
@@ -324,23 +295,23 @@ def _future_read_witness(view: View, write: Operation, read: Operation) -> Witne
 
 def _search_failure_witness(view: View, ordered: Sequence[Operation]) -> Witness:
     """Return a witness that explains why ``ordered``, one key's operations, is not linearizable."""
-
-    def held(state: int) -> str:
-        """Describe the key's value in ``state``, which is INITIAL or the index of a write."""
-        writes = [operation for operation in ordered if operation.kind.is_write]
-        return (
-            "nothing" if state == INITIAL else phrases.describe_write(view, writes[state].write_id)
-        )
-
-    on, describe, short = (
-        f" on {ordered[0].key}",
-        partial(_describe_operation, view),
-        partial(_describe_operation_briefly, view),
+    failure = first_violation(*build_search_steps(view, ordered))
+    culprit = ordered[failure.culprit]
+    concurrent = [ordered[index] for index in failure.concurrent]
+    text = (
+        f"{_describe_operation(view, culprit)}, and no order of the operations on {culprit.key} "
+        "up to that point explains it."
     )
-    text, shown, at_ns = describe_search_failure(
-        ordered, *build_search_steps(view, ordered), on, describe, short, held
-    )
-    return phrases.build_witness(text, shown, shown[0], at_ns)
+    if failure.order is not None:
+        held = "nothing"
+        if failure.state != INITIAL:
+            writes = [operation for operation in ordered if operation.kind.is_write]
+            held = phrases.describe_write(view, writes[failure.state].write_id)
+        text += f" The earlier operations have a valid order, which ends with {held}."
+    if concurrent:
+        others = [_describe_operation_briefly(view, operation) for operation in concurrent]
+        text += f" Concurrent operations: {phrases.join_names(others)}."
+    return phrases.build_witness(text, [culprit, *concurrent], culprit, failure.at_ns)
 
 
 def _describe_operation(view: View, operation: Operation) -> str:

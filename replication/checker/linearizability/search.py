@@ -26,7 +26,6 @@ from math import inf
 from typing import Any, Protocol, TypeVar
 
 from replication.checker.findings import Verdict
-from replication.wording.phrases import join_names
 
 STEPS_MAX = 1_500_000  # per history: a few seconds
 _WITNESS_STEPS_MAX = 200_000  # for locating the first violation
@@ -40,7 +39,6 @@ _OBJECT_BUDGET_MIN = 10_000  # initial step budget per object
 _OBJECT_BUDGET_GROWTH = 8  # all failed attempts together cost a seventh of the last
 
 K = TypeVar("K", bound=Hashable)
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -385,52 +383,19 @@ def _search_cache_key(bits: int, state: Hashable) -> tuple[int, int, Hashable]:
     return run, bits >> run, state
 
 
-def describe_search_failure(
-    ordered: Sequence[T],
-    steps: Sequence[Step],
-    model: Model,
-    key_phrase: str,
-    describe: Callable[[T], str],
-    describe_briefly: Callable[[T], str],
-    format_state: Callable[[Any], str],
-) -> tuple[str, list[T], int]:
-    """Describe the first operation to complete that makes a history non-linearizable.
+@dataclass(slots=True)
+class SearchFailure:
+    """The first step whose completion makes a history non-linearizable. Steps are indexes."""
 
-    Returns the description, the operations involved (the offending one first), and the offending
-    operation's completion time. ``ordered`` holds the operation behind each of ``steps``.
-    """
-    culprit, at_ns, order = first_violation(steps, model)
-    concurrent = [
-        ordered[index]
-        for index, step in enumerate(steps)
-        if index != culprit
-        and step.invoke_ns <= at_ns
-        and (step.complete_ns or at_ns) >= steps[culprit].invoke_ns
-    ][:_CONCURRENT_SHOWN_MAX]
-    text = (
-        f"{describe(ordered[culprit])}, and no order of the operations{key_phrase} up to that "
-        "point "
-        "explains it."
-    )
-    if order is not None:
-        state: Any = model.initial
-        for index in order:
-            state = model.apply(state, steps[index].action)
-        text += (
-            f" The earlier operations have a valid order, which ends with {format_state(state)}."
-        )
-    if concurrent:
-        text += (
-            f" Concurrent operations: {join_names([describe_briefly(op) for op in concurrent])}."
-        )
-    return text, [ordered[culprit], *concurrent], at_ns
+    culprit: int
+    at_ns: int  # its completion
+    concurrent: list[int]  # the first few steps that overlap it
+    order: list[int] | None = None  # a valid order of the earlier steps, if one was found
+    state: Any = None  # after that order
 
 
-def first_violation(steps: Sequence[Step], model: Model) -> tuple[int, int, list[int] | None]:
+def first_violation(steps: Sequence[Step], model: Model) -> SearchFailure:
     """Find the first step whose completion makes the history non-linearizable.
-
-    Returns the index of that step, its completion time, and a valid order of the earlier steps
-    (None if none was found).
 
     The step is found by bisection, since every prefix of a linearizable history is linearizable. If
     the search budget runs out, the result may be a later violation than the first.
@@ -445,18 +410,27 @@ def first_violation(steps: Sequence[Step], model: Model) -> tuple[int, int, list
             high = middle
         else:
             low = middle
-    culprit = next(index for index, step in enumerate(steps) if step.complete_ns == ends[high])
+    at_ns = ends[high]
+    culprit = next(index for index, step in enumerate(steps) if step.complete_ns == at_ns)
+    concurrent = [
+        index
+        for index, step in enumerate(steps)
+        if index != culprit
+        and step.invoke_ns <= at_ns
+        and (step.complete_ns is None or step.complete_ns >= steps[culprit].invoke_ns)
+    ]
+    failure = SearchFailure(culprit, at_ns, concurrent[:_CONCURRENT_SHOWN_MAX])
     if low < 0:
-        return culprit, ends[high], None
+        return failure
     prefix = _history_prefix(steps, model, ends[low])
     result = search([*prefix.values()], model, budget)
-    indexes = [*prefix]
-    order = (
-        [indexes[position] for position in result.placed]
-        if result.verdict is Verdict.VALID
-        else None
-    )
-    return culprit, ends[high], order
+    if result.verdict is Verdict.VALID:
+        indexes = [*prefix]
+        failure.order = [indexes[position] for position in result.placed]
+        failure.state = model.initial
+        for index in failure.order:
+            failure.state = model.apply(failure.state, steps[index].action)
+    return failure
 
 
 def _history_prefix(steps: Sequence[Step], model: Model, at_ns: int) -> dict[int, Step]:

@@ -23,10 +23,10 @@ second. A row is an acknowledged read, or a write that may have happened. Rows, 
 numbered, and each value belongs to one write, so a read shows which write it saw.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from itertools import chain
-from typing import TypeAlias
+from typing import Generic, Protocol, TypeAlias, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -37,6 +37,13 @@ Ints: TypeAlias = NDArray[np.int64]
 
 BEFORE_ALL = np.iinfo(np.int64).min
 INITIAL_VALUE = -1  # the value of a key before its first write
+
+
+class _Invoked(Protocol):
+    invoke_ns: int
+
+
+T = TypeVar("T", bound=_Invoked)
 
 
 @dataclass(slots=True)
@@ -51,9 +58,7 @@ class ValueClusters:
 def conflicting_zones(clusters: ValueClusters) -> Ints:
     """Return index pairs (A, B) of clusters that no linearization can put in either order.
 
-    A cluster is a write and the reads of its value. Its zone is the interval between its first
-    completion and its last invocation. B is the cluster whose zone starts later, or whose zone is
-    backward (all of its operations overlap). There is one pair for each such B.
+    B is the cluster whose zone starts later, or is backward. There is one pair for each such B.
     """
     # Only the order of the times matters. As ranks they fit into a range of their own per key.
     times, ranks = np.unique(np.concatenate((clusters.first, clusters.last)), return_inverse=True)
@@ -107,9 +112,8 @@ class ZoneViolations:
 
     unwritten_reads: Ints  # reads of a value that was never written to their key
     future_reads: Ints  # reads that ended before their write began
-    conflicting_values: (
-        Ints  # pairs of values that exclude each other: (n, 4) rows, two of each value
-    )
+    # Pairs of values that exclude each other, as an array of shape (n, 4): two rows of each value.
+    conflicting_values: Ints
     duplicate_writes: Ints  # writes of a duplicate value, which cannot be checked
 
     @property
@@ -119,10 +123,7 @@ class ZoneViolations:
 
 
 def find_zone_violations(columns: RegisterColumns) -> ZoneViolations:
-    """Return all linearizability violations among the register operations in ``columns``.
-
-    If no violation is found, the history is linearizable.
-    """
+    """Return all linearizability violations among the register operations in ``columns``."""
     values = int(columns.value.max(initial=-1)) + 1
     write_rows = np.flatnonzero(columns.write)
     writer = np.full(values, -1, dtype=np.int64)  # the row that wrote each value
@@ -176,7 +177,7 @@ def _zone_boundary_rows(
 ) -> dict[int, tuple[int, int]]:
     """Map each ``wanted`` cluster to the rows of its first-completed and last-invoked operation.
 
-    A cluster is a write and the reads of its value. ``cluster`` gives the cluster of each row.
+    ``cluster`` gives the cluster of each row.
     """
     ends: dict[int, tuple[int, int]] = {}
     if len(wanted) == 0:
@@ -191,3 +192,44 @@ def _zone_boundary_rows(
         )
         ends[number] = first, last
     return ends
+
+
+@dataclass(slots=True)
+class ValueZone(Generic[T]):
+    """One value of a key, with the operations that bound the time in which it was current."""
+
+    first: T  # first to complete: the value was written by then
+    last: T  # last to be invoked: the value was current after that
+    write: T | None  # None for the initial value
+
+
+@dataclass(slots=True)
+class StaleReadProof(Generic[T]):
+    """At most four operations that prove a read stale."""
+
+    read: T
+    newer: T  # the write that it missed
+    proof: T  # that write or a read of it, which ended before ``read`` began
+    # An operation with the old value, and one with the new value that began after it had ended.
+    # Empty if the old value is the initial one.
+    order: tuple[T, ...] = ()
+
+
+def explain_stale_read(
+    old: ValueZone[T], new: ValueZone[T], ended_before: Callable[[T, T], bool]
+) -> StaleReadProof[T]:
+    """Select the evidence from two zones that exclude each other; ``old`` must be a forward zone.
+
+    If both are forward zones, each value was read after the other was present. The value written
+    first is then the old one. An acknowledged write is a simpler proof than a read of it.
+    """
+    assert new.write is not None, "the initial value is the oldest"
+    is_forward = ended_before(new.first, new.last)
+    if is_forward and old.write is not None and new.write.invoke_ns < old.write.invoke_ns:
+        return explain_stale_read(new, old, ended_before)
+    newer = new.write
+    stale = StaleReadProof(old.last, newer, newer if ended_before(newer, old.last) else new.first)
+    if old.write is not None:
+        later = newer if ended_before(old.first, newer) else new.last
+        stale.order = old.write if ended_before(old.write, later) else old.first, later
+    return stale

@@ -11,6 +11,7 @@ from replication.checker.findings import Witness
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.linearizability.search import Action
 from replication.checker.objects.values import format_value
+from replication.checker.view import NEVER
 from replication.history import Outcome
 
 DRAIN = "drain"  # the argument of a dequeue that may have removed any number of elements
@@ -34,6 +35,10 @@ class Call:
     outcome: Outcome
     line: int  # of its invocation
     end_line: int | None = None
+
+    @property
+    def end_ns(self) -> int:
+        return NEVER if self.complete_ns is None else self.complete_ns
 
     @property
     def action(self) -> Action:

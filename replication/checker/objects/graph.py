@@ -1,16 +1,15 @@
 """The causal order of a history in which every read identifies the writes that it observed.
 
-An operation depends on the earlier operations of its process, on the writes that it read, and
-transitively on their dependencies (Lamport 1978; Ahamad et al. 1995). Sets of operations are
-integer bitsets, so "all writes that a read depends on but did not observe" is one expression.
+Sets of operations are integer bitsets, so "all writes that a read depends on but did not observe"
+is one expression.
 """
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from graphlib import CycleError, TopologicalSorter
 from typing import Any
 
+from replication.checker.causal_graph import CausalGraph
 from replication.checker.objects.calls import (
     Call,
     IncompleteHistoryError,
@@ -21,7 +20,6 @@ from replication.checker.objects.calls import (
     ended_before,
 )
 from replication.checker.objects.values import format_value
-from replication.checker.view import NEVER
 from replication.history import Outcome
 
 COLLECTION_MODELS = ("append", "set")
@@ -42,15 +40,12 @@ class ImpossibleReadError(Exception):
 
 
 @dataclass(slots=True)
-class CausalGraph:
-    """The graph of causal dependencies between the calls of an external history.
+class BitsetGraph(CausalGraph[Call]):
+    """A causal graph that stores each call's past and future as bitsets.
 
-    The first nodes are the calls, in invocation order. The remaining nodes are auxiliary join
-    nodes, each of which stands for all calls that one process had completed by some time.
+    An auxiliary join node stands for all calls that one process had completed by some time.
     """
 
-    calls: list[Call]
-    predecessors: dict[int, list[int]]  # direct predecessors
     seen: dict[int, int] = field(default_factory=dict)  # by read: the writes it observed
     writes: dict[Hashable, int] = field(default_factory=dict)  # by key
     groups: dict[Hashable, list[int]] = field(default_factory=dict)  # the same, by process
@@ -61,36 +56,22 @@ class CausalGraph:
     past: list[int] = field(default_factory=list)
     future: list[int] = field(default_factory=list)
 
-    def compute_closure(self) -> list[int] | None:
-        """Compute the causal past and future of every operation.
-
-        Returns None on success. If the dependencies form a cycle, returns the operations of that
-        cycle.
-        """
-        try:
-            order = [*TopologicalSorter(self.predecessors).static_order()]
-        except CycleError as error:
-            cycle: list[int] = error.args[1]
-            return [node for node in cycle[1:] if node < len(self.calls)]
+    def _store_closure(self, order: Sequence[int]) -> None:
         after: dict[int, list[int]] = {node: [] for node in self.predecessors}
         for node, before in self.predecessors.items():
             for predecessor in before:
                 after[predecessor].append(node)
         self.past = self._propagate_reachability(order, after)
         self.future = self._propagate_reachability(reversed(order), self.predecessors)
-        return None
 
     def _propagate_reachability(
         self, order: Iterable[int], to: Mapping[int, Sequence[int]]
     ) -> list[int]:
-        """Return for each node the bitset of the operations from which it is reachable.
-
-        ``to`` maps each node to its successors, and ``order`` is a topological order of the nodes.
-        """
+        """Return for each node the bitset of the operations that reach it by the edges ``to``."""
         reached_by = [0] * len(self.predecessors)
         for node in order:
             bits = reached_by[node]
-            if node < len(self.calls):
+            if node < len(self.operations):
                 bits |= 1 << node
             else:
                 reached_by[node] = 0  # not needed for join nodes; halves the memory
@@ -101,7 +82,9 @@ class CausalGraph:
     def nodes_by_element(self) -> dict[tuple[Hashable, Hashable], int]:
         """Map each (key, element) pair to the node of the call that added the element."""
         return {
-            (call.key, call.argument): node for node, call in enumerate(self.calls) if call.is_write
+            (call.key, call.argument): node
+            for node, call in enumerate(self.operations)
+            if call.is_write
         }
 
     def first_write_per_process(self, key: Hashable, bitset: int) -> Iterator[int]:
@@ -128,7 +111,7 @@ def bitset_members(bitset: int) -> Iterator[int]:
 
 def build_causal_graph(
     calls: Sequence[Call], starts: dict[Hashable, Any], model: str, proven: ProvenKeys
-) -> CausalGraph:
+) -> BitsetGraph:
     """Return the graph of the operations that took effect, with process and reads-from edges.
 
     A read of a list or set observes many writes. Raises UnknownCausalOrderError if a read does not
@@ -172,7 +155,7 @@ def build_causal_graph(
     if proven.keys:
         raise IncompleteHistoryError
     number = {id(call): node for node, call in enumerate(effective)}
-    graph = CausalGraph(effective, {node: [] for node in range(len(effective))})
+    graph = BitsetGraph(effective, {node: [] for node in range(len(effective))})
     _add_process_order(graph)
     groups: defaultdict[Hashable, defaultdict[Any, int]] = defaultdict(lambda: defaultdict(int))
     last: dict[tuple[Any, Hashable], int] = {}  # by process and key, its last read
@@ -265,23 +248,23 @@ def _observed_writes(
             raise ImpossibleReadError(call, f"but no write stored {format_value(value)}")
 
 
-def _add_process_order(graph: CausalGraph) -> None:
+def _add_process_order(graph: BitsetGraph) -> None:
     """Add edges so that each call follows the calls that its process had completed before.
 
     One join node represents all operations completed up to a given time, which keeps the number of
     edges small.
     """
     by_process: defaultdict[Any, list[int]] = defaultdict(list)
-    for node, call in enumerate(graph.calls):
+    for node, call in enumerate(graph.operations):
         if call.process is not None:
             by_process[call.process].append(node)
-    ends = [NEVER if call.complete_ns is None else call.complete_ns for call in graph.calls]
+    ends = [call.end_ns for call in graph.operations]
     for nodes in by_process.values():
         ended = sorted(nodes, key=ends.__getitem__)
         joined: int | None = None
         at = 0
         for node in nodes:
-            while ends[ended[at]] < graph.calls[node].invoke_ns:
+            while ends[ended[at]] < graph.operations[node].invoke_ns:
                 new = len(graph.predecessors)
                 graph.joins[new] = joined, ended[at]
                 graph.predecessors[new] = [ended[at]] if joined is None else [joined, ended[at]]

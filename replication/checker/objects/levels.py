@@ -19,6 +19,7 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import pairwise
 from typing import Any
 
+from replication.checker.causal_graph import ROUNDS_MAX, describe_cycle
 from replication.checker.findings import Verdict, Witness
 from replication.checker.objects.calls import (
     NONE_PROVEN,
@@ -31,13 +32,12 @@ from replication.checker.objects.calls import (
 from replication.checker.objects.convergence import check_final_reads
 from replication.checker.objects.graph import (
     COLLECTION_MODELS,
-    CausalGraph,
+    BitsetGraph,
     ImpossibleReadError,
     UnknownCausalOrderError,
     bitset_members,
     build_causal_graph,
 )
-from replication.checker.objects.greedy_order import finds_valid_order_greedily
 from replication.checker.objects.initial_values import REGISTER_MODELS
 from replication.checker.objects.write_order import (
     find_order_conflict,
@@ -49,7 +49,6 @@ LINEARIZABLE, SEQUENTIAL, CAUSAL = "linearizable", "sequential", "causal"
 SESSIONS, EVENTUAL, CONVERGENCE = "session-guarantees", "eventual", "convergence"
 LEVELS = (CONVERGENCE, EVENTUAL, SESSIONS, CAUSAL, SEQUENTIAL, LINEARIZABLE)
 LEVEL_ALIASES = {"equal-in-the-end": CONVERGENCE}  # the name in earlier releases
-_ROUNDS_MAX = 12
 _CYCLE_SHOWN_MAX = 6
 
 
@@ -99,7 +98,7 @@ def check_weaker_levels(
     return levels
 
 
-def _check_causal_levels(levels: LevelVerdicts, graph: CausalGraph, model: str) -> None:
+def _check_causal_levels(levels: LevelVerdicts, graph: BitsetGraph, model: str) -> None:
     """Check session guarantees, causal and sequential consistency, up to the first violation."""
     cycle = graph.compute_closure()
     if cycle is not None:
@@ -124,7 +123,7 @@ def _check_causal_levels(levels: LevelVerdicts, graph: CausalGraph, model: str) 
     _check_sequential(levels, graph, model)
 
 
-def _session_dependencies(graph: CausalGraph) -> list[int]:
+def _session_dependencies(graph: BitsetGraph) -> list[int]:
     """Return for each operation the bitset of writes that session guarantees require it to see."""
     all_writes = sum(graph.writes.values())
 
@@ -133,15 +132,15 @@ def _session_dependencies(graph: CausalGraph) -> list[int]:
         unions: dict[int | None, int] = {None: 0}
         for node, (earlier, operation) in graph.joins.items():
             unions[node] = unions[earlier] | own[operation]
-        return [unions[graph.joined.get(node)] for node in range(len(graph.calls))]
+        return [unions[graph.joined.get(node)] for node in range(len(graph.operations))]
 
     made_or_read = through(
-        [graph.seen[node] | 1 << node & all_writes for node in range(len(graph.calls))]
+        [graph.seen[node] | 1 << node & all_writes for node in range(len(graph.operations))]
     )
-    read_before = through([graph.seen[node] for node in range(len(graph.calls))])
+    read_before = through([graph.seen[node] for node in range(len(graph.operations))])
     # For each observed write, the writes that its process had made or read before it.
     dependencies = []
-    for node in range(len(graph.calls)):
+    for node in range(len(graph.operations)):
         writes = 0
         for write in bitset_members(graph.seen[node] & ~read_before[node]):
             writes |= made_or_read[write] | graph.seen[write]  # a compare-and-set reads too
@@ -153,59 +152,53 @@ def _session_dependencies(graph: CausalGraph) -> list[int]:
     ]
 
 
-_MissedWrites = Callable[[CausalGraph, int, int], int]
+_MissedWrites = Callable[[BitsetGraph, int, int], int]
 
 
-def _missed_set_writes(graph: CausalGraph, node: int, known: int) -> int:
-    return known & graph.writes[graph.calls[node].key] & ~graph.seen[node]
+def _missed_set_writes(graph: BitsetGraph, node: int, known: int) -> int:
+    return known & graph.writes[graph.operations[node].key] & ~graph.seen[node]
 
 
-def _missed_register_writes(graph: CausalGraph, node: int, known: int) -> int:
+def _missed_register_writes(graph: BitsetGraph, node: int, known: int) -> int:
     """Return the bitset of the writes in ``known`` that the register read ``node`` missed.
 
     These are the writes to its key that causally follow the write that it observed. If it read the
     initial value, it missed all known writes to its key.
     """
-    newer = known & graph.writes[graph.calls[node].key]
+    newer = known & graph.writes[graph.operations[node].key]
     source = graph.seen[node]
     return newer & graph.future[source.bit_length() - 1] if source else newer
 
 
 def _reads_missing_writes(
-    graph: CausalGraph, known: list[int], misses: _MissedWrites
+    graph: BitsetGraph, known: list[int], misses: _MissedWrites
 ) -> Iterator[tuple[int, int]]:
     """Yield the graph nodes (read, last missed write) for each read that misses a write.
 
     ``known`` gives for each operation the bitset of writes that it is required to see.
     """
-    for node, call in enumerate(graph.calls):
+    for node, call in enumerate(graph.operations):
         if call.is_completed_read or call.name == "cas":
             missed = misses(graph, node, known[node])
             if missed:
                 yield node, missed.bit_length() - 1
 
 
-def _missed_write_witness(graph: CausalGraph, node: int, missed: int) -> Witness:
-    read, write = graph.calls[node], graph.calls[missed]
+def _missed_write_witness(graph: BitsetGraph, node: int, missed: int) -> Witness:
+    read, write = graph.operations[node], graph.operations[missed]
+    link = f"and {describe_process(read)} had seen an operation that depends on it"
     if read.process is not None and read.process == write.process:
-        text = (
-            f"{describe_call(read)}, although "
-            f"{describe_call(write, past_perfect=True)} itself before that."
-        )
-    else:
-        text = (
-            f"{describe_call(read)}, although {describe_call(write, past_perfect=True)} and "
-            f"{describe_process(read)} had seen an "
-            "operation that depends on it."
-        )
+        link = "itself before that"
+    text = f"{describe_call(read)}, although {describe_call(write, past_perfect=True)} {link}."
     return build_witness(text, [read, write])
 
 
-def _find_reordered_elements(graph: CausalGraph) -> Witness | None:
+def _find_reordered_elements(graph: BitsetGraph) -> Witness | None:
     """Return a witness if a list was read with its elements out of causal order, or else None."""
     adders = graph.nodes_by_element()
     checked: dict[Hashable, tuple[Any, ...]] = {}
-    for read in sorted(filter(_is_completed_read, graph.calls), key=lambda call: -len(call.result)):
+    reads = (call for call in graph.operations if call.is_completed_read)
+    for read in sorted(reads, key=lambda call: -len(call.result)):
         if checked.get(read.key, ())[: len(read.result)] == read.result:
             continue
         checked[read.key], known = read.result, 0
@@ -214,31 +207,20 @@ def _find_reordered_elements(graph: CausalGraph) -> Witness | None:
             if node is None:
                 continue
             if known >> node & 1:
-                add = graph.calls[node]
-                text = (
-                    f"{describe_call(read)}, although an earlier "
-                    "element causally depends on a later one: "
-                )
-                return build_witness(f"{text}{describe_call(add)}.", [read, add])
+                add = graph.operations[node]
+                clause = "although an earlier element causally depends on a later one"
+                text = f"{describe_call(read)}, {clause}: {describe_call(add)}."
+                return build_witness(text, [read, add])
             known |= graph.past[node]
     return None
 
 
-def _is_completed_read(call: Call) -> bool:
-    return call.is_completed_read
+def _cycle_witness(graph: BitsetGraph, cycle: Sequence[int]) -> Witness:
+    shown = [graph.operations[node] for node in cycle[:_CYCLE_SHOWN_MAX]]
+    return build_witness(describe_cycle("process", [*map(describe_call, shown)], len(cycle)), shown)
 
 
-def _cycle_witness(graph: CausalGraph, cycle: Sequence[int]) -> Witness:
-    shown = [graph.calls[node] for node in cycle[:_CYCLE_SHOWN_MAX]]
-    rest = f"; and {len(cycle) - len(shown)} more" if len(cycle) > len(shown) else ""
-    text = (
-        "Given each process's own order, these operations form a cycle, in which each must "
-        f"precede the next: {'; '.join(map(describe_call, shown))}{rest}."
-    )
-    return build_witness(text, shown)
-
-
-def _check_sequential(levels: LevelVerdicts, graph: CausalGraph, model: str) -> None:
+def _check_sequential(levels: LevelVerdicts, graph: BitsetGraph, model: str) -> None:
     """Check sequential consistency and record the verdict in ``levels``.
 
     Reads of lists and sets reveal the order directly. For registers, the order has to be inferred.
@@ -251,9 +233,9 @@ def _check_sequential(levels: LevelVerdicts, graph: CausalGraph, model: str) -> 
             levels.record_violation(SEQUENTIAL, _cycle_witness(graph, cycle))
         return
     levels.verdicts[SEQUENTIAL] = Verdict.UNKNOWN
-    for _ in range(_ROUNDS_MAX):
+    for _ in range(ROUNDS_MAX):
         if not _add_implied_edges(graph):
-            if finds_valid_order_greedily(graph):
+            if _finds_valid_order(graph):
                 levels.verdicts[SEQUENTIAL] = Verdict.VALID
             return
         cycle = graph.compute_closure()
@@ -262,13 +244,23 @@ def _check_sequential(levels: LevelVerdicts, graph: CausalGraph, model: str) -> 
             return
 
 
-def _add_collection_order_edges(graph: CausalGraph, *, in_order: bool) -> None:
+def _finds_valid_order(graph: BitsetGraph) -> bool:
+    sources = {
+        node: graph.seen[node].bit_length() - 1 if graph.seen[node] else None
+        for node, call in enumerate(graph.operations)
+        if call.is_completed_read or call.name == "cas"
+    }
+    writes = {node for node, call in enumerate(graph.operations) if call.is_write}
+    return graph.finds_valid_order_greedily(sources, writes)
+
+
+def _add_collection_order_edges(graph: BitsetGraph, *, in_order: bool) -> None:
     """Add edges that order each read of a list or set before the additions that it lacks.
 
     With ``in_order``, appends are also ordered by their positions in each list that was read.
     """
     adders = graph.nodes_by_element()
-    for node, call in enumerate(graph.calls):
+    for node, call in enumerate(graph.operations):
         if call.is_completed_read:
             for write in graph.first_write_per_process(
                 call.key, graph.writes[call.key] & ~graph.seen[node]
@@ -284,14 +276,14 @@ def _add_collection_order_edges(graph: CausalGraph, *, in_order: bool) -> None:
                     graph.predecessors[later].append(earlier)
 
 
-def _add_implied_edges(graph: CausalGraph) -> bool:
+def _add_implied_edges(graph: BitsetGraph) -> bool:
     """Add the ordering edges that register reads imply, and return whether any were added.
 
     A write that precedes a read also precedes the write that the read observed. A write that
     follows the observed write also follows the read.
     """
     edges: list[tuple[int, int]] = []
-    for node, call in enumerate(graph.calls):
+    for node, call in enumerate(graph.operations):
         if not call.is_completed_read and call.name != "cas":
             continue
         writes, source = graph.writes[call.key] & ~(1 << node), graph.seen[node]

@@ -1,27 +1,26 @@
 """Checks registers with unique written values for linearizability, using the zone algorithm."""
 
 from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import partial
 
 from replication.checker.findings import Witness
 from replication.checker.linearizability.zones import (
     INITIAL_VALUE,
     RegisterColumns,
+    ValueZone,
+    explain_stale_read,
     find_zone_violations,
 )
 from replication.checker.objects.calls import (
     Call,
     LazyWitness,
     build_witness,
-    by_invocation,
     describe_call,
     describe_process,
     ended_before,
     format_line_numbers,
 )
 from replication.checker.objects.values import format_value
-from replication.checker.view import NEVER
 from replication.history import Outcome
 
 
@@ -126,13 +125,7 @@ def _numbered_rows(
             number = values.setdefault((key, value), len(values))
         else:
             number = INITIAL_VALUE
-        yield (
-            key,
-            number,
-            write,
-            call.invoke_ns,
-            NEVER if call.complete_ns is None else call.complete_ns,
-        )
+        yield key, number, write, call.invoke_ns, call.end_ns
 
 
 def _observed_write(read: Call, rows: Sequence[Call]) -> Call | None:
@@ -162,57 +155,23 @@ def _future_read_witness(read: Call, rows: Sequence[Call]) -> Witness:
     return build_witness(text, [read, write])
 
 
-@dataclass(slots=True)
-class _ValueZone:
-    """One value of a key, with the operations that bound the time in which it was current."""
-
-    first: Call  # first to complete: the value was written by then
-    last: Call  # last to be invoked: the value was current after that
-    write: Call | None  # None for the initial value
-
-
 def _stale_read_witness(shown: Sequence[Call], rows: Sequence[Call]) -> Witness:
-    """Return a witness of a stale read, in which each of two values was seen after the other.
-
-    ``shown`` holds two calls per value: the first to complete and the last to be invoked.
-    """
-    old, new = (
-        _ValueZone(first, last, _observed_write(last, rows))
+    """``shown`` holds two calls per value: the first to complete and the last to be invoked."""
+    one, other = (
+        ValueZone(first, last, _observed_write(last, rows))
         for first, last in (shown[:2], shown[2:])
     )
-    if (
-        old.write is not None
-        and new.write is not None
-        and ended_before(new.first, new.last)
-        and by_invocation(new.write) < by_invocation(old.write)
-    ):
-        old, new = new, old
-    stale_read = old.last
-    proof = (
-        new.write if new.write is not None and ended_before(new.write, stale_read) else new.first
-    )
-    text = (
-        f"{describe_call(stale_read)}, although "
-        f"{describe_call(proof, past_perfect=True)} before that."
-    )
-    if old.write is None:
-        return build_witness(text, [stale_read, proof])
-    assert new.write is not None, "the initial value is the oldest"
-    earlier = old.write if ended_before(old.write, new.last) else old.first
-    if ended_before(earlier, new.write):
-        text += (
-            f" {_format_zone_value(new)} is newer: {describe_call(earlier, past_perfect=True)} "
-            "before "
-            f"{describe_process(new.write)} began to "
-            f"write it ({format_line_numbers(new.write)})."
-        )
-        return build_witness(text, [stale_read, proof, earlier, new.write])
-    text += (
-        f" But {describe_call(earlier, past_perfect=True)} before "
-        f"{describe_call(new.last)}: the value went back and forth."
-    )
-    return build_witness(text, [stale_read, proof, earlier, new.last])
-
-
-def _format_zone_value(value: _ValueZone) -> str:
-    return format_value(value.write.argument if value.write is not None else None)
+    stale = explain_stale_read(one, other, ended_before)
+    proof = describe_call(stale.proof, past_perfect=True)
+    text = f"{describe_call(stale.read)}, although {proof} before that."
+    if stale.order:
+        earlier, later = stale.order
+        before = f"{describe_call(earlier, past_perfect=True)} before"
+        if later.is_write:
+            text += (
+                f" {format_value(later.argument)} is newer: {before} {describe_process(later)} "
+                f"began to write it ({format_line_numbers(later)})."
+            )
+        else:
+            text += f" But {before} {describe_call(later)}: the value went back and forth."
+    return build_witness(text, [stale.read, stale.proof, *stale.order])

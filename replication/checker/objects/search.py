@@ -30,8 +30,6 @@ from replication.checker.objects.calls import (
 from replication.checker.objects.values import format_value
 from replication.checker.phrases import join_names
 
-_CONCURRENT_SHOWN_MAX = 4
-
 
 def check_by_search(
     by_key: dict[Hashable, list[Call]],
@@ -140,37 +138,19 @@ def _contains_value(result: Any, value: Hashable) -> bool:
 
 
 def _search_failure_witness(ordered: list[Call], model: Model) -> Witness:
-    """Return a witness for the first result that no linearization allows.
-
-    The witness also says which state the object should have had.
-    """
-    steps = _search_steps(ordered, model)
-    culprit, at_ns, order = first_violation(steps, model)
-    call = ordered[culprit]
-    concurrent = [
-        other
-        for other, step in zip(ordered, steps, strict=True)
-        if other is not call
-        and step.invoke_ns <= at_ns
-        and (step.complete_ns is None or step.complete_ns >= call.invoke_ns)
-    ][:_CONCURRENT_SHOWN_MAX]
-    text, evidence = (
-        f"{describe_call(call)}, which no order of the operations up to that point explains",
-        [call],
-    )
-    if order is not None:
-        state: Any = model.initial
-        for index in order:
-            state = model.apply(state, steps[index].action)
-        done = [ordered[index] for index in order]
+    """Return a witness for the first result that no linearization allows."""
+    failure = first_violation(_search_steps(ordered, model), model)
+    call = ordered[failure.culprit]
+    concurrent = [ordered[index] for index in failure.concurrent]
+    reason, proof = ", which no order of the operations up to that point explains", list[Call]()
+    if failure.order is not None:
+        done = [ordered[index] for index in failure.order]
         state_may_vary = any(model.changes_state(other.action) for other in concurrent)
-        reason, proof = _describe_expected_state(call, state, done, state_may_vary)
-        text, evidence = f"{describe_call(call)}{reason}", [call, *proof]
+        reason, proof = _describe_expected_state(call, failure.state, done, state_may_vary)
+    text = f"{describe_call(call)}{reason}."
     if concurrent:
-        text += (
-            f". Concurrent operations: {join_names([describe_call(other) for other in concurrent])}"
-        )
-    return build_witness(f"{text}.", [*evidence, *concurrent])
+        text += f" Concurrent operations: {join_names([*map(describe_call, concurrent)])}."
+    return build_witness(text, [call, *proof, *concurrent])
 
 
 def _describe_expected_state(
@@ -200,9 +180,8 @@ def _describe_expected_state(
                     )
     changes = [earlier for earlier in done if earlier.name in ("write", "cas")]
     if changes and ended_before(changes[-1], call):
-        return f", although {describe_call(changes[-1], past_perfect=True)} before that", [
-            changes[-1]
-        ]
+        last = changes[-1]
+        return f", although {describe_call(last, past_perfect=True)} before that", [last]
     value = format_value(state[0] if len(state) == 1 else state)
     if state_may_vary:
         return f", when it must have held another value, such as {value}", []

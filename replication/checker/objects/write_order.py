@@ -12,18 +12,18 @@ from typing import TypeAlias
 
 from replication.checker.findings import Witness
 from replication.checker.objects.calls import build_witness, describe_call, describe_process
-from replication.checker.objects.graph import CausalGraph
+from replication.checker.objects.graph import BitsetGraph
 
 # Graph nodes: a read, and two writes in the order that the read implies.
 ImpliedOrder: TypeAlias = tuple[int, int, int]
 
 
-def register_orders(graph: CausalGraph, known: Sequence[int]) -> Iterator[ImpliedOrder]:
+def register_orders(graph: BitsetGraph, known: Sequence[int]) -> Iterator[ImpliedOrder]:
     """Yield the orders that register reads imply: the write read follows all others known.
 
     ``known`` gives for each operation the bitset of the writes that it is required to see.
     """
-    for node, call in enumerate(graph.calls):
+    for node, call in enumerate(graph.operations):
         if graph.seen[node]:
             source = graph.seen[node].bit_length() - 1
             others = known[node] & graph.writes[call.key] & ~graph.seen[node] & ~graph.past[source]
@@ -32,11 +32,11 @@ def register_orders(graph: CausalGraph, known: Sequence[int]) -> Iterator[Implie
                     yield node, write, source
 
 
-def list_orders(graph: CausalGraph) -> Iterator[ImpliedOrder]:
+def list_orders(graph: BitsetGraph) -> Iterator[ImpliedOrder]:
     """Yield the orders that list reads imply: each element follows the one before it."""
     appends = graph.nodes_by_element()
     checked: dict[tuple[str | None, Hashable], tuple[Hashable, ...]] = {}
-    for node, call in enumerate(graph.calls):
+    for node, call in enumerate(graph.operations):
         if not call.is_completed_read:
             continue
         result, earlier = tuple(call.result), checked.get((call.process, call.key), ())
@@ -49,11 +49,11 @@ def list_orders(graph: CausalGraph) -> Iterator[ImpliedOrder]:
                 yield node, before, after
 
 
-def find_order_conflict(graph: CausalGraph, orders: Iterator[ImpliedOrder]) -> Witness | None:
+def find_order_conflict(graph: BitsetGraph, orders: Iterator[ImpliedOrder]) -> Witness | None:
     """Return a witness if the ``orders`` of one process and the causal order form a cycle."""
     by_process: defaultdict[Hashable, list[ImpliedOrder]] = defaultdict(list)
     for order in orders:
-        process = graph.calls[order[0]].process
+        process = graph.operations[order[0]].process
         by_process[order[0] if process is None else process].append(order)
     for implied in by_process.values():
         predecessors = {later: graph.past[later] for _, _, later in implied}
@@ -88,7 +88,7 @@ def _find_cycle(predecessors: Mapping[int, int]) -> list[int]:
 
 
 def _conflict_witness(
-    graph: CausalGraph, implied: Sequence[ImpliedOrder], cycle: Sequence[int]
+    graph: BitsetGraph, implied: Sequence[ImpliedOrder], cycle: Sequence[int]
 ) -> Witness:
     nodes: set[int] = set()
     for later, before in pairwise([*cycle, cycle[0]]):
@@ -99,7 +99,7 @@ def _conflict_witness(
                 if write == later and (graph.past[earlier] | 1 << earlier) >> before & 1
             ][:1]
         )
-    reads = [graph.calls[node] for node in sorted(nodes)]
+    reads = [graph.operations[node] for node in sorted(nodes)]
     text = (
         f"The reads of {describe_process(reads[0])} fit no single order of the writes: "
         f"{'; '.join(map(describe_call, reads))}."

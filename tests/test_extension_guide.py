@@ -101,14 +101,29 @@ def test_the_metric_and_the_fault_work_as_written(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+def test_the_new_fault_passes_its_test_and_can_be_fuzzed(tmp_path: Path) -> None:
+    copy_source(tmp_path, EDITS)
+    test = "tests/runner/test_every_fault_kind.py"
+    (tmp_path / test).parent.mkdir(parents=True)
+    for name in (test, "pyproject.toml"):
+        shutil.copy(ROOT / name, tmp_path / name)
+    commands = re.findall(r"^(?:uv run )?((?:pytest|replication fuzz) .*flicker.*)$", GUIDE, re.M)
+    assert len(commands) == 2
+    for command in commands:
+        result = run_python(tmp_path, "-m", *shlex.split(command))
+        assert result.returncode == 0, result.stdout + result.stderr
+
+
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("old", "new", "error"),
     [
         ('"flicker", FaultSpec(', '"flicker"; (lambda *_, **__: 0)(', "has no FaultSpec after"),
         ("@handles(FaultKind.FLICKER)", "", "has no handler in replication/runner/faults.py"),
+        ("    yield\n", "", "has no `yield` in its handler"),
         (OPTION, NEW_KEY, 'declares the key "count", which is not a field of'),
     ],
-    ids=["declaration", "handler", "key"],
+    ids=["declaration", "handler", "yield", "key"],
 )
 def test_an_incomplete_fault_fails_at_import(
     tmp_path: Path, old: str, new: str, error: str

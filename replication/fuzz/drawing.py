@@ -18,13 +18,13 @@ from replication.fuzz.sampling import (
 )
 from replication.fuzz.timed_faults import (
     JOINS_MAX,
-    MEMBERSHIP_KINDS,
     REPLACE,
     add_node_replacement,
     add_random_faults,
 )
 from replication.fuzz.triggered_faults import draw_message_faults, draw_triggered_faults
 from replication.node.message_kinds import message_kinds
+from replication.plan.fault_kinds import fault_spec
 from replication.plan.placement import uses_per_region_placement
 from replication.plan.problems import Problems
 from replication.plan.schema import Choices, ScenarioDocument, SwarmLimits, normalize_level_name
@@ -81,9 +81,9 @@ def draw_scenario(
         drawn["fault"] += _draw_protocol_faults(drawn, limits, backend, first)
     for number in variations:
         _mutate_scenario(drawn, limits, named_rng(first, "swarm", "vary", number))
-    changes = [fault for fault in drawn["fault"] if fault["kind"] in MEMBERSHIP_KINDS]
+    changes = [fault for fault in drawn["fault"] if fault_spec(fault["kind"]).changes_members]
     changes_members = changes or drawn["cluster"].get("spares")
-    fixed = (load_backend(name).fixed_members for name in _backend_names(document))
+    fixed = (load_backend(getattr(document.cluster, side)).fixed_members for side in Family)
     if changes_members and (any(fixed) or uses_per_region_placement(drawn)):
         drawn["fault"] = [fault for fault in drawn["fault"] if fault not in changes]
         drawn["cluster"].pop("spares", None)
@@ -171,10 +171,6 @@ def _draw_base_scenario(
     return drawn
 
 
-def _backend_names(document: ScenarioDocument) -> tuple[str, str]:
-    return document.cluster.leader, document.cluster.leaderless
-
-
 def _supported_levels(levels: Tables, backend: str) -> Tables:
     """Return the entries of ``levels`` whose consistency level ``backend`` supports.
 
@@ -254,6 +250,7 @@ def _mutate_scenario(drawn: Tables, limits: SwarmLimits, rng: Random) -> None:
     for fault in drawn["fault"]:
         moved, moment = rng.random() < MOVED_FRACTION, rng.random()
         latest_ns = min(whole_ns * 0.9, whole_ns - parse_duration_ns(fault.get("for", "0s")))
-        if moved and fault["kind"] != "wipe" and latest_ns > 0:
+        is_wipe = fault_spec(fault["kind"]).loses_data and fault["kind"] != REPLACE
+        if moved and not is_wipe and latest_ns > 0:
             fault["at"] = format_whole_ms(moment * latest_ns)
     add_random_faults(drawn, limits, drawn["cluster"]["nodes"], whole_ns, rng)

@@ -21,6 +21,7 @@ from replication.fuzz.drawing import Seed as Seed
 from replication.fuzz.drawing import draw_scenario as draw_scenario
 from replication.fuzz.sampling import Tables as Tables
 from replication.history import Outcome, Phase
+from replication.plan.fault_kinds import fault_spec
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
@@ -67,8 +68,9 @@ def find_failure(simulated: SimulationResult) -> Failure | None:
         operation.kind.is_write and len(operation.replicas) == 1 for operation in history.operations
     )
     wiped = any(
-        (fault.kind == "wipe" and fault.effective) or (fault.kind == "replace" and alone)
+        alone if fault_spec(fault.kind).removes_member else fault.effective
         for fault in history.faults
+        if fault_spec(fault.kind).loses_data
     )
     if not wiped and (violated := violated_guarantee(history)) is not None:
         name, finding = violated

@@ -1,10 +1,10 @@
 """Draws faults that are injected at random times."""
 
 from random import Random
-from typing import get_args
 
 from replication.fuzz.sampling import Tables, floor_to_ms, format_whole_ms, random_int_between
-from replication.plan.schema import SwarmLimits, SwarmMachineKind
+from replication.plan.fault_kinds import FaultKind, fault_spec
+from replication.plan.schema import SWARM_CLOCK_PRESETS, SWARM_DISK_PRESETS, SwarmLimits
 from replication.plan.units import parse_duration_ns
 from replication.protocol import MILLISECOND_NS
 
@@ -13,8 +13,7 @@ LEAVES_MAX = 1  # leaves two of three members
 REPLACE = "replace"
 REPLACED_FRACTION = 0.25  # fraction of seeds that replace a node; only one, since its disk is lost
 CHANGES_MAX = {"join": JOINS_MAX, "leave": LEAVES_MAX}
-MEMBERSHIP_KINDS = ("join", "leave", REPLACE)
-MOMENTARY_KINDS = ("restart", "transfer", "join", "leave")
+MACHINE_KINDS = ("wipe", *SWARM_CLOCK_PRESETS, *SWARM_DISK_PRESETS)  # no bias towards the leader
 WIPE_GAP_NS = 500 * MILLISECOND_NS  # between wipes: a wiped node first has to get its data back
 
 
@@ -23,29 +22,28 @@ def add_random_faults(
 ) -> None:
     """Add random faults, within ``limits``, to the fault list of the scenario ``drawn``."""
     timed = [(parse_duration_ns(fault["at"]), fault) for fault in drawn["fault"]]
-    wiped_until_ns = max(
-        (
-            at_ns + parse_duration_ns(fault["for"])
-            for at_ns, fault in timed
-            if fault["kind"] == "wipe"
-        ),
-        default=-WIPE_GAP_NS,
+    wipe_ends_ns = (
+        at_ns + parse_duration_ns(fault["for"])
+        for at_ns, fault in timed
+        if fault_spec(fault["kind"]).loses_data and "for" in fault
     )
+    wiped_until_ns = max(wipe_ends_ns, default=-WIPE_GAP_NS)
     kinds = [kind for kind in limits.fault_kinds if kind != REPLACE]
     for _ in range(random_int_between(rng, limits.faults) if kinds else 0):
         at_ns = floor_to_ms(int(rng.random() * run_duration_ns * 0.9))
         length_ns = floor_to_ms(random_int_between(rng, limits.fault_length))
         until_ns = min(at_ns + length_ns, run_duration_ns)
         kind = kinds[int(rng.random() * len(kinds))]
-        table: Tables = {"kind": kind, "at": format_whole_ms(at_ns)}
-        if kind not in MOMENTARY_KINDS:
-            table["for"] = format_whole_ms(until_ns - at_ns)
-        if kind in get_args(SwarmMachineKind):
+        length = format_whole_ms(until_ns - at_ns)
+        table: Tables = {"kind": kind, "at": format_whole_ms(at_ns), "for": length}
+        if kind in MACHINE_KINDS:
             table["target"] = f"n{1 + int(rng.random() * nodes)}"
             _draw_machine_fault(table, limits, rng)
         else:
             _draw_cluster_fault(table, limits, nodes, rng)
-        if kind == "wipe":
+        if FaultKind(table["kind"]).is_momentary:
+            del table["for"]
+        if fault_spec(kind).loses_data:
             # Three replicas are not guaranteed to survive two wiped disks at once.
             if at_ns < wiped_until_ns + WIPE_GAP_NS:
                 continue
@@ -138,5 +136,5 @@ def _draw_cluster_fault(table: Tables, limits: SwarmLimits, nodes: int, rng: Ran
                 table["target"] = "follower"
         case "majorities-ring":
             table.update(kind="partition", shape="majorities-ring")
-        case _:
-            table["target"] = target
+        case kind:
+            table.update(target=target, **fault_spec(kind).example)

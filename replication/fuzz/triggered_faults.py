@@ -11,6 +11,7 @@ from random import Random
 
 from replication.fuzz.sampling import Tables, choose, format_whole_ms, random_int_between
 from replication.plan import triggers
+from replication.plan.fault_kinds import FaultKind, fault_spec
 from replication.plan.schema import ANY_RECORDED_EVENT, SWARM_MESSAGE_EFFECTS, SwarmLimits
 from replication.plan.units import parse_duration_ns
 from replication.plan.workload import key_name
@@ -36,7 +37,8 @@ def draw_triggered_faults(
     actions = [
         action
         for action in limits.triggered_kinds
-        if (has_elections or action not in ("transfer", "split")) and (kinds or action != "message")
+        if (has_elections or not fault_spec(action).leaderless_lacks)
+        and (kinds or action != "message")
     ]
     if not names or not actions or drawn["cluster"]["nodes"] < 2:
         return []
@@ -50,7 +52,7 @@ def draw_triggered_faults(
         for event in choose(rng, events):
             fault = _draw_action(choose(rng, actions), drawn, limits, kinds, rng)
             timing = _draw_timing(drawn, limits, rng)
-            if fault["kind"] in ("restart", "transfer", "split"):
+            if FaultKind(fault["kind"]).is_momentary:
                 del timing["for"]
             faults.append({**fault, **timing, "after": event, "effects": choose(rng, EFFECTS)})
     return faults
@@ -117,7 +119,7 @@ def _draw_action(
             return {"kind": action, "key": key_name(random_int_between(rng, ranks))}
         case "transfer":
             return {"kind": action, "target": "follower"}
-    return {"kind": action, "target": "random"}
+    return {"kind": action, "target": "random", **fault_spec(action).example}
 
 
 def _draw_message_effect(limits: SwarmLimits, kinds: Sequence[str], rng: Random) -> Tables:

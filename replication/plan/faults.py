@@ -5,18 +5,16 @@ due. Of the two clusters in a comparison, the one that runs second gets its faul
 as the first, unless the scenario gives each cluster its own target.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from itertools import combinations, permutations, product
+from itertools import product
 from random import Random
-from typing import TypeAlias
 
 from replication.node.link_faults import FIELDS
 from replication.plan.model import (
     ClockFault,
     ClusterView,
-    Direction,
     DiskEffect,
     DiskFault,
     FaultKind,
@@ -25,190 +23,18 @@ from replication.plan.model import (
     PlannedFault,
     ResolvedFault,
 )
+from replication.plan.partitions import (
+    Partition,
+    bridge_partition,
+    explicit_partition,
+    format_name_list,
+    isolation_partition,
+    majorities_ring_partition,
+)
 from replication.plan.plan import Plan
 from replication.plan.regions import expand_regions, is_region
 from replication.plan.units import bandwidth_text, duration_text
 from replication.protocol import Family, NodeId
-
-NAMES_SHOWN_MAX = 8
-
-PartitionSide: TypeAlias = tuple[str, ...]
-
-
-# A resolved partition, as in ``ResolvedFault``: isolated nodes, sides, link rules, description.
-Partition: TypeAlias = tuple[
-    tuple[NodeId, ...], tuple[PartitionSide, ...], tuple[LinkRule, ...], str
-]
-
-
-def isolation_partition(
-    nodes: Sequence[NodeId],
-    roles: Mapping[NodeId, str],
-    view: ClusterView,
-    direction: Direction | None = None,
-    clients: Sequence[str] = (),
-) -> Partition:
-    """Return a network partition that isolates ``nodes`` from all other nodes.
-
-    With a ``direction``, only the messages to ``nodes`` (inbound) or from them (outbound) are
-    dropped. ``roles`` maps some nodes to a label for the partition's description, such as "the
-    leader".
-
-    The clients named in ``clients`` are isolated together with ``nodes``. Every other client stays
-    with its home node, which is the node that ``workload.placement`` assigned to it.
-    """
-    sides = _complete_partition_sides(((*nodes, *clients),), view)
-    if direction is None or len(sides) < 2:
-        return (
-            tuple(nodes),
-            sides,
-            _drop_rules_between(sides, view),
-            _describe_partition(sides, view, roles),
-        )
-    target, _ = sides
-    inbound = direction is Direction.INBOUND
-    effect = "can send to but not receive from" if inbound else "can receive from but not send to"
-    links = tuple(
-        link for link in _drop_rules_between(sides, view) if (link.destination in target) is inbound
-    )
-    one, other = (_describe_partition_side(side, view, roles) for side in sides)
-    return tuple(nodes), sides, links, f"one-way partition: {one} {effect} {other}"
-
-
-def explicit_partition(listed: Sequence[PartitionSide], view: ClusterView) -> Partition:
-    """Return a partition that separates the ``listed`` groups of nodes from each other.
-
-    All nodes that are not listed form one more group.
-    """
-    named = {name for side in listed for name in side}
-    # A client that is listed by name stays on that side, whatever its region.
-    members = (*view.nodes, *(client for client in view.clients if client not in named))
-    sides = _complete_partition_sides(
-        [expand_regions(side, view.regions, members) for side in listed], view
-    )
-    return (
-        _nodes_without_majority(sides, view),
-        sides,
-        _drop_rules_between(sides, view),
-        _describe_partition(sides, view, {}),
-    )
-
-
-def bridge_partition(node: NodeId, label: str, view: ClusterView) -> Partition:
-    """Split the other nodes into two halves that can both reach ``node`` (Jepsen's bridge)."""
-    others = [other for other in view.nodes if other != node]
-    half = len(others) // 2
-    all_sides = _complete_partition_sides((tuple(others[:half]), tuple(others[half:])), view)
-    sides = tuple(side for side in all_sides if node not in side)
-    description = f"{_describe_partition(sides, view, {})}; {label} reaches both"
-    return (
-        _nodes_without_majority(sides, view),
-        sides,
-        _drop_rules_between(sides, view),
-        description,
-    )
-
-
-def majorities_ring_partition(view: ClusterView) -> Partition:
-    """Return a partition in which every node reaches a different majority of the nodes.
-
-    This is Jepsen's majorities-ring. Each node counts towards its own majority.
-
-    A node receives only from its neighbours in the ring of all nodes. Clients have the links of
-    their home node; those whose home node has left the cluster are not affected.
-    """
-    nodes, size = view.nodes, len(view.nodes)
-    majority = size // 2 + 1
-    senders = {
-        node: {nodes[(index + step) % size] for step in range(-(majority // 2), -(-majority // 2))}
-        for index, node in enumerate(nodes)
-    }
-    homes = {node: node for node in nodes}
-    homes |= {client: home for client, home in view.clients.items() if home in senders}
-    links = tuple(
-        LinkRule(source, destination, loss=1.0)
-        for source, destination in permutations(homes, 2)
-        if not (source in view.clients and destination in view.clients)
-        and homes[source] not in senders[homes[destination]]
-    )
-    description = f"connect each node to a different {majority} of {size} nodes, itself included"
-    return nodes, (), links, f"{description} (a ring of {format_name_list(nodes)})"
-
-
-def _complete_partition_sides(
-    listed: Sequence[PartitionSide], view: ClusterView
-) -> tuple[PartitionSide, ...]:
-    """Complete the ``listed`` sides of a partition so that they cover every node and client.
-
-    A side is a group whose members can still reach each other. Nodes that are not listed form one
-    more side. A client that is not listed joins the side of its home node (the node assigned to it
-    by ``workload.placement``). Within each side, nodes come before clients.
-    """
-    side_of = {name: number for number, side in enumerate(listed) for name in side}
-    rest = len(listed)
-    for node in view.nodes:
-        side_of.setdefault(node, rest)
-    for client, home in view.clients.items():
-        side_of.setdefault(client, side_of.get(home, rest))
-    endpoints = (*view.nodes, *view.clients)
-    sides = (
-        tuple(name for name in endpoints if side_of[name] == number) for number in range(rest + 1)
-    )
-    return tuple(side for side in sides if side)
-
-
-def _nodes_without_majority(
-    sides: Sequence[PartitionSide], view: ClusterView
-) -> tuple[NodeId, ...]:
-    size = len(view.nodes)
-    small = [side for side in sides if 2 * sum(name in view.nodes for name in side) <= size]
-    return tuple(node for node in view.nodes if any(node in side for side in small))
-
-
-def _drop_rules_between(sides: Sequence[PartitionSide], view: ClusterView) -> tuple[LinkRule, ...]:
-    """Return rules that drop all messages between the sides, in both directions."""
-    return tuple(
-        LinkRule(source, destination, loss=1.0)
-        for one, other in combinations(sides, 2)
-        for here, there in product(one, other)
-        if not (here in view.clients and there in view.clients)  # clients have no mutual links
-        for source, destination in ((here, there), (there, here))
-    )
-
-
-def _describe_partition(
-    sides: Sequence[PartitionSide], view: ClusterView, roles: Mapping[NodeId, str]
-) -> str:
-    if not sides:
-        return "partition nothing"
-    texts = [_describe_partition_side(side, view, roles) for side in sides]
-    if len(texts) == 2:
-        return f"isolate {texts[0]} from {texts[1]}"
-    return f"isolate {'; '.join(texts)} from each other"
-
-
-def _describe_partition_side(
-    side: PartitionSide, view: ClusterView, roles: Mapping[NodeId, str]
-) -> str:
-    nodes = [name for name in side if name in view.nodes]
-    clients = [name for name in side if name in view.clients]
-    texts = []
-    if nodes:
-        role = next((roles[node] for node in nodes if roles.get(node, node) != node), None)
-        if role is not None and (len(nodes) == 1 or role.startswith(format_name_list(nodes))):
-            texts.append(role)
-        else:
-            texts.append(format_name_list(nodes) + (f" (with {role})" if role is not None else ""))
-    if clients:
-        texts.append(f"client{'s' if len(clients) > 1 else ''} {format_name_list(clients)}")
-    return " and ".join(texts)
-
-
-def format_name_list(names: Sequence[str]) -> str:
-    """Return names as a list in a sentence, shortened in the middle if there are many."""
-    if len(names) <= NAMES_SHOWN_MAX:
-        return ", ".join(names)
-    return f"{', '.join(names[:3])} ... {names[-1]} ({len(names)} in total)"
 
 
 class TargetRole(StrEnum):
@@ -230,22 +56,16 @@ _ROLES_WITH_KEY = (TargetRole.FIRST_REPLICA, TargetRole.COORDINATOR)
 _ROLES_WITHOUT_KEY = tuple(
     role.value for role in TargetRole if role and role not in _ROLES_WITH_KEY
 )
-TARGET_EXPRESSIONS = (
-    *_ROLES_WITHOUT_KEY,
-    *(f"{word}:KEY" for word in _ROLES_WITH_KEY),
-)  # besides names of nodes
+# The targets other than names.
+TARGET_EXPRESSIONS = (*_ROLES_WITHOUT_KEY, *(f"{word}:KEY" for word in _ROLES_WITH_KEY))
 
 
 @dataclass(frozen=True, slots=True)
 class FaultTarget:
-    """The parsed target of a fault.
-
-    ``arguments`` holds the names of the targeted nodes, clients or regions. For the roles
-    "first-replica-of" and "coordinator-of", it holds the key instead.
-    """
+    """The parsed target of a fault."""
 
     role: TargetRole
-    arguments: tuple[str, ...] = ()
+    arguments: tuple[str, ...] = ()  # names of nodes, clients or regions; or the key of the role
 
     @property
     def key(self) -> str | None:
@@ -373,9 +193,8 @@ def _resolve_targets(
             names = format_name_list(view.previous_targets)
             return view.previous_targets, f"{names} (the target of the previous fault)"
         case _ if other_side is not None:
-            return other_side.nodes, format_name_list(other_side.nodes) + _shared_target_note(
-                target.role, view.has_leader
-            )
+            note = _shared_target_note(target.role, view.has_leader)
+            return other_side.nodes, format_name_list(other_side.nodes) + note
         case TargetRole.MINORITY:
             leader, _ = _resolve_leader(view, rng)
             nodes = minority_containing(leader, view.nodes)
@@ -426,11 +245,7 @@ def minority_containing(node: NodeId, nodes: Sequence[NodeId]) -> tuple[NodeId, 
 
 
 def _shared_target_note(role: TargetRole, has_leader: bool) -> str:
-    """Return a note that explains a target reused from the cluster that ran first.
-
-    An example is " (the leader in the other cluster)". Returns "" if the target is a list of names
-    or "all".
-    """
+    """Return a note that explains a target reused from the cluster that ran first."""
     match role:
         case TargetRole.NAMED | TargetRole.ALL:
             return ""
@@ -608,11 +423,7 @@ def describe_region_links(regions: Sequence[str], endpoints: Sequence[str]) -> s
 
 
 def describe_link_peers(names: Sequence[str]) -> str:
-    """Return the phrase for the peers of ``names`` in the description of a link fault.
-
-    The phrase is "the nodes" if all ``names`` are clients (c1, c2 ...), and "other nodes"
-    otherwise.
-    """
+    """Return the phrase for the peers of ``names``, which are nodes or clients (c1, c2 ...)."""
     clients = [name for name in names if name.startswith("c")]
     return "the nodes" if clients and len(clients) == len(names) else "other nodes"
 

@@ -40,6 +40,7 @@ from replication.plan.units import (
 )
 from replication.plan.workload import KeyDistribution, Spacing, WorkloadKind
 from replication.protocol import VALUE_BYTES_MAX, Family
+from replication.wording.phrases import join_names
 
 NODES_MAX = 1000  # in a simulation
 PROCESSES_MAX = 51  # nodes per side when each node is a real process
@@ -69,9 +70,8 @@ def value_type_name(value: object) -> str:
     return forms.get(type(value), "a number")
 
 
-by_value_type = Discriminator(
-    value_type_name
-)  # validates only the union member of the value's type
+# Validates only the union member of the value's type.
+by_value_type = Discriminator(value_type_name)
 
 
 def _validate_placement(value: object) -> object:
@@ -608,40 +608,29 @@ IntRange: TypeAlias = Annotated[list[NonNegativeInt], Field(min_length=2, max_le
 DurationRange: TypeAlias = Annotated[list[Duration], Field(min_length=2, max_length=2)]
 RateRange: TypeAlias = Annotated[list[Rate], Field(min_length=2, max_length=2)]
 Choices: TypeAlias = dict[str, Annotated[list[Any], Field(min_length=1)]]
-# Kinds are drawn by index, so append new kinds at the end.
-SwarmCommonKind: TypeAlias = Literal["kill", "restart", "pause", "partition", "delay", "loss"]
-SwarmMachineKind: TypeAlias = Literal[
-    "wipe", "power-loss", "clock-jump", "clock-drift", "slow-disk", "stalled-disk", "full-disk"
+# The fuzzer's names for a kind of fault with certain keys, such as a disk fault with one effect.
+SWARM_CLOCK_PRESETS = ("clock-jump", "clock-drift")
+SWARM_DISK_PRESETS = ("power-loss", "slow-disk", "stalled-disk", "full-disk")
+SWARM_PARTITION_PRESETS = ("one-way", "bridge", "majorities-ring")
+SwarmFaultKind: Any = Literal[
+    *(kind.value for kind in FaultKind if kind.spec.fuzzed_at_times),
+    *SWARM_CLOCK_PRESETS,
+    *SWARM_DISK_PRESETS,
+    *SWARM_PARTITION_PRESETS,
 ]
-SwarmLinkKind: TypeAlias = Literal[
-    "jitter", "duplicate", "reorder", "bandwidth", "one-way", "bridge", "majorities-ring"
+SwarmTriggeredKind: Any = Literal[
+    *(kind.value for kind in FaultKind if kind.spec.fuzzed_at_events),
+    *("one-way", "isolate", "message"),
 ]
-SwarmMemberKind: TypeAlias = Literal["transfer", "join", "leave", "replace"]
-SwarmFaultKind: TypeAlias = Literal[
-    SwarmCommonKind, SwarmMachineKind, SwarmLinkKind, SwarmMemberKind
-]
-
-
-SwarmTriggeredKind: TypeAlias = Literal[
-    "kill",
-    "pause",
-    "partition",
-    "one-way",
-    "isolate",
-    "delay",
-    "message",
-    "restart",
-    "transfer",
-    "split",
+# Kinds are drawn by index, so any change to this list changes the scenario of every seed.
+_DEFAULT_SWARM_KINDS = [
+    *("kill", "restart", "pause", "partition", "delay", "loss", "power-loss", "clock-jump"),
+    *("clock-drift", "slow-disk", "stalled-disk", "full-disk", "jitter", "duplicate", "reorder"),
+    *("bandwidth", "one-way", "bridge", "majorities-ring", "transfer", "join", "leave"),
 ]
 ANY_RECORDED_EVENT = "recorded"
-SWARM_MESSAGE_EFFECTS = (
-    "drop",
-    "loss",
-    "delay",
-    "jitter",
-    "duplicate",
-)  # loss: of every second one
+# "drop" loses every message of the kind, and "loss" every second one.
+SWARM_MESSAGE_EFFECTS = ("drop", "loss", "delay", "jitter", "duplicate")
 
 
 def _validate_swarm_message(text: str) -> str:
@@ -676,8 +665,9 @@ class SwarmLimits(Section):
     )
     faults: IntRange = schema_field([1, 6], "number of faults; [0, 0]: use the scenario's faults")
     fault_kinds: list[SwarmFaultKind] = schema_field(
-        [kind for kind in get_args(SwarmFaultKind) if kind not in ("wipe", "replace")],
-        "kinds of faults to inject; default: all but wipe and replace",
+        _DEFAULT_SWARM_KINDS,
+        "kinds of faults to inject; default: all but "
+        + join_names([k for k in get_args(SwarmFaultKind) if k not in _DEFAULT_SWARM_KINDS], None),
         ["kill", "partition"],
         min_length=1,
     )

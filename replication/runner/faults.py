@@ -8,6 +8,7 @@ and tracks its active faults.
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
+from inspect import iscoroutinefunction
 from typing import Protocol, TypeAlias
 
 from replication.compat import old_names
@@ -22,11 +23,7 @@ FaultHandler: TypeAlias = AsyncGenerator[None, None]
 
 
 class EvidenceRecorder(Protocol):
-    """A callback through which a fault handler records evidence that its fault took effect.
-
-    Each piece of evidence is an observation, such as the exit of a killed process. An observation
-    can also show that the fault had no effect.
-    """
+    """The callback through which a handler records whether its fault took effect."""
 
     def __call__(self, *evidence: Evidence) -> None:
         """Add these observations to the record of the fault."""
@@ -44,6 +41,11 @@ def handles(kind: FaultKind) -> Callable[[HandlerFunction], HandlerFunction]:
 
     def register(handler: HandlerFunction) -> HandlerFunction:
         assert kind not in HANDLERS, f'fault kind "{kind}" has two handlers'
+        if iscoroutinefunction(handler):
+            raise NotImplementedError(
+                f'fault kind "{kind}" has no `yield` in its handler, between injecting and '
+                "healing; see docs/extend.md"
+            )
         HANDLERS[kind] = handler
         return handler
 
@@ -65,11 +67,7 @@ async def kill(
 async def stop(
     machine: NodeFaultState, fault: PlannedFault, note: EvidenceRecorder
 ) -> FaultHandler:
-    """Inject a ``stop`` fault: shut the node down gracefully, and restart it when the fault ends.
-
-    ``machine`` identifies the target node and tracks its active faults. ``note`` records the
-    evidence that the shutdown and the restart happened.
-    """
+    """Shut the node down gracefully; restart it when the fault ends."""
     machine.keep_down(fault.number)
     if machine.system.is_running(machine.node):
         note(await machine.system.terminate(machine.node))

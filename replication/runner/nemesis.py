@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from replication.history import FaultRecord
+from replication.plan.fault_kinds import FaultKind, FaultScope
 from replication.plan.faults import (
     Action,
     Step,
@@ -19,7 +20,7 @@ from replication.plan.faults import (
     resolve,
     schedule,
 )
-from replication.plan.model import ClusterView, FaultKind, PlannedFault, ResolvedFault
+from replication.plan.model import ClusterView, PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
 from replication.plan.trigger_targets import is_triggered_by, with_triggering_node
 from replication.plan.triggers import NOT_TRIGGERED, Trigger
@@ -28,7 +29,7 @@ from replication.protocol import Family, NodeId
 from replication.runner.convergence import fetch_contents
 from replication.runner.faults import HANDLERS, FaultHandler, LinkRuleSet, create_handler
 from replication.runner.node_state import NodeFaultState
-from replication.runner.operator import COMMAND_KINDS, STATUS_TIMEOUT_S, Operator
+from replication.runner.operator import COMMANDS, STATUS_TIMEOUT_S, Operator
 from replication.system import Evidence, System, TriggerSource
 from replication.tasks import gather_to_completion
 from replication.v1 import event_pb2
@@ -38,18 +39,17 @@ RESOLVE_POLL_S = 0.02
 VIEW_TIMEOUT_S_MAX = 2.0
 
 
-def _require_handlers() -> None:
-    """Raise NotImplementedError if any kind of fault has no handler to inject it."""
-    for kind in FaultKind:
-        if not (kind.affects_links or kind in (COMMAND_KINDS if kind.is_command else HANDLERS)):
-            module = "operator" if kind.is_command else "faults"
-            raise NotImplementedError(
-                f'fault kind "{kind}" has no handler in replication/runner/{module}.py; '
-                "see docs/extend.md"
-            )
-
-
-_require_handlers()
+for _kind in FaultKind:
+    if _kind.is_command and _kind not in COMMANDS:
+        raise NotImplementedError(
+            f'fault kind "{_kind}" has no method in COMMANDS of replication/runner/operator.py; '
+            "see docs/extend.md"
+        )
+    if _kind.spec.scope is FaultScope.NODES and _kind not in HANDLERS:
+        raise NotImplementedError(
+            f'fault kind "{_kind}" has no handler in replication/runner/faults.py; add one with '
+            f"@handles(FaultKind.{_kind.name}), see docs/extend.md"
+        )
 
 
 @dataclass(slots=True)
@@ -58,9 +58,7 @@ class _ActiveFault:
 
     record: FaultRecord
     resolved: ResolvedFault
-    handlers: list[tuple[FaultHandler, asyncio.Lock]] = field(
-        default_factory=list
-    )  # one for each node
+    handlers: list[tuple[FaultHandler, asyncio.Lock]] = field(default_factory=list)  # by node
     evidence: list[Evidence] = field(default_factory=list)
 
     def add_evidence(self, *evidence: Evidence) -> None:
@@ -205,7 +203,7 @@ class Nemesis:
         except TimeoutError:
             return
         record.planned_ns, record.problem = self._now_ns(), None
-        if fault.kind.is_momentary or fault.kind is FaultKind.STOP:
+        if fault.kind.is_momentary or fault.kind.spec.is_graceful:
             release()  # these need the node to run
         try:
             view = await self._cluster_view(fault, STATUS_TIMEOUT_S)
@@ -257,7 +255,7 @@ class Nemesis:
         at_ns = record.injected_ns - self._load_start_ns
         self.resolved[fault.number] = replace(resolved, planned=replace(fault, at_ns=at_ns))
         if fault.kind.is_command:
-            await self.operator.execute_command(resolved, leader, active.add_evidence)
+            await COMMANDS[fault.kind](self.operator, resolved, leader, active.add_evidence)
         elif fault.kind.affects_links:
             handler = self._links.inject(fault.number, resolved.links, active.add_evidence)
             active.handlers = [(handler, asyncio.Lock())]
@@ -320,16 +318,14 @@ class Nemesis:
             half_ns = (fault.at_ns + fault.until_ns) // 2
             give_up_ns = max(give_up_ns, self._load_start_ns + half_ns)
             give_up_ns = min(give_up_ns, self._load_start_ns + fault.until_ns)
-        rng = self._plan.fault_rng(fault)
+        rng, earlier = self._plan.fault_rng(fault), self._first_side_faults.get(fault.number)
         timeout_s = STATUS_TIMEOUT_S
         while True:
             view = await self._cluster_view(fault, timeout_s)
             # On a busy machine the leader may need longer to say that it leads.
             timeout_s = min(2 * timeout_s, VIEW_TIMEOUT_S_MAX)
             try:
-                return resolve(
-                    fault, view, rng, self._first_side_faults.get(fault.number)
-                ), view.leader
+                return resolve(fault, view, rng, earlier), view.leader
             except UnresolvableTarget as problem:
                 if self._now_ns() >= give_up_ns:
                     record.problem = str(problem)

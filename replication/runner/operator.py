@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from replication.client import command
 from replication.client.command import CommandSession
 from replication.errors import Indefinite, OperationError
-from replication.plan.model import FaultKind, PlannedFault, ResolvedFault
+from replication.plan.model import FaultKind, ResolvedFault
 from replication.protocol import NodeId
 from replication.runner.faults import EvidenceRecorder
 from replication.runner.node_state import NodeFaultState
@@ -14,14 +14,6 @@ from replication.system import Evidence, System
 from replication.v1 import control_pb2
 
 STATUS_TIMEOUT_S = 0.25
-# The faults that ``Operator.execute_command`` implements.
-COMMAND_KINDS = (
-    FaultKind.TRANSFER,
-    FaultKind.JOIN,
-    FaultKind.LEAVE,
-    FaultKind.REPLACE,
-    FaultKind.SPLIT,
-)
 
 
 class Operator:
@@ -36,45 +28,45 @@ class Operator:
         self._machines = machines
         self._members_uncertain = False  # True if ``members`` may be out of date
 
-    async def execute_command(
-        self, resolved: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
+    async def transfer(
+        self, fault: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
     ) -> None:
-        """Perform a planned membership change, leadership transfer or range split.
+        """Transfer the leadership to the target or, without one, to the most suitable node."""
+        node = fault.nodes[0] if fault.nodes else None
+        request = command.transfer_leadership_request(node)
+        await self._send_command(request, node, leader, node, note)
 
-        The outcome is passed to ``note`` as evidence.
-        """
-        node = resolved.nodes[0] if resolved.nodes else None
-        kind = resolved.planned.kind
-        if kind is FaultKind.TRANSFER:
-            await self._send_command(
-                command.transfer_leadership_request(node), node, leader, node, note
-            )
-            return
-        if kind is FaultKind.SPLIT:
-            request = command.split_range_request(resolved.planned.parameters["key"])
-            await self._send_command(request, None, leader, None, note)
-            return
-        assert node is not None, "a membership change has a target"
-        if kind is FaultKind.JOIN:
-            await self._start_spare(node, note)
-            await self._change_membership(
-                command.add_member_request(node), None, leader, node, note
-            )
-        elif kind is FaultKind.LEAVE:
-            await self._change_membership(
-                command.remove_member_request(node), node, leader, None, note
-            )
-        else:
-            await self._replace(resolved.planned, node, leader, note)
+    async def split(
+        self, fault: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
+    ) -> None:
+        """Split the range that contains the fault's key."""
+        request = command.split_range_request(fault.planned.parameters["key"])
+        await self._send_command(request, None, leader, None, note)
+
+    async def join(
+        self, fault: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
+    ) -> None:
+        """Start the target, which is a spare, and add it to the cluster."""
+        node = fault.nodes[0]
+        await self._start_spare(node, note)
+        await self._change_membership(command.add_member_request(node), None, leader, node, note)
+
+    async def leave(
+        self, fault: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
+    ) -> None:
+        """Remove the target from the cluster."""
+        node = fault.nodes[0]
+        await self._change_membership(command.remove_member_request(node), node, leader, None, note)
 
     async def _start_spare(self, node: NodeId, note: EvidenceRecorder) -> None:
         self.all_time_members.append(node)
         note(await self._system.start_node(node))
 
-    async def _replace(
-        self, fault: PlannedFault, node: NodeId, leader: NodeId | None, note: EvidenceRecorder
+    async def replace(
+        self, resolved: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
     ) -> None:
-        """Kill ``node`` and replace it with a spare; restart it if the change is refused."""
+        """Kill the target and replace it with a spare; restart it if the change is refused."""
+        fault, node = resolved.planned, resolved.nodes[0]
         machine = self._machines[node]
         async with machine.lock:
             machine.keep_down(fault.number)
@@ -170,3 +162,13 @@ class Operator:
             self.members[:] = (
                 command.current_members(self.all_time_members, [*statuses.values()]) or self.members
             )
+
+
+# The handlers of ``FaultScope.CLUSTER``. Each takes the fault, the leader and ``note``.
+COMMANDS = {
+    FaultKind.TRANSFER: Operator.transfer,
+    FaultKind.SPLIT: Operator.split,
+    FaultKind.JOIN: Operator.join,
+    FaultKind.LEAVE: Operator.leave,
+    FaultKind.REPLACE: Operator.replace,
+}

@@ -16,7 +16,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cache
 from threading import Thread
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from replication.addons.live.library import InstalledScenarios
 from replication.addons.live.losses import LossDetector
@@ -43,6 +43,7 @@ from replication.cluster.timers import TimerfdClock
 from replication.errors import ConfigError
 from replication.history import NodeEvent, OperationKind, Phase
 from replication.host.config import EVENTS_FILE
+from replication.plan.fault_kinds import fault_spec
 from replication.plan.model import PlannedOperation
 from replication.plan.plan import Plan
 from replication.plan.workload import GeneratedWorkload, OpenArrival, Spacing
@@ -168,7 +169,9 @@ class RealClusterSession:
         """Queue a user's fault command on both clusters; raise InvalidCommand if it is invalid."""
         nodes = set(self.plan.nodes)
         match command:
-            case ["kill" | "pause" | "start", str(node)] if node in nodes:
+            case [str(kind), str(node)] if node in nodes and (
+                kind == "start" or fault_spec(kind).process_action
+            ):
                 pass
             case ["cut", [[*one], [*other]]] if one and other and {*one, *other} == nodes:
                 pass
@@ -212,9 +215,7 @@ class RealClusterObserver:
         self._control = ControlClient(state.endpoints, state.secret)
         self._pipelines = Pipelines(state.endpoints)
         self._event_offsets = dict.fromkeys(state.endpoints, 0)  # offset in each node's event file
-        self._unreachable_peers: dict[
-            NodeId, set[NodeId]
-        ] = {}  # unreachable peers, as each node reports
+        self._unreachable_peers: dict[NodeId, set[NodeId]] = {}  # as each node reports them
         # Numbers of the active faults, by the down or paused node, or by the isolated nodes.
         self._faults: dict[NodeId | tuple[NodeId, ...], int] = {}
         self._fault_count = 0
@@ -447,25 +448,23 @@ class RealClusterObserver:
 
     async def _send_to_daemon(self, kind: str, target: Any) -> None:
         """Translate a command of the page into a request to the cluster daemon."""
-        action: Action
         if kind == "cut":
             action, nodes = "partition", target[0]
         elif kind == "heal":
             action, nodes = "heal", []
         else:
-            nodes = [target]
-            match kind, (await self._process_faults())[target]:
-                case "kill", None | "paused":
-                    action = "kill"
-                case "pause", None:
-                    action = "pause"
-                case "start", "paused":
-                    action = "resume"
-                case "start", "down":
-                    action = "start"
-                case _:
-                    return
-        await asyncio.to_thread(run_fault_action, self.state, action, nodes)
+            condition = (await self._process_faults())[target]
+            action, nodes = "resume" if (kind, condition) == ("start", "paused") else kind, [target]
+            if condition in _conditions_after(kind):
+                return
+        await asyncio.to_thread(run_fault_action, self.state, cast(Action, action), nodes)
+
+
+def _conditions_after(kind: str) -> tuple[str | None, ...]:
+    """Return the conditions of a node in which the command ``kind`` has nothing left to do."""
+    if kind == "start":
+        return (None,)
+    return ("down",) if fault_spec(kind).takes_down else ("down", "paused")
 
 
 class _ObservedConnection:

@@ -9,6 +9,7 @@ from replication.addons.live.carts import is_cart_plan
 from replication.addons.live.observations import Fact
 from replication.addons.live.side import Inspector, SimulatedClusterObserver
 from replication.history import OperationKind
+from replication.plan.fault_kinds import fault_spec
 from replication.plan.faults import ALL_TARGETS
 from replication.plan.hardware import ExponentialDelay
 from replication.plan.model import (
@@ -36,15 +37,16 @@ Command: TypeAlias = Sequence[Any]  # ["kill", "n3"], ["cut", [["n1", "n2"], ["n
 TimedCommand: TypeAlias = tuple[int, Command]  # a virtual time in ns, and the command given then
 
 SLICE_NS = 10 * MILLISECOND_NS  # the leader side is this much ahead when its faults are resolved
-LOAD_DURATION_NS = (
-    10 * 3600 * 1_000_000_000
-)  # duration of the load: longer than any viewing session
+LOAD_DURATION_NS = 10 * 3600 * 1_000_000_000  # longer than any viewing session
 OPERATIONS_PER_S = 8.0
 CART_ITEMS_PER_S = 1.5  # few enough for a node to show each item that a partition affects
 MESSAGE_DELAY_NS = 500 * MILLISECOND_NS  # added to a message that the user delays
 CLOCK_OFFSET_NS = -2_000_000_000
 LOG = "log"  # the view that marks a lesson about logs
-STOPPING_FAULTS = (FaultKind.KILL, FaultKind.STOP, FaultKind.PAUSE, FaultKind.WIPE)
+# The faults that the command "start" ends. A replaced node stays down.
+STOPPING_FAULTS = [
+    kind for kind in FaultKind if (kind.spec.takes_down or kind.spec.pauses) and not kind.is_command
+]
 CLIENT_DELAY = ExponentialDelay(6 * MILLISECOND_NS, 2 * MILLISECOND_NS)
 NODE_DELAY = ExponentialDelay(12 * MILLISECOND_NS, 4 * MILLISECOND_NS)
 
@@ -127,7 +129,7 @@ class SimulatedSession:
     def do(self, command: Command) -> None:
         """Execute a user's fault command now; raise InvalidCommand if it is invalid."""
         match command:
-            case ["kill" | "pause" as kind, str(node)]:
+            case [str(kind), str(node)] if fault_spec(kind).process_action:
                 if self._stopping_faults(node):
                     raise InvalidCommand(f"{node} is already down or paused")
                 self._inject(FaultKind(kind), node)
@@ -160,11 +162,9 @@ class SimulatedSession:
     def _active_faults(self, *kinds: FaultKind, node: str = ALL_TARGETS) -> list[int]:
         """Return the numbers of the active faults of these kinds, including planned ones."""
         first = next(iter(self.sides.values()))
-        planned = {resolved.planned.number: resolved for resolved in first.active_faults()}
-        affected = {number: resolved.nodes for number, resolved in planned.items()}
-        active = {
-            number: resolved.planned for number, resolved in planned.items()
-        } | self._manual_faults
+        resolved = first.active_faults()
+        affected = {fault.planned.number: fault.nodes for fault in resolved}
+        active = {fault.planned.number: fault.planned for fault in resolved} | self._manual_faults
         return [
             number
             for number, fault in active.items()

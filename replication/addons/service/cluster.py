@@ -22,6 +22,7 @@ from replication.addons.service.wire.pattern import Pattern
 from replication.client.session import Attempt
 from replication.errors import ConfigError
 from replication.node.messages import pack_result
+from replication.plan.fault_kinds import fault_spec
 from replication.protocol import MILLISECOND_NS, NodeId
 from replication.system import NodeFailed
 from replication.v1 import event_pb2, storage_pb2
@@ -166,15 +167,8 @@ class ManagedCluster:
         match request.action:
             case "kill" if request.trigger_text:
                 return self._arm_kill_trigger(request.nodes, request.trigger_text)
-            case "kill":
-                nodes = targets.resolve_running(request.nodes)
-                return await node_faults.inject(nodes, system.kill, "was killed")
-            case "stop":
-                nodes = targets.resolve_running(request.nodes)
-                return await node_faults.inject(nodes, system.terminate, "was shut down")
-            case "pause":
-                nodes = targets.resolve_running(request.nodes)
-                return await node_faults.inject(nodes, system.pause, "was paused")
+            case kind if fault_spec(kind).process_action:
+                return await node_faults.inject(kind, targets.resolve_running(request.nodes))
             case "resume":
                 nodes = targets.resolve_running(request.nodes)
                 unpaused = [f"{node} was not paused" for node in nodes if system.is_up(node)]
@@ -258,7 +252,7 @@ class ManagedCluster:
             async with self._fault_lock:
                 if heal_count == self._heal_count:  # otherwise a heal has cancelled this trigger
                     nodes = self._targets.resolve_running([node])
-                    await self._node_faults.inject(nodes, self._system.kill, "was killed", occasion)
+                    await self._node_faults.inject("kill", nodes, occasion)
 
         self._proxy.set_kill_trigger(KillTrigger(Pattern(text), target, kill))
         return []

@@ -2,16 +2,16 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from replication.addons.service.client_proxy import ClientProxy
 from replication.addons.service.deployment import Deployment
 from replication.addons.service.failover_check import FailoverCheck
 from replication.addons.service.timeline import Timeline
 from replication.errors import ConfigError
-from replication.plan.model import LinkRule
+from replication.plan.model import FaultKind, LinkRule
 from replication.protocol import NodeId
-from replication.system import Evidence, NodeFailed
+from replication.system import NodeFailed
 from replication.tasks import gather_to_completion
 
 log = logging.getLogger(__name__)
@@ -57,18 +57,15 @@ class NodeFaults:
 
     # Processes.
 
-    async def inject(
-        self,
-        nodes: Sequence[NodeId],
-        fault: Callable[[NodeId], Awaitable[Evidence]],
-        change: str,
-        occasion: str = "",
-    ) -> list[str]:
-        """Apply ``fault`` to running ``nodes``; return one line per node for the user.
+    async def inject(self, kind: str, nodes: Sequence[NodeId], occasion: str = "") -> list[str]:
+        """Inject a kind of fault with a ``process_action`` into running ``nodes``.
 
-        ``change`` describes the fault ("was killed"), and ``occasion`` the request that triggered
-        it, if any. Raises NodeFailed if the fault did not take effect.
+        ``occasion`` describes the request that triggered it, if any. Raises NodeFailed if the fault
+        did not take effect.
         """
+        action = FaultKind(kind).spec.process_action
+        assert action is not None, f"{kind} is not a fault of a process"
+        fault, change = getattr(self._system, action.method), action.event
         labels = self._node_labels(nodes)
         for node in labels:
             self._record_fault_start(node, change, occasion)

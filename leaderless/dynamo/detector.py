@@ -7,9 +7,9 @@ from collections import deque
 from collections.abc import Iterable
 from math import log
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final
 
-from leaderless.dynamo.node import Node
+from leaderless.dynamo.node import FailureDetector, Node
 from leaderless.dynamo.settings import DetectorKind
 from leaderless.dynamo.swim import ALIVE, DEAD, MemberTransition, Swim
 from leaderless.v1 import dynamo_pb2
@@ -290,9 +290,6 @@ class SwimDetector(Swim):
             peer=peer, incarnation=incarnation, was_dead=was_dead, same_life=same_life
         )
         self._node.emit_event(refuted)
-
-
-FailureDetector: TypeAlias = SilenceDetector | SwimDetector
 
 
 def make_detector(node: Node, rng: Random, now_ns: int) -> FailureDetector:

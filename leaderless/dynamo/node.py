@@ -4,7 +4,7 @@ from collections import Counter, OrderedDict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from heapq import heappush
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 from google.protobuf.message import Message
 
@@ -39,9 +39,6 @@ from replication.values.versions import (
     version_dropped_event,
     without_value,
 )
-
-if TYPE_CHECKING:
-    from leaderless.dynamo.detector import FailureDetector
 
 # Background work stops when ``pending_max / BACKGROUND_DIVISOR`` requests are pending.
 BACKGROUND_DIVISOR: Final = 4
@@ -219,6 +216,24 @@ class Outbox:
         return message
 
 
+class FailureDetector(Protocol):
+    """Decides which peers are alive. ``detector.SilenceDetector`` describes the methods."""
+
+    def is_alive(self, peer: NodeId) -> bool: ...
+
+    def set_peers(self, peers: list[NodeId], now_ns: int) -> None: ...
+
+    def suspected_peers(self) -> list[NodeId]: ...
+
+    def record_message(self, peer: NodeId, now_ns: int) -> bool: ...
+
+    def detect_failures(self, now_ns: int) -> list[tuple[NodeId, int]]: ...
+
+    def heartbeat_due(self, now_ns: int) -> bool: ...
+
+    def wake_at(self) -> int: ...
+
+
 @dataclass(slots=True)
 class Node:
     """State shared by the components of one Dynamo node, from its start until it exits."""
@@ -235,7 +250,7 @@ class Node:
     lifetime_id: int  # identifies the process lifetime: a new number at each start
     request_numbers: Iterator[int]  # request numbers, never reused after a restart
     peers: list[NodeId]  # the other members, in the same order everywhere
-    detector: "FailureDetector" = field(init=False)
+    detector: FailureDetector = field(init=False)
     peer_lifetime_ids: dict[NodeId, int] = field(
         default_factory=dict
     )  # last known lifetime of each peer

@@ -12,15 +12,22 @@ from collections.abc import Callable, Sequence
 from queue import Empty, SimpleQueue
 from threading import Thread
 from time import monotonic_ns
-from typing import TYPE_CHECKING, TypeAlias
+from typing import Protocol, TypeAlias
 
 from replication.host.store import Store
 from replication.protocol import Effect, Observe, Persist, Reply, Send
 
-if TYPE_CHECKING:
-    from replication.host.node import HostNode
-
 QueuedEffect: TypeAlias = Send | Reply | Observe | Callable[[], None]
+
+
+class EffectTarget(Protocol):
+    """Carries out the effects that no longer wait for the disk; ``node.HostNode`` implements it."""
+
+    def send(self, effect: Send) -> None: ...
+
+    def reply(self, effect: Reply) -> None: ...
+
+    def observe(self, effect: Observe) -> None: ...
 
 
 class EffectExecutor:
@@ -29,7 +36,7 @@ class EffectExecutor:
     All methods run on the thread that owns the core.
     """
 
-    def __init__(self, store: Store, node: "HostNode", disk_thread: "DiskThread | None") -> None:
+    def __init__(self, store: Store, node: EffectTarget, disk_thread: "DiskThread | None") -> None:
         """Create an executor that writes to ``store`` and passes other effects to ``node``.
 
         If ``disk_thread`` is None, writes count as durable without waiting for a disk sync.

@@ -140,7 +140,7 @@ def test_pure_packages_use_no_clock_randomness_or_network(place: str) -> None:
 def test_protocols_import_only_the_backend_interface(family: str, other: str) -> None:
     modules = ("engine", "configuration", "transaction", "open_transactions")
     databases = tuple(f"addons.engines.{module}" for module in modules)
-    node = ("node.messages", "node.progress", "node.turns")
+    node = ("node.messages", "node.progress", "node.invariants")
     interface = ("protocol", "promises", "errors", "compat", *databases, "v1", *node, "values")
     allowed = tuple(f"replication.{target}" for target in interface)
     for path in source_files(family):
@@ -197,17 +197,27 @@ main(["simulate", "leader-crash", "--set", "rate=10/s"], standalone_mode=False)
 
 
 def test_there_are_no_import_cycles() -> None:
-    """Neither between modules nor between packages. A cycle raises CycleError."""
-    graph = {
-        module_name(path): {target for target in dependencies(path) if module_file(target)}
-        for path in source_files("replication", "leader", "leaderless")
-    }
-    assert graph["replication.runner.execute"], "imports are found"
+    """Neither between modules, even through annotations, nor between packages.
+
+    A cycle raises CycleError.
+    """
+
+    def import_graph(*, type_checking: bool) -> dict[str, set[str]]:
+        return {
+            module_name(path): {
+                *filter(module_file, dependencies(path, type_checking=type_checking))
+            }
+            for path in source_files("replication", "leader", "leaderless")
+        }
+
+    graph = import_graph(type_checking=True)
+    assert "replication.backends.models" in graph["replication.protocol"], "annotations count"
     list(TopologicalSorter(graph).static_order())
 
     def package(name: str) -> str:
         return ".".join(name.split(".")[: 3 if name.startswith("replication.addons.") else 2])
 
+    graph = import_graph(type_checking=False)
     del graph["replication.addons.engines.template"]  # a user's file: it imports the public names
     packages: dict[str, set[str]] = {}
     for name, uses in graph.items():
@@ -215,22 +225,6 @@ def test_there_are_no_import_cycles() -> None:
             {package(target) for target in uses} - {package(name)}
         )
     list(TopologicalSorter(packages).static_order())
-
-
-def test_protocol_is_in_no_import_cycle_even_through_annotations() -> None:
-    start = "replication.protocol"
-    importers: dict[str, str] = {}  # reachable module -> a module that imports it
-    pending = [start]
-    while pending:
-        importer = pending.pop()
-        path = module_file(importer)
-        assert path is not None
-        for name in dependencies(path, type_checking=True):
-            if name not in importers and module_file(name):
-                importers[name] = importer
-                pending.append(name)
-    assert "replication.backends.models" in importers, "TYPE_CHECKING imports are followed"
-    assert start not in importers, f"{start} depends on {importers[start]}, which imports it"
 
 
 def test_replication_imports_no_family_by_name() -> None:

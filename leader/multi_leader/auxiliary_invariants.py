@@ -1,39 +1,41 @@
-"""The rules that each multi-leader node must follow; see ``replication.simulation.auxiliary``.
+"""The rules that each multi-leader node must follow; see ``replication.node.invariants``.
 
 * ``async``: a write depends on all that its leader had applied, and loses to none of it unless
   wall clocks decide. A restart restores the log, the keys and the clients' last writes.
 * ``certified``: Raft's rules.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from leader.multi_leader.certified import CertifiedCore, raft_settings
 from leader.multi_leader.core import AsyncCore
 from leader.multi_leader.log import Positions, vector_from_messages, vector_includes
 from leader.multi_leader.settings import Mode, MultiLeaderSettings
 from leader.raft.auxiliary_invariants import RaftAuxiliaryInvariants
+from leader.raft.core import RaftCore
 from leader.v1.multi_leader_pb2 import MultiLeaderMessage
 from leader.v1.raft_pb2 import RaftMessage
-from replication.node.turns import RecoveredPart, Turn
+from replication.node.invariants import (
+    Invariants,
+    RecoveredPart,
+    Turn,
+    recovered_parts,
+)
 from replication.protocol import Core, Effect, NodeId, Persist, Reply, Send
 from replication.v1 import storage_pb2
 from replication.values.versions import Siblings, Versions, encode
 
 
-class AsyncAuxiliaryInvariants:
-    """Checks one cluster; implements ``replication.simulation.auxiliary.AuxiliaryInvariants``."""
-
+class AsyncAuxiliaryInvariants(Invariants[AsyncCore]):
     def __init__(self, settings: MultiLeaderSettings) -> None:
         self._settings = settings
         # By node, before its turn: the writes that it had applied, and its keys.
         self._before: dict[NodeId, tuple[Positions, dict[str, Siblings]]] = {}
 
-    def started(self, node: NodeId, core: Core) -> None:
-        assert isinstance(core, AsyncCore), "expected an AsyncCore"
+    def started(self, node: NodeId, core: AsyncCore) -> None:
         self._before[node] = dict(core.log.applied), dict(core.keys.siblings_by_key)
 
-    def stepped(self, node: NodeId, core: Core, turn: Turn) -> None:
-        assert isinstance(core, AsyncCore), "expected an AsyncCore"
+    def stepped(self, node: NodeId, core: AsyncCore, turn: Turn) -> None:
         applied, keys = self._before[node]
         if self._settings.causal:
             _check_dependencies(core, applied)
@@ -42,12 +44,8 @@ class AsyncAuxiliaryInvariants:
         if Persist in map(type, turn.effects):
             self.started(node, core)
 
-    def recovered_state(self, core: Core, restarted: Core) -> Iterator[RecoveredPart]:
-        assert isinstance(core, AsyncCore), "expected an AsyncCore"
-        assert isinstance(restarted, AsyncCore), "expected an AsyncCore"
-        after = _durable_state(restarted)
-        for name, value in _durable_state(core).items():
-            yield name, value, after[name]
+    def recovered_state(self, core: AsyncCore, restarted: AsyncCore) -> Iterator[RecoveredPart]:
+        return recovered_parts(_durable_state(core), _durable_state(restarted))
 
 
 def _check_dependencies(core: AsyncCore, applied: Positions) -> None:
@@ -97,19 +95,19 @@ class CertifiedAuxiliaryInvariants(RaftAuxiliaryInvariants):
         super().started(node, _raft(core))
 
     def stepped(self, node: NodeId, core: Core, turn: Turn) -> None:
-        messages = [
-            (sender, RaftMessage.FromString(message.raft))
+        frames = [
+            (sender, [RaftMessage.FromString(message.raft)])
             for sender, message in turn.received(MultiLeaderMessage)
             if message.HasField("raft")
         ]
         effects = [*map(_unwrap, turn.effects)]
-        super().stepped(node, _raft(core), Turn(turn.now_ns, messages, turn.requests, effects))
+        super().stepped(node, _raft(core), Turn(turn.now_ns, frames, turn.requests, effects))
 
     def recovered_state(self, core: Core, restarted: Core) -> Iterator[RecoveredPart]:
         return super().recovered_state(_raft(core), _raft(restarted))
 
 
-def _raft(core: Core) -> Core:
+def _raft(core: Core) -> RaftCore:
     assert isinstance(core, CertifiedCore), "expected a CertifiedCore"
     return core.raft
 
@@ -123,9 +121,9 @@ def _unwrap(effect: Effect) -> Effect:
 
 
 def invariants(
-    settings: MultiLeaderSettings,
+    settings: MultiLeaderSettings, nodes: Sequence[NodeId]
 ) -> AsyncAuxiliaryInvariants | CertifiedAuxiliaryInvariants:
     """Create the checker for one simulated cluster."""
     if settings.mode is Mode.CERTIFIED:
-        return CertifiedAuxiliaryInvariants(raft_settings(settings))
+        return CertifiedAuxiliaryInvariants(raft_settings(settings), nodes)
     return AsyncAuxiliaryInvariants(settings)

@@ -24,7 +24,8 @@ from leader.raft.invariants import Step as RaftStep
 from leader.raft.settings import RaftSettings
 from leader.v1 import multi_leader_pb2 as messages
 from replication.errors import OperationError
-from replication.protocol import Core, Effect, NodeId, Persist, Put, RequestBody, Response, Send
+from replication.node.invariants import Invariants, Result
+from replication.protocol import Core, Effect, NodeId, Persist, Put, RequestBody, Send
 from replication.v1 import control_pb2, storage_pb2
 from replication.values.versions import Dot, Siblings
 
@@ -33,8 +34,8 @@ DOTS_MAX: Final = 65_536  # cache size: each step hashes all live versions of th
 Step: TypeAlias = tuple[list[messages.Record], frozenset[tuple[str, int]], int]
 
 
-class AsyncInvariants:
-    """Checks the invariants of ``async`` mode on every node of one cluster."""
+class AsyncInvariants(Invariants[AsyncCore]):
+    """Checks the invariants of ``async`` mode. A wiped node restarts as a new origin."""
 
     def __init__(self, settings: MultiLeaderSettings) -> None:
         self._causal = settings.causal
@@ -43,33 +44,20 @@ class AsyncInvariants:
         self._state_hashes: dict[NodeId, int] = {}
         self._hash_by_vector: dict[frozenset[tuple[str, int]], tuple[NodeId, int]] = {}
 
-    def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """Do nothing: these checks do not depend on clocks."""
-
-    def submitted(self, node: NodeId, body: RequestBody) -> None: ...
-
-    def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """Do nothing: the history checkers verify the responses."""
-
-    def stopped(self, node: NodeId, wiped: bool) -> None:
-        """Do nothing: a wiped node restarts empty, as a new origin."""
-
-    def started(self, node: NodeId, core: Core) -> None:
+    def started(self, node: NodeId, core: AsyncCore) -> None:
         """Hash the state that the node has restored from disk."""
-        assert isinstance(core, AsyncCore)
         self._key_hashes[node] = {
             key: _hash_live_versions(siblings)
             for key, siblings in core.keys.siblings_by_key.items()
         }
         self._state_hashes[node] = sum(self._key_hashes[node].values())
 
-    def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Step | None:
+    def stepped(self, node: NodeId, core: AsyncCore, effects: Sequence[Effect]) -> Step | None:
         """Check that the writes a node applied in a simulation step respect causal order.
 
         Return (applied records, version vector, state hash) for ``released`` to check, or None if
         the step applied no records and acknowledged no snapshot page.
         """
-        assert isinstance(core, AsyncCore), "wrong core type for this checker"
         records, copied = [], False
         for effect in effects:
             if type(effect) is Persist:
@@ -94,13 +82,8 @@ class AsyncInvariants:
             )
         return records, frozenset(core.log.applied.items()), self._state_hashes[node]
 
-    def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Check that nodes agree on each write, and that equal writes lead to equal states.
-
-        This is called once the effects of a step have left the node, with the ``token`` that
-        ``stepped`` returned.
-        """
-        assert isinstance(token, tuple), "the token must come from this checker"
+    def released(self, node: NodeId, core: AsyncCore, token: Step) -> None:
+        """Check that nodes agree on each write, and that equal writes lead to equal states."""
         records, applied, state_hash = token
         for record in records:
             first = self._records.setdefault((record.origin, record.number), record.siblings)
@@ -128,21 +111,18 @@ class CertifiedInvariants(RaftInvariants):
         self._winners: dict[tuple[str, bytes], storage_pb2.WriteId] = {}  # by key and version read
 
     def started(self, node: NodeId, core: Core, durable_index: int = 0) -> None:
-        """Check that the embedded Raft node has not lost its term, vote or entries in a restart."""
         assert isinstance(core, CertifiedCore), "wrong core type for this checker"
         super().started(node, core.raft, durable_index)
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> RaftStep | None:
-        """Check the effects of the embedded Raft node."""
         assert isinstance(core, CertifiedCore), "wrong core type for this checker"
         return super().stepped(node, core.raft, core.inner)
 
-    def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Check the embedded Raft node's vote and commits once a step's effects have left it."""
+    def released(self, node: NodeId, core: Core, token: RaftStep) -> None:
         assert isinstance(core, CertifiedCore), "wrong core type for this checker"
         super().released(node, core.raft, token)
 
-    def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
+    def replied(self, node: NodeId, body: RequestBody, result: Result) -> None:
         """Check that a read is not stale, or record the log index of an acknowledged write.
 
         Writes are not checked against the node's commit index, because a node may acknowledge a
@@ -151,7 +131,7 @@ class CertifiedInvariants(RaftInvariants):
         if isinstance(body, storage_pb2.GetRequest):
             super().replied(node, body, result)
         elif not isinstance(result, OperationError | control_pb2.CommandResponse):
-            self._acknowledged_index = max(self._acknowledged_index, result.served.log_index)
+            self._read_floors.write_acknowledged(result.served.log_index)
             if isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
                 self._check_first_committer_wins(body)
 

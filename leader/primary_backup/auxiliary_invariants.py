@@ -8,10 +8,10 @@
   and keeps what it has confirmed.
 * A restart restores the epoch, the vote, the log and the database.
 
-See ``replication.simulation.auxiliary``.
+See ``replication.node.invariants``.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from leader.primary_backup.core import PrimaryBackupCore
@@ -22,8 +22,14 @@ from leader.primary_backup.settings import DefaultRead, FailoverMode, Mode, Prim
 from leader.raft.log import Index
 from leader.v1.primary_backup_pb2 import PrimaryBackupMessage
 from replication.errors import OperationError
-from replication.node.turns import RecoveredPart, Turn, is_majority, nodes_reaching
-from replication.protocol import Core, NodeId, Reply, RequestBody, RequestId, Send, is_read
+from replication.node.invariants import (
+    Invariants,
+    RecoveredPart,
+    Turn,
+    is_majority,
+    nodes_reaching,
+)
+from replication.protocol import NodeId, Reply, RequestBody, RequestId, Send, is_read
 from replication.v1 import control_pb2, storage_pb2
 
 
@@ -253,33 +259,25 @@ def _log(replica: Replica) -> dict[str, object]:
     return {"checkpoint": log.start_index, "epochs": log.epoch_starts(), **records}
 
 
-class PrimaryBackupAuxiliaryInvariants:
-    """Checks one cluster; implements ``replication.simulation.auxiliary.AuxiliaryInvariants``."""
+class PrimaryBackupAuxiliaryInvariants(Invariants[PrimaryBackupCore]):
+    def __init__(self, settings: PrimaryBackupSettings, nodes: Sequence[NodeId]) -> None:
+        self._nodes = {node: _NodeInvariants(settings) for node in nodes}
 
-    def __init__(self, settings: PrimaryBackupSettings) -> None:
-        self._settings = settings
-        self._nodes: dict[NodeId, _NodeInvariants] = {}
+    def started(self, node: NodeId, core: PrimaryBackupCore) -> None:
+        self._nodes[node].started(core)
 
-    def started(self, node: NodeId, core: Core) -> None:
-        assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
-        self._nodes.setdefault(node, _NodeInvariants(self._settings)).started(core)
-
-    def stepped(self, node: NodeId, core: Core, turn: Turn) -> None:
-        assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
+    def stepped(self, node: NodeId, core: PrimaryBackupCore, turn: Turn) -> None:
         self._nodes[node].stepped(core, turn)
 
-    def recovered_state(self, core: Core, restarted: Core) -> Iterator[RecoveredPart]:
-        assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
-        assert isinstance(restarted, PrimaryBackupCore), "expected a PrimaryBackupCore"
+    def recovered_state(
+        self, core: PrimaryBackupCore, restarted: PrimaryBackupCore
+    ) -> Iterator[RecoveredPart]:
         replica, recovered = core.replica, restarted.replica
         yield "epoch and vote", replica.state, recovered.state
         yield "log", _log(replica), _log(recovered)
-        yield (
-            "commit index",
-            replica.commit_index,
-            max(replica.commit_index, recovered.commit_index),
-        )
-        recovered.commit(replica.commit_index)
+        commit_index = replica.commit_index
+        yield "commit index", commit_index, max(commit_index, recovered.commit_index)
+        recovered.commit(commit_index)
         yield "database", dict(replica.database.items()), dict(recovered.database.items())
 
 

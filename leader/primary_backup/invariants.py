@@ -5,7 +5,7 @@
 * With lossless settings, every later primary has all acknowledged writes, and a read at a primary
   sees every write that was acknowledged before the read began.
 
-A node's decision counts once other nodes can see it (see ``replication.simulation.invariants``).
+A node's decision counts once other nodes can see it (see ``replication.node.invariants``).
 A violation raises AssertionError.
 """
 
@@ -17,25 +17,23 @@ from leader.primary_backup.log import Epoch
 from leader.primary_backup.settings import DefaultRead, PrimaryBackupSettings, is_lossless
 from leader.raft.log import Index
 from replication.errors import OperationError
+from replication.node.invariants import Invariants, ReadFloors, Result
 from replication.protocol import (
-    Core,
     Effect,
     NodeId,
     Observe,
+    RequestBody,
     StorageRequest,
-    StorageResponse,
     is_read,
     request_keys,
 )
-from replication.v1 import storage_pb2
+from replication.v1 import control_pb2, storage_pb2
 
 # The externally visible state: the node's epoch, and the epoch it is primary of (0 if none).
 Token: TypeAlias = tuple[Epoch, Epoch]
 
 
-class PrimaryBackupInvariants:
-    """Checks one cluster; implements ``replication.simulation.invariants.InvariantWatcher``."""
-
+class PrimaryBackupInvariants(Invariants[PrimaryBackupCore]):
     def __init__(self, settings: PrimaryBackupSettings, nodes: Sequence[NodeId]) -> None:
         self._lossless = is_lossless(settings, len(nodes))
         self._reads_primary = settings.default_read is DefaultRead.PRIMARY
@@ -45,38 +43,30 @@ class PrimaryBackupInvariants:
         self._checked: dict[NodeId, tuple[Index, Epoch]] = dict.fromkeys(nodes, (0, 0))
         # By index: the epoch of each acknowledged record.
         self._acknowledged: dict[Index, Epoch] = {}
-        self._acknowledged_index: Index = 0
-        # The request is kept so that its id stays unique.
-        self._read_floors: dict[tuple[NodeId, int], tuple[StorageRequest, Index]] = {}
-        self._disk_wiped = False  # a disk was wiped
+        self._read_floors = ReadFloors()
+        self._disk_wiped = False
 
-    def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """Do nothing: these checks do not depend on clocks."""
-
-    def started(self, node: NodeId, core: Core) -> None:
+    def started(self, node: NodeId, core: PrimaryBackupCore) -> None:
         """Check that a restarted node has not forgotten an epoch that it had exposed to others."""
-        assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
         self._checked[node] = (0, 0)
         assert self._disk_wiped or core.replica.state.epoch >= self._epochs[node], (
             f"Epochs do not go back: {node} had announced epoch {self._epochs[node]}, but "
             f"restarted in epoch {core.replica.state.epoch}"
         )
 
-    def submitted(self, node: NodeId, body: StorageRequest) -> None:
+    def submitted(self, node: NodeId, body: RequestBody) -> None:
         """Record the lowest index that a read at a primary must observe."""
-        if is_read(body) and (
-            body.consistency == storage_pb2.CONSISTENCY_LEASE
-            or (body.consistency == storage_pb2.CONSISTENCY_UNSPECIFIED and self._reads_primary)
+        if isinstance(body, control_pb2.CommandRequest) or not is_read(body):
+            return
+        if body.consistency == storage_pb2.CONSISTENCY_LEASE or (
+            body.consistency == storage_pb2.CONSISTENCY_UNSPECIFIED and self._reads_primary
         ):
-            self._read_floors.setdefault((node, id(body)), (body, self._acknowledged_index))
+            self._read_floors.read_submitted(node, body)
 
-    def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Token | None:
-        """Check a node's log after a simulation step, and return the token for ``released``.
-
-        The token is (the node's epoch, the epoch of which it is primary or 0). It is None once a
-        disk has been wiped, because checking stops then.
-        """
-        assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
+    def stepped(
+        self, node: NodeId, core: PrimaryBackupCore, effects: Sequence[Effect]
+    ) -> Token | None:
+        """Check a node's log, and return what ``released`` must check."""
         if self._disk_wiped:
             return None
         self._check_log_matching(node, core)
@@ -89,14 +79,8 @@ class PrimaryBackupInvariants:
         primary = core.primary
         return (core.replica.state.epoch, 0 if primary is None else primary.epoch)
 
-    def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Check that a node's epoch never decreases, and that each epoch has only one primary.
-
-        This is called once the effects of a step have left the node, with the ``token`` that
-        ``stepped`` returned.
-        """
-        assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
-        assert isinstance(token, tuple), "the token must come from this checker"
+    def released(self, node: NodeId, core: PrimaryBackupCore, token: Token) -> None:
+        """Check that a node's epoch never decreases, and that each epoch has only one primary."""
         if self._disk_wiped:
             return
         epoch, leads = token
@@ -113,12 +97,13 @@ class PrimaryBackupInvariants:
         if self._lossless:
             self._check_has_acknowledged_writes(node, core, leads)
 
-    def replied(
-        self, node: NodeId, body: StorageRequest, result: StorageResponse | OperationError
-    ) -> None:
+    def replied(self, node: NodeId, body: RequestBody, result: Result) -> None:
         """Record an acknowledged write, or check that a read at the primary is not stale."""
         if self._disk_wiped or isinstance(result, OperationError) or not self._lossless:
             return
+        if isinstance(body, control_pb2.CommandRequest):
+            return
+        assert not isinstance(result, control_pb2.CommandResponse), "only a command has one"
         index, epoch = result.served.log_index, result.served.term
         if not is_read(body):
             known = self._acknowledged.setdefault(index, epoch)
@@ -126,13 +111,12 @@ class PrimaryBackupInvariants:
                 f"One record per index: a write to {_format_keys(body)} was acknowledged at index "
                 f"{index} in epoch {epoch}, and another write at that index in epoch {known}"
             )
-            self._acknowledged_index = max(self._acknowledged_index, index)
+            self._read_floors.write_acknowledged(index)
             return
-        _, floor = self._read_floors.pop((node, id(body)), (body, 0))
+        floor = self._read_floors.pop(node, body)
         assert index >= floor, (
             f"Reads of a primary see acknowledged writes: {node} read {_format_keys(body)} at "
-            "index "
-            f"{index}, but the write at index {floor} was acknowledged before the read began"
+            f"index {index}, but the write at index {floor} was acknowledged before the read began"
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
@@ -163,8 +147,7 @@ class PrimaryBackupInvariants:
         for index, epoch in self._acknowledged.items():
             assert epoch >= primary_epoch or log.matches(index, epoch), (
                 f"No acknowledged write is lost: {node} is the primary of epoch {primary_epoch}, "
-                "but "
-                f"lacks acknowledged record {index} of epoch {epoch}"
+                f"but lacks acknowledged record {index} of epoch {epoch}"
             )
 
 

@@ -7,10 +7,10 @@
   under a lease. A lease ends before its followers may vote again (dissertation §6.4.1).
 * A restart restores the term, the vote, the log, the configuration and the state machine.
 
-See ``replication.simulation.auxiliary``. Sharded Raft and multi-leader certification use these too.
+See ``replication.node.invariants``. Sharded Raft and multi-leader certification use these too.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from leader.raft.core import RaftCore
@@ -21,8 +21,14 @@ from leader.raft.settings import DefaultRead, RaftSettings
 from leader.raft.state_machine import StateMachine
 from leader.v1.raft_pb2 import RaftMessage
 from replication.errors import OperationError
-from replication.node.turns import RecoveredPart, Turn, is_majority, nodes_reaching
-from replication.protocol import Core, NodeId, Reply, RequestBody, RequestId, Send, is_read
+from replication.node.invariants import (
+    Invariants,
+    RecoveredPart,
+    Turn,
+    is_majority,
+    nodes_reaching,
+)
+from replication.protocol import NodeId, Reply, RequestBody, RequestId, Send, is_read
 from replication.v1 import control_pb2, storage_pb2
 
 
@@ -126,9 +132,8 @@ class RaftNodeInvariants:
     def _is_quorum(self, others: set[NodeId]) -> bool:
         """Return whether this node and ``others`` were a quorum before or after the turn."""
         nodes = {self._replica.node, *others}
-        return _is_quorum(nodes, self._configuration) or _is_quorum(
-            nodes, self._replica.configuration
-        )
+        before, after = self._configuration, self._replica.configuration
+        return _is_quorum(nodes, before) or _is_quorum(nodes, after)
 
     def _on_received(self, sender: NodeId, message: RaftMessage) -> Index:
         """Record a message, and return the index that it allows a follower to commit."""
@@ -323,27 +328,20 @@ def _sessions(machine: StateMachine) -> list[tuple[object, ...]]:
     ]
 
 
-class RaftAuxiliaryInvariants:
-    """Checks one cluster; implements ``replication.simulation.auxiliary.AuxiliaryInvariants``."""
+class RaftAuxiliaryInvariants(Invariants[RaftCore]):
+    def __init__(self, settings: RaftSettings, nodes: Sequence[NodeId]) -> None:
+        self._nodes = {node: RaftNodeInvariants(settings) for node in nodes}
 
-    def __init__(self, settings: RaftSettings) -> None:
-        self._settings = settings
-        self._nodes: dict[NodeId, RaftNodeInvariants] = {}
+    def started(self, node: NodeId, core: RaftCore) -> None:
+        self._nodes[node].started(core)
 
-    def started(self, node: NodeId, core: Core) -> None:
-        assert isinstance(core, RaftCore), "expected a RaftCore"
-        self._nodes.setdefault(node, RaftNodeInvariants(self._settings)).started(core)
-
-    def stepped(self, node: NodeId, core: Core, turn: Turn) -> None:
-        assert isinstance(core, RaftCore), "expected a RaftCore"
+    def stepped(self, node: NodeId, core: RaftCore, turn: Turn) -> None:
         checker = self._nodes[node]
         for request_id, body in turn.requests:
             checker.submitted(request_id, body)
         checker.stepped(core, turn)
 
-    def recovered_state(self, core: Core, restarted: Core) -> Iterator[RecoveredPart]:
-        assert isinstance(core, RaftCore), "expected a RaftCore"
-        assert isinstance(restarted, RaftCore), "expected a RaftCore"
+    def recovered_state(self, core: RaftCore, restarted: RaftCore) -> Iterator[RecoveredPart]:
         return recovered_raft_state(core.replica, restarted.replica)
 
 

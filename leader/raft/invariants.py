@@ -29,13 +29,12 @@ from leader.raft.snapshots import CompleteSnapshot
 from leader.raft.state_machine import MakeMachine, StateMachine
 from leader.v1 import raft_pb2
 from replication.errors import OperationError
+from replication.node.invariants import Invariants, ReadFloors, Result
 from replication.protocol import (
-    Core,
     Effect,
     NodeId,
     Observe,
     RequestBody,
-    Response,
     StorageRequest,
     is_read,
     request_keys,
@@ -145,7 +144,7 @@ class _VolatileState:
     truncated: int = 0
     led_term: Term = 0  # the term in which it was last seen to lead
     truncated_at_election: int = 0
-    last_token: Token | None = None  # the last one
+    last_token: Token | None = None
     commit_index: Index = 0  # in memory
     snapshot_index: Index = 0
 
@@ -168,8 +167,8 @@ class _ExposedState:
     steps: deque[Step] = field(default_factory=deque)  # not released yet
 
 
-class RaftInvariants:
-    """Checks Raft's safety properties in one cluster; implements ``InvariantWatcher``."""
+class RaftInvariants(Invariants[RaftCore]):
+    """Checks Raft's safety properties in one cluster."""
 
     def __init__(self, settings: RaftSettings, nodes: Sequence[NodeId]) -> None:
         self._default_read = settings.default_read
@@ -178,12 +177,10 @@ class RaftInvariants:
         self._drift_max = settings.clock_drift_max
         self._clock_ppm: dict[NodeId, int] = {}
         self._leases_hold = True
-        self._acknowledged_index: Index = 0  # the highest of an acknowledged write
-        # By node and request. The request is kept so that its id stays unique.
-        self._read_floors: dict[tuple[NodeId, int], tuple[Index, StorageRequest]] = {}
+        self._read_floors = ReadFloors()
         self._seen = {node: _VolatileState() for node in nodes}
         self._known = {node: _ExposedState() for node in nodes}
-        self._disk_wiped = False  # a disk was wiped
+        self._disk_wiped = False
         self._leaders: dict[Term, NodeId] = {}
         self._newest_leader: tuple[Term, NodeId, RaftCore] | None = None
         self._entries: dict[tuple[Index, Term], _Entry] = {}
@@ -208,11 +205,7 @@ class RaftInvariants:
         return self._committed[:index]
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """Record a node's clock drift, given in parts per million.
-
-        Lease reads are no longer checked once the drift between two nodes has exceeded
-        ``clock_drift_max`` (dissertation §6.4.1).
-        """
+        """Stop checking lease reads once two clocks exceed the drift (dissertation §6.4.1)."""
         self._clock_ppm[node] = ppm
         rates = [1_000_000 + node_ppm for node_ppm in self._clock_ppm.values()]
         if max(rates) > min(rates) * (1 + self._drift_max):
@@ -235,13 +228,12 @@ class RaftInvariants:
         )
         known.steps.clear()
 
-    def started(self, node: NodeId, core: Core, durable_index: Index = 0) -> None:
+    def started(self, node: NodeId, core: RaftCore, durable_index: Index = 0) -> None:
         """Check that a restarted node still has the term, vote and entries it had announced.
 
         Other data on the node's disk may prove that entries were committed. ``durable_index`` is
         the highest index for which that is the case.
         """
-        assert isinstance(core, RaftCore), "expected a RaftCore"
         self._seen[node] = _VolatileState()
         if self._disk_wiped:
             return
@@ -278,8 +270,7 @@ class RaftInvariants:
         if isinstance(body, control_pb2.CommandRequest) or not is_read(body):
             return
         if self._read_level(body) is not DefaultRead.LOCAL:
-            # The same request may be sent again, and the answer may be to the first copy.
-            self._read_floors.setdefault((node, id(body)), (self._acknowledged_index, body))
+            self._read_floors.read_submitted(node, body)
 
     def _read_level(self, body: StorageRequest) -> DefaultRead:
         match body.consistency:
@@ -291,13 +282,8 @@ class RaftInvariants:
                 return self._default_read
         return DefaultRead.LINEARIZABLE
 
-    def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Step | None:
-        """Check a node's log after a simulation step.
-
-        Return the state that ``released`` must check once the step's effects have left the node, or
-        None if nothing needs checking.
-        """
-        assert isinstance(core, RaftCore), "expected a RaftCore"
+    def stepped(self, node: NodeId, core: RaftCore, effects: Sequence[Effect]) -> Step | None:
+        """Check a node's log, and return what ``released`` must check, if anything."""
         if self._disk_wiped:
             return None
         replica = core.replica
@@ -345,13 +331,8 @@ class RaftInvariants:
         self._known[node].steps.append(step)
         return step
 
-    def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Check the vote, leadership and commits of a step whose effects have left the node.
-
-        ``token`` is the value that ``stepped`` returned for that step.
-        """
-        assert isinstance(core, RaftCore), "expected a RaftCore"
-        assert isinstance(token, Step), "the token must come from this checker"
+    def released(self, node: NodeId, core: RaftCore, token: Step) -> None:
+        """Check the vote, leadership and commits of a step whose effects have left the node."""
         if self._disk_wiped:
             return
         term, vote, leads, commit_index, last_index, last_term, _ = token.token
@@ -384,7 +365,7 @@ class RaftInvariants:
         if token.snapshot is not None:
             self._state.check_snapshot(node, token.snapshot)
 
-    def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
+    def replied(self, node: NodeId, body: RequestBody, result: Result) -> None:
         """Check that an acknowledged write is committed, and that a read is not stale.
 
         Only log indexes are compared here. The history checkers verify the value that was read.
@@ -398,9 +379,9 @@ class RaftInvariants:
                 f"A write is committed before it is acknowledged (Raft §5.3): {node} acknowledged "
                 f"entry {index}, but its commit index was {self._seen[node].commit_index}"
             )
-            self._acknowledged_index = max(self._acknowledged_index, index)
+            self._read_floors.write_acknowledged(index)
             return
-        floor, _ = self._read_floors.pop((node, id(body)), (0, body))
+        floor = self._read_floors.pop(node, body)
         if self._read_level(body) is DefaultRead.LEASE and not self._leases_hold:
             return
         assert index >= floor, (
@@ -569,6 +550,4 @@ def _describe_entry(data: bytes | None) -> str:
     return f"{kind} {', '.join(request_keys(command))} ({write_id}) of term {entry.term}"
 
 
-def invariants(settings: RaftSettings, nodes: tuple[NodeId, ...]) -> RaftInvariants:
-    """Create the invariant checker for one simulated cluster."""
-    return RaftInvariants(settings, nodes)
+invariants = RaftInvariants

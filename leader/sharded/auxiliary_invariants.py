@@ -1,48 +1,48 @@
 """The rules that each node of a sharded cluster must follow: Raft's, in each of its groups.
 
 A group sleeps only while it has nothing to do. A restart also restores each group's key range,
-locks and commit decisions. See ``replication.simulation.auxiliary``.
+locks and commit decisions. See ``replication.node.invariants``.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from leader.raft.auxiliary_invariants import RaftNodeInvariants, recovered_raft_state
 from leader.raft.core import RaftCore
 from leader.sharded.core import ShardedCore
 from leader.sharded.ranges import RangeMachine
 from leader.sharded.settings import ShardedSettings
-from leader.v1.raft_pb2 import RaftMessage
 from leader.v1.sharded_pb2 import ShardedMessage
-from replication.node.turns import RecoveredPart, Turn
-from replication.protocol import Core, NodeId
+from replication.node.invariants import (
+    Frame,
+    Invariants,
+    RecoveredPart,
+    Turn,
+)
+from replication.protocol import NodeId
 
 
-class ShardedAuxiliaryInvariants:
-    """Checks one cluster; implements ``replication.simulation.auxiliary.AuxiliaryInvariants``."""
-
-    def __init__(self, settings: ShardedSettings) -> None:
+class ShardedAuxiliaryInvariants(Invariants[ShardedCore]):
+    def __init__(self, settings: ShardedSettings, nodes: Sequence[NodeId]) -> None:
         self._settings = settings
         # By node and group: the checker, and the core that it observes.
         self._checkers: dict[NodeId, dict[str, tuple[RaftNodeInvariants, RaftCore]]] = {}
 
-    def started(self, node: NodeId, core: Core) -> None:
-        assert isinstance(core, ShardedCore), "expected a ShardedCore"
+    def started(self, node: NodeId, core: ShardedCore) -> None:
         before = self._checkers.get(node, {})
         self._checkers[node] = {
             group.name: before[group.name] for group in core.groups if group.name in before
         }
 
-    def stepped(self, node: NodeId, core: Core, turn: Turn) -> None:
-        assert isinstance(core, ShardedCore), "expected a ShardedCore"
+    def stepped(self, node: NodeId, core: ShardedCore, turn: Turn) -> None:
         checkers = self._checkers[node]
         for request_id, body in turn.requests:
             for checker, _ in checkers.values():
                 checker.submitted(request_id, body)
-        messages: defaultdict[str, list[tuple[NodeId, RaftMessage]]] = defaultdict(list)
+        frames: defaultdict[str, list[Frame]] = defaultdict(list)
         for sender, message in turn.received(ShardedMessage):
             for envelope in message.groups:
-                messages[envelope.group].append((sender, envelope.message))
+                frames[envelope.group].append((sender, [envelope.message]))
         for group, effects in core.groups.turn_effects:
             checker, observed = checkers.get(group.name) or (
                 RaftNodeInvariants(self._settings),
@@ -50,16 +50,14 @@ class ShardedAuxiliaryInvariants:
             )
             if observed is group.core:
                 now_ns = group.core.replica.now_ns  # the group's clock stops while it sleeps
-                checker.stepped(group.core, Turn(now_ns, messages[group.name], (), effects))
+                checker.stepped(group.core, Turn(now_ns, frames[group.name], (), effects))
             else:  # created by a restart, a split or a message in this turn
                 checkers[group.name] = checker, group.core
                 checker.started(group.core)
         if self._settings.sleep_after_ns:
             _check_sleeping_groups(core)
 
-    def recovered_state(self, core: Core, restarted: Core) -> Iterator[RecoveredPart]:
-        assert isinstance(core, ShardedCore), "expected a ShardedCore"
-        assert isinstance(restarted, ShardedCore), "expected a ShardedCore"
+    def recovered_state(self, core: ShardedCore, restarted: ShardedCore) -> Iterator[RecoveredPart]:
         for group in core.groups:
             replica, recovered = group.core.replica, restarted.groups.find_by_name(group.name)
             if recovered is None:

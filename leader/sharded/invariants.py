@@ -26,7 +26,8 @@ from leader.sharded.ranges import KeyRange, RangeMachine
 from leader.sharded.settings import ShardedSettings
 from leader.v1 import raft_pb2, sharded_pb2
 from replication.errors import OperationError
-from replication.protocol import Core, Effect, NodeId, RequestBody, Response, is_read
+from replication.node.invariants import Invariants, Result
+from replication.protocol import Effect, NodeId, RequestBody, is_read
 from replication.v1 import control_pb2, storage_pb2
 
 LockId: TypeAlias = tuple[TransactionId, str, Index]  # with the key, and the entry that locked it
@@ -104,7 +105,6 @@ class RangeState(CommittedState):
         return ranges[-1] if ranges else None
 
     def commit(self, index: Index, data: bytes) -> None:
-        """Apply the serialised committed entry at ``index`` to the expected state."""
         transactions = self._machine.transactions
         prepared, decided = dict(transactions.prepared), dict(transactions.decided)
         versions = self._machine._versions  # a split replaces the dictionary
@@ -144,10 +144,11 @@ class RangeState(CommittedState):
     ) -> None:
         """Check that the keys that were locked ``before`` an entry keep their ``versions``."""
         machine = self._machine
+        assert machine.keys is not None, "the state machine must have a key range"
         prepared = machine.transactions.prepared
         for name, transaction in prepared.items():
             for key, is_exclusive in transaction.keys.items():
-                if key not in machine._key_range:
+                if key not in machine.keys:
                     continue
                 assert name not in before or machine.get(key) is versions[key], (
                     f"Locks exclude writes: {key} changed while transaction {name} had locked it"
@@ -197,9 +198,7 @@ class RangeState(CommittedState):
 Token: TypeAlias = list[tuple[str, RaftCore, Step]]
 
 
-class ShardedInvariants:
-    """Checks one cluster; implements ``replication.simulation.invariants.InvariantWatcher``."""
-
+class ShardedInvariants(Invariants[ShardedCore]):
     def __init__(self, settings: ShardedSettings, nodes: Sequence[NodeId]) -> None:
         self._settings = settings
         self._nodes = nodes
@@ -209,7 +208,7 @@ class ShardedInvariants:
         # Keyed by node and ``id()`` of a read. The read is retained so that its id is not reused.
         self._pending_reads: dict[tuple[NodeId, int], tuple[RaftInvariants, RequestBody]] = {}
         self._clock_ppm: dict[NodeId, int] = {}
-        self._disk_wiped = False  # a disk was wiped
+        self._disk_wiped = False
         names, outcomes = settings.first_keys, CommitOutcomes()
         for name, end in zip(names, [*names[1:], None], strict=True):
             machine = RangeMachine(settings, KeyRange(name, end), raft_pb2.Configuration())
@@ -247,14 +246,12 @@ class ShardedInvariants:
             )
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """Pass a node's clock drift, in parts per million, to the checker of every Raft group."""
         self._clock_ppm[node] = ppm
         for checker in self._checkers.values():
             checker.clock_runs(node, ppm)
 
-    def started(self, node: NodeId, core: Core) -> None:
+    def started(self, node: NodeId, core: ShardedCore) -> None:
         """Check that a starting node has lost nothing that it had exposed to others."""
-        assert isinstance(core, ShardedCore), "expected a ShardedCore"
         groups = [*core.groups]
         for name in sorted(self._checkers.keys() - {group.name for group in groups}):
             self._checkers[name].check_missing_log(node)
@@ -276,19 +273,13 @@ class ShardedInvariants:
         return group.core.replica.snapshots.index if is_child else 0
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
-        """When a linearizable read is submitted, record the log index that it must observe."""
         if not isinstance(body, control_pb2.CommandRequest) and is_read(body):
             checker = self._checkers[self._owning_group(first_key(body))]
             self._pending_reads[node, id(body)] = checker, body
             checker.submitted(node, body)
 
-    def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Token | None:
-        """Check the log of each Raft group after a simulation step.
-
-        Return the state that ``released`` must check once the step's effects have left the node, or
-        None if nothing needs checking.
-        """
-        assert isinstance(core, ShardedCore), "expected a ShardedCore"
+    def stepped(self, node: NodeId, core: ShardedCore, effects: Sequence[Effect]) -> Token | None:
+        """Check the log of each Raft group, and return what ``released`` must check."""
         token: Token = []
         # Sorting by name puts each group after its parent.
         for group, group_effects in sorted(core.groups.turn_effects, key=lambda turn: turn[0].name):
@@ -301,19 +292,16 @@ class ShardedInvariants:
                 token.append((group.name, group.core, step))
         return token or None
 
-    def released(self, node: NodeId, core: Core, token: object) -> None:
+    def released(self, node: NodeId, core: ShardedCore, token: Token) -> None:
         """Check the votes, commits and splits of a step whose effects have left the node."""
-        assert isinstance(token, list), "the token must come from this checker"
         for name, group_core, step in token:
             self._checkers[name].released(node, group_core, step)
             self._check_splits(name)
 
-    def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """Check the reply ``result`` that ``node`` gave to the client request ``body``.
+    def replied(self, node: NodeId, body: RequestBody, result: Result) -> None:
+        """Check that the group that served a request owned the key at the reply's log index.
 
-        The Raft group that served the request must have owned the key at the reply's log index.
-        That group's own checker then verifies that a write was committed, or that a read was not
-        stale. Errors and replies to commands are not checked.
+        That group's own checker then verifies that a write was committed, or a read not stale.
         """
         if self._disk_wiped or isinstance(result, OperationError | control_pb2.CommandResponse):
             return
@@ -335,6 +323,4 @@ class ShardedInvariants:
             checker.stopped(node, wiped)
 
 
-def invariants(settings: ShardedSettings, nodes: tuple[NodeId, ...]) -> ShardedInvariants:
-    """Create the invariant checker for one simulated cluster."""
-    return ShardedInvariants(settings, nodes)
+invariants = ShardedInvariants

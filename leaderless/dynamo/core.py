@@ -80,6 +80,22 @@ class DynamoCore:
         self._last_flushed_keys: tuple[Iterable[str], Iterable[str]] = ((), ())
         self._refused_hints: deque[tuple[NodeId, int]] = deque(maxlen=REFUSED_HINTS_MAX)
 
+    # Components that the invariants inspect. They exist once the node has started.
+
+    @property
+    def node_state(self) -> Node:
+        return self._node
+
+    @property
+    def acceptors(self) -> Acceptors:
+        return self._acceptors
+
+    @property
+    def ring_manager(self) -> RingManager:
+        return self._ring_manager
+
+    # The ``Core`` interface.
+
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         """Start the node from its saved state, if any, and return the initial effects.
 

@@ -31,8 +31,9 @@ from leaderless.dynamo.paxos import BallotRank
 from leaderless.dynamo.replica import FALLBACK_SPACE, SPACE
 from leaderless.dynamo.settings import DynamoSettings, Purge, RingChanges
 from leaderless.v1 import dynamo_pb2
-from replication.errors import InvalidRequest, OperationError
-from replication.protocol import Core, Effect, NodeId, Persist, Put, RequestBody, Response, Send
+from replication.errors import InvalidRequest
+from replication.node.invariants import Invariants, Result
+from replication.protocol import Effect, NodeId, Persist, Put, RequestBody, Send
 from replication.v1 import storage_pb2
 from replication.values import counters_and_sets
 from replication.values.versions import (
@@ -53,8 +54,8 @@ Changes = list[tuple[StorageKey, Siblings]]
 Step = tuple[Changes, dict[str, BallotRank]]  # with the promises that it sends, by key
 
 
-class DynamoInvariants:
-    """Checks the invariants of one cluster; implements ``InvariantWatcher``."""
+class DynamoInvariants(Invariants[DynamoCore]):
+    """Checks the invariants of one cluster."""
 
     def __init__(self, settings: DynamoSettings, nodes: Sequence[NodeId]) -> None:
         self._keeps_siblings = settings.versions.keeps_siblings
@@ -74,10 +75,7 @@ class DynamoInvariants:
         self._promised: dict[NodeId, dict[str, BallotRank]] = {node: {} for node in nodes}  # by key
         self._rings: dict[int, bytes] = {}  # by epoch
 
-    def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """Do nothing: these checks do not depend on clocks."""
-
-    def started(self, node: NodeId, core: Core) -> None:
+    def started(self, node: NodeId, core: DynamoCore) -> None:
         """Check that a restarted node still has all versions that it had made durable."""
         durable = self._durable_state[node]
         for place, siblings in [*durable.items()]:
@@ -103,9 +101,8 @@ class DynamoInvariants:
             if (stored := _stored_siblings(core, place)) is not EMPTY_SIBLINGS:
                 self._record_durable(node, [(place, stored)])
         self._unreleased_writes[node].clear()
-        assert isinstance(core, DynamoCore), "these are the invariants of DynamoCore"
         for key, ballot in self._promised[node].items():
-            assert core._acceptors.promised_ballot(key) >= ballot, (
+            assert core.acceptors.promised_ballot(key) >= ballot, (
                 f"Promises are durable: {node} had promised ballot {ballot[0]} for {key}, "
                 "and lost that in a restart"
             )
@@ -125,12 +122,8 @@ class DynamoInvariants:
                 (body.write_id.client_id, body.write_id.sequence), []
             )
 
-    def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Step | None:
-        """Check the invariants for every key that one step of a node wrote to disk.
-
-        Returns the changed keys and the promises, or None if there are none. The simulator
-        passes this value to ``released`` once the writes are durable.
-        """
+    def stepped(self, node: NodeId, core: DynamoCore, effects: Sequence[Effect]) -> Step | None:
+        """Check every key that a step wrote, and return the changes and the promises, if any."""
         changes: Changes = []
         promises: dict[str, BallotRank] = {}
         current = self._current_state[node]
@@ -162,9 +155,8 @@ class DynamoInvariants:
         self._unreleased_writes[node].append(changes)
         return changes, promises
 
-    def released(self, node: NodeId, core: Core, token: object) -> None:
+    def released(self, node: NodeId, core: DynamoCore, token: Step) -> None:
         """Record a step's writes as durable and visible to other nodes."""
-        assert isinstance(token, tuple), "the token is what stepped returned"
         changes, promises = token
         assert changes is self._unreleased_writes[node].popleft(), "steps are released in order"
         self._promised[node].update(promises)
@@ -186,7 +178,7 @@ class DynamoInvariants:
             else:
                 durable[place] = siblings
 
-    def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
+    def replied(self, node: NodeId, body: RequestBody, result: Result) -> None:
         """Check that an acknowledged write is durable on every replica that the response names."""
         if isinstance(result, storage_pb2.CompareAndSetResponse):
             assert isinstance(body, storage_pb2.CompareAndSetRequest), "the response matches"
@@ -236,9 +228,8 @@ class DynamoInvariants:
         )
 
     def _record_dropped_key(self, node: NodeId, key: str, vector: VersionVector) -> None:
-        self._dropped_vectors[node, key] = self._dropped_vectors.get(
-            (node, key), EMPTY_VECTOR
-        ).join(vector)
+        before = self._dropped_vectors.get((node, key), EMPTY_VECTOR)
+        self._dropped_vectors[node, key] = before.join(vector)
 
     def _check_context_grows(
         self,
@@ -324,7 +315,6 @@ class _ReplacedValues:
         self._winners: dict[tuple[str, bytes | None], set[WriteIdTuple]] = {}
 
     def submitted(self, body: RequestBody) -> None:
-        """Record a client's request."""
         if isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
             self._mixed_keys.add(body.key)
         elif isinstance(body, storage_pb2.CompareAndSetRequest):
@@ -374,19 +364,17 @@ def _has_later_update(siblings: Siblings, version: Version) -> bool:
     )
 
 
-def _granted_promise(core: Core, message: Message) -> dict[str, BallotRank]:
+def _granted_promise(core: DynamoCore, message: Message) -> dict[str, BallotRank]:
     """Return the key and the promised ballot if ``message`` grants a promise, else nothing."""
     assert isinstance(message, dynamo_pb2.DynamoMessage), "expected a DynamoMessage"
     if not (message.HasField("paxos") and message.paxos.promise.verdict.granted):
         return {}
-    assert isinstance(core, DynamoCore), "these are the invariants of DynamoCore"
-    return {message.paxos.key: core._acceptors.promised_ballot(message.paxos.key)}
+    return {message.paxos.key: core.acceptors.promised_ballot(message.paxos.key)}
 
 
-def _stored_siblings(core: Core, place: StorageKey) -> Siblings:
-    assert isinstance(core, DynamoCore), "these are the invariants of DynamoCore"
+def _stored_siblings(core: DynamoCore, place: StorageKey) -> Siblings:
     space, key = place
-    node = core._node
+    node = core.node_state
     return (node.replica if space == SPACE else node.fallback_store).siblings(key)
 
 

@@ -7,7 +7,7 @@
 * A restart restores the votes and the state machine, and replicas that have executed the same
   instances have the same state.
 
-See ``replication.simulation.auxiliary``.
+See ``replication.node.invariants``.
 """
 
 from collections import defaultdict
@@ -19,8 +19,13 @@ from leaderless.epaxos.replica import Replica
 from leaderless.epaxos.settings import EPaxosSettings
 from leaderless.epaxos.state_machine import StateMachine
 from leaderless.v1.epaxos_pb2 import Accept, Commit, EPaxosMessage, Vote
-from replication.node.turns import RecoveredPart, Turn
-from replication.protocol import Core, Instant, NodeId, Reply, RequestId, Send
+from replication.node.invariants import (
+    Invariants,
+    RecoveredPart,
+    Turn,
+    recovered_parts,
+)
+from replication.protocol import Instant, NodeId, Reply, RequestId, Send
 from replication.v1 import storage_pb2
 
 
@@ -156,25 +161,19 @@ def _executed(machine: StateMachine) -> tuple[object, ...]:
     return (*machine.executed.prefix, *sorted(machine.executed.beyond))
 
 
-class EPaxosAuxiliaryInvariants:
-    """Checks one cluster; implements ``replication.simulation.auxiliary.AuxiliaryInvariants``."""
-
-    def __init__(self, settings: EPaxosSettings) -> None:
+class EPaxosAuxiliaryInvariants(Invariants[EPaxosCore]):
+    def __init__(self, settings: EPaxosSettings, nodes: Sequence[NodeId]) -> None:
         self._processes: dict[NodeId, _ProcessInvariants] = {}
         # By executed instances: the first node that was seen with them, and its state.
         self._states: dict[tuple[object, ...], tuple[NodeId, dict[str, object]]] = {}
 
-    def started(self, node: NodeId, core: Core) -> None:
-        assert isinstance(core, EPaxosCore), "expected an EPaxosCore"
+    def started(self, node: NodeId, core: EPaxosCore) -> None:
         self._processes[node] = _ProcessInvariants(core.replica)
 
-    def stepped(self, node: NodeId, core: Core, turn: Turn) -> None:
-        assert isinstance(core, EPaxosCore), "expected an EPaxosCore"
+    def stepped(self, node: NodeId, core: EPaxosCore, turn: Turn) -> None:
         self._processes[node].stepped(turn)
 
-    def recovered_state(self, core: Core, restarted: Core) -> Iterator[RecoveredPart]:
-        assert isinstance(core, EPaxosCore), "expected an EPaxosCore"
-        assert isinstance(restarted, EPaxosCore), "expected an EPaxosCore"
+    def recovered_state(self, core: EPaxosCore, restarted: EPaxosCore) -> Iterator[RecoveredPart]:
         replica, recovered = core.replica, restarted.replica
         yield "ids of the disks", _disk_ids(replica), _disk_ids(recovered)
         if replica.log._changed:
@@ -183,9 +182,9 @@ class EPaxosAuxiliaryInvariants:
         yield "vote", _votes(replica), _votes(recovered)
         restarted.flush(Instant(replica.now_ns, 0))
         yield "executed instances", _executed(replica.machine), _executed(recovered.machine)
-        after = _machine_state(recovered.machine)
-        for name, value in _machine_state(replica.machine).items():
-            yield name, value, after[name]
+        yield from recovered_parts(
+            _machine_state(replica.machine), _machine_state(recovered.machine)
+        )
 
     def _check_determinism(self, replica: Replica) -> None:
         """Compare a replica, all of whose commits are durable, with the others."""

@@ -31,8 +31,8 @@ from leaderless.epaxos.instances import (
 from leaderless.epaxos.log import BATCH, SPACE
 from leaderless.epaxos.settings import EPaxosSettings
 from leaderless.v1.epaxos_pb2 import Accept, EPaxosMessage, Vote
-from replication.errors import OperationError
-from replication.protocol import Core, Effect, NodeId, Persist, Put, RequestBody, Response, Send
+from replication.node.invariants import Invariants
+from replication.protocol import Effect, NodeId, Persist, Put, Send
 
 
 @dataclass(slots=True)
@@ -54,10 +54,10 @@ class _Node:
     snapshots_installed: int = 0
 
 
-class EPaxosInvariants:
+class EPaxosInvariants(Invariants[EPaxosCore]):
     """Checks the invariants on every node of one cluster."""
 
-    def __init__(self, nodes: Sequence[NodeId]) -> None:
+    def __init__(self, settings: EPaxosSettings, nodes: Sequence[NodeId]) -> None:
         self._members = sorted(nodes)
         self._nodes = {node: _Node() for node in nodes}
         self._batches: dict[InstanceId, Batch] = {}
@@ -66,20 +66,11 @@ class EPaxosInvariants:
         self._accesses: dict[tuple[int, bool], list[InstanceId]] = {}  # by (slot, writes), sorted
         self._predecessors: dict[tuple[InstanceId, int], InstanceId] = {}  # by (instance, slot)
 
-    def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """Do nothing: these checks do not depend on clocks."""
-
-    def submitted(self, node: NodeId, body: RequestBody) -> None: ...
-
-    def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """Do nothing: the history checkers verify the responses."""
-
     def stopped(self, node: NodeId, wiped: bool) -> None:
         self._nodes[node] = _Node() if wiped else _Node(self._nodes[node].durable)
 
-    def started(self, node: NodeId, core: Core) -> None:
+    def started(self, node: NodeId, core: EPaxosCore) -> None:
         """Check that the node has restored every durable vote that it has not executed."""
-        assert isinstance(core, EPaxosCore), "wrong core type for this checker"
         state, replica = self._nodes[node], core.replica
         for instance_id, vote in state.durable.items():
             instance = replica.log.instances.get(instance_id)
@@ -91,9 +82,8 @@ class EPaxosInvariants:
         batches = {i: x.batch.data for i, x in replica.log.instances.items() if x.batch}
         self.released(node, core, Step(batches, dict(state.written)))
 
-    def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Step | None:
+    def stepped(self, node: NodeId, core: EPaxosCore, effects: Sequence[Effect]) -> Step | None:
         """Check that every vote sent was written before; return the step for ``released``."""
-        assert isinstance(core, EPaxosCore), "wrong core type for this checker"
         state, step = self._nodes[node], Step(executed=core.last_executed)
         installed = core.replica.counters.snapshots_installed
         step.skipped, state.snapshots_installed = installed != state.snapshots_installed, installed
@@ -115,9 +105,8 @@ class EPaxosInvariants:
             )
         return step if step.votes or step.batches or step.executed or step.skipped else None
 
-    def released(self, node: NodeId, core: Core, token: object) -> None:
+    def released(self, node: NodeId, core: EPaxosCore, token: Step) -> None:
         """Check a step that is now durable against those of all nodes."""
-        assert isinstance(token, Step), "the token must come from this checker"
         state = self._nodes[node]
         for instance_id, data in token.batches.items():
             if instance_id not in self._batches:
@@ -234,6 +223,4 @@ def _is_at_least(vote: Vote, earlier: Vote) -> bool:
     )
 
 
-def invariants(settings: EPaxosSettings, nodes: Sequence[NodeId]) -> EPaxosInvariants:
-    """Create the invariant checker for one simulated cluster."""
-    return EPaxosInvariants(nodes)
+invariants = EPaxosInvariants

@@ -10,7 +10,7 @@ streams of the seed. Equal arguments give equal histories, byte for byte, in eve
     world       ``node`` (turns, timer), ``effects`` (order, group commit), ``disk``, ``network``
     loop        the queue of actions, and an asyncio event loop on top of it
     probes      samples message latency
-    invariants  checks a family's invariants at every step
+    invariants  finds a backend's invariants, which see every step
     triggers    stops a node at the protocol event that a fault waits for
     recording   records which message caused which step, on request
     isolation   gives each node its own copy of a ``Replica``'s module

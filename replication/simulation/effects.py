@@ -5,17 +5,31 @@ implementations against the rule. A shared implementation would slow the simulat
 """
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
-from replication.protocol import Effect, Observe, Persist, Reply, Send
-from replication.simulation.disk import DiskFull
-from replication.simulation.invariants import CoreFailed
+from replication.node.invariants import Invariants
+from replication.protocol import Effect, NodeId, Observe, Persist, Reply, Send
+from replication.simulation.disk import Disk, DiskFull
+from replication.simulation.invariants import ClientCall, CoreFailed
+from replication.simulation.loop import Timeline
 from replication.simulation.network import VirtualLink
-
-if TYPE_CHECKING:
-    from replication.simulation.node import VirtualNode
+from replication.v1 import event_pb2
 
 QueuedEffect: TypeAlias = Effect | Callable[[], None]  # a callback runs in order with the effects
+
+
+class EffectTarget(Protocol):
+    """The parts of a ``node.VirtualNode`` on which its effects act."""
+
+    name: NodeId
+    timeline: Timeline
+    disk: Disk
+    links: dict[NodeId, VirtualLink]
+    calls: dict[int, ClientCall]
+    events: list[tuple[int, NodeId, event_pb2.Event]]
+    watchers: list[Invariants[Any]]
+
+    def exit_on_disk_failure(self) -> None: ...
 
 
 class VirtualEffectQueue:
@@ -25,8 +39,7 @@ class VirtualEffectQueue:
     is in progress, new writes accumulate for the next sync.
     """
 
-    def __init__(self, node: "VirtualNode") -> None:
-        """Create the queue for the process of ``node`` that is starting now."""
+    def __init__(self, node: EffectTarget) -> None:
         self._node = node
         self._timeline, self._disk, self._links = node.timeline, node.disk, node.links
         self._calls = node.calls  # of this process
@@ -178,8 +191,8 @@ class VirtualEffectQueue:
     def _send_reply(self, effect: Reply, leave_ns: int) -> None:
         call = self._calls.pop(effect.request_id, None)
         assert call is not None, f"request {effect.request_id} is answered twice"
-        if self._node.watcher is not None:
-            self._node.watcher.replied(self._node.name, call.body, effect.result)
+        for watcher in self._node.watchers:
+            watcher.replied(self._node.name, call.body, effect.result)
         call.answer(call, leave_ns, effect.result)
 
     def _on_disk_full(self, when_ns: int) -> None:

@@ -3,19 +3,19 @@
 import gc
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.history import History
+from replication.node.invariants import Invariants
 from replication.plan.hardware import Liveness, SimulationSettings
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
 from replication.runner.execute import ProgressCallback, execute
-from replication.simulation.auxiliary import find_auxiliary_invariants
 from replication.simulation.cluster import VirtualCluster
-from replication.simulation.invariants import InvariantWatcher, TrafficObserver, find_invariants
+from replication.simulation.invariants import TrafficObserver, find_invariants
 from replication.simulation.isolation import isolate_backend
 from replication.simulation.liveness import then_check_liveness
 from replication.simulation.loop import VirtualLoop
@@ -54,7 +54,7 @@ def simulate(
     resolved: Mapping[int, ResolvedFault] | None = None,
     *,
     invariants: bool = True,
-    watcher: InvariantWatcher | None = None,
+    watcher: Invariants[Any] | None = None,
     traffic: TrafficObserver | None = None,
     recorder: "Recorder | None" = None,
     load_only: bool = False,
@@ -125,7 +125,7 @@ def make_world(
     settings: SimulationSettings | None = None,
     *,
     invariants: bool = False,
-    watcher: InvariantWatcher | None = None,
+    watcher: Invariants[Any] | None = None,
     traffic: TrafficObserver | None = None,
     recorder: "Recorder | None" = None,
 ) -> World:
@@ -146,13 +146,16 @@ def make_world(
     check_invariants = invariants and watcher is None and recorder is None
     if plan.sync == "off" and plan.has_power_loss(family):
         check_invariants = False  # the invariants assume that nodes keep what they have persisted
-    make_watcher = find_invariants(invariants_path) if check_invariants else None
-    watcher = watcher if make_watcher is None else make_watcher(choice.settings, spec.all_nodes)
+
+    def create(name: str) -> Invariants[Any] | None:
+        factory = find_invariants(invariants_path, name)
+        return None if factory is None else factory(choice.settings, spec.all_nodes)
+
     auxiliary = None
-    # The rules assume that a node keeps what it has persisted.
-    if check_invariants and sim_settings.checks.auxiliary_invariants and sim_settings.disk.sync:
-        make_auxiliary = find_auxiliary_invariants(invariants_path)
-        auxiliary = None if make_auxiliary is None else make_auxiliary(choice.settings)
+    if check_invariants:
+        watcher = create("invariants")
+        if sim_settings.checks.auxiliary_invariants and sim_settings.disk.sync:
+            auxiliary = create("auxiliary_invariants")
     world = World(spec, sim_settings, plan.seed, watcher, recorder or traffic, auxiliary)
     if recorder is not None:
         recorder.now_ns = lambda: world.now_ns

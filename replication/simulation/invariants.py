@@ -1,30 +1,32 @@
-"""Invariant checking: a watcher sees every step and ends the simulation on a violation.
+"""Finds a backend's invariants (``replication.node.invariants``), and reports their violations.
 
-A family defines its own invariants. For the backend at ``package.module:attribute``, the function
-``invariants(settings, nodes)`` returns them as a ``InvariantWatcher``. That function is looked up
+For the backend at ``package.module:attribute``, the function ``invariants(settings, nodes)``
+returns them. That function is looked up
 
 - as attribute ``invariants`` of ``package.module`` when that is a function or has such a function
   (so a module of one file can define or borrow it), else
 - in the submodule ``package.module.invariants``.
 
-A backend that has neither is simulated without invariants. This module knows no family by name, and
-a family imports nothing from it: a violation is an AssertionError that names the invariant and the
-node.
+Auxiliary invariants are found in the same way, as the attribute or the submodule
+``auxiliary_invariants``. A backend that has neither is simulated without invariants.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from importlib import import_module
 from importlib.util import find_spec
-from typing import Any, Protocol, TypeAlias, cast
+from reprlib import Repr
+from typing import Any, Protocol, cast
 
 from google.protobuf.message import Message
 
-from replication.errors import OperationError
-from replication.protocol import Core, Effect, NodeId, RequestBody, Response
+from replication.node.invariants import Invariants, RecoveredPart
+from replication.node.invariants import Result as Result
+from replication.protocol import NodeId, RequestBody
 from replication.wording.error_location import format_error_location
 
-Result: TypeAlias = Response | OperationError
+_SHORT = Repr()
+_SHORT.maxstring = _SHORT.maxother = 120
 
 
 @dataclass(eq=False, slots=True)
@@ -36,32 +38,6 @@ class ClientCall:
     timeout_ns: int  # for the node
     answer: Callable[["ClientCall", int, Result], None]  # (call, when it leaves the node, result)
     open: bool = True  # the client still waits
-
-
-class InvariantWatcher(Protocol):
-    """Observes every step of every node, and raises AssertionError if an invariant is violated.
-
-    ``stepped`` sees the node's in-memory state, which may not be durable or visible to other nodes
-    yet. If it returns a token other than None, that token is passed to ``released`` once all writes
-    of the step are durable, before the effects that follow those writes are performed. A crash
-    before then discards the token with those effects. ``stopped`` is called a second time if the
-    disk is wiped. ``clock_runs`` is called before every start and whenever the rate of a node's
-    clock changes, because some guarantees depend on that rate.
-    """
-
-    def clock_runs(self, node: NodeId, ppm: int) -> None: ...
-
-    def started(self, node: NodeId, core: Core) -> None: ...
-
-    def submitted(self, node: NodeId, body: RequestBody) -> None: ...
-
-    def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> object | None: ...
-
-    def released(self, node: NodeId, core: Core, token: object) -> None: ...
-
-    def replied(self, node: NodeId, body: RequestBody, result: Result) -> None: ...
-
-    def stopped(self, node: NodeId, wiped: bool) -> None: ...
 
 
 class TrafficObserver(Protocol):
@@ -94,20 +70,31 @@ class CoreFailed(Exception):
         self.error = error
 
 
-WatcherFactory = Callable[[Any, tuple[NodeId, ...]], InvariantWatcher]
+InvariantsFactory = Callable[[Any, tuple[NodeId, ...]], Invariants[Any]]
 
 
-def find_invariants(path: str) -> WatcherFactory | None:
-    """Return the factory for the invariant checker of the backend at ``path``.
-
-    Returns None if the backend defines no invariants.
-    """
+def find_invariants(path: str, name: str = "invariants") -> InvariantsFactory | None:
+    """Return the factory for the set of invariants ``name`` of the backend at ``path``, if any."""
     module_name = path.partition(":")[0]
     module = import_module(module_name)
-    factory = getattr(module, "invariants", None)
-    if factory is None and hasattr(module, "__path__"):
-        name = f"{module_name}.invariants"
-        factory = import_module(name) if find_spec(name) is not None else None
+    factory = getattr(module, name, None)
+    if factory is None and hasattr(module, "__path__") and find_spec(f"{module_name}.{name}"):
+        factory = import_module(f"{module_name}.{name}")
     if factory is not None and not callable(factory):
         factory = getattr(factory, "invariants", None)
-    return cast(WatcherFactory | None, factory)
+    return cast(InvariantsFactory | None, factory)
+
+
+def check_recovery(node: NodeId, parts: Iterable[RecoveredPart]) -> None:
+    """Raise AssertionError if a restart of ``node`` would change one of ``parts``."""
+    for name, value, recovered in parts:
+        if value == recovered:
+            continue
+        where = ""
+        if isinstance(value, dict) and isinstance(recovered, dict):
+            key = next(key for key in value | recovered if value.get(key) != recovered.get(key))
+            where, value, recovered = f" for {key!r}", value.get(key), recovered.get(key)
+        raise AssertionError(
+            f"Crash recovery: a restart would change the {name} of {node}{where} "
+            f"from {_SHORT.repr(value)} to {_SHORT.repr(recovered)}"
+        )

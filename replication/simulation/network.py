@@ -14,6 +14,7 @@ from random import Random
 from google.protobuf.message import Message
 
 from replication.history import LinkTotals
+from replication.node.invariants import Frame
 from replication.node.link_faults import LinkFaultInjector, MessageFault, group_faults_by_link
 from replication.node.message_kinds import MessageTest
 from replication.plan.hardware import ConstantDelay, Delay, NetworkSettings
@@ -22,7 +23,7 @@ from replication.plan.workload import named_rng
 from replication.protocol import NodeId
 from replication.simulation.loop import Timeline
 
-Deliver = Callable[[tuple[NodeId, Sequence[Message]]], None]
+Deliver = Callable[[Frame], None]
 SendObserver = Callable[
     [Sequence[Message], int | None], None
 ]  # with the arrival time; None if lost

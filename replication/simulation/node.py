@@ -9,7 +9,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from heapq import heappush
-from typing import TYPE_CHECKING, TypeAlias
+from random import Random
+from typing import Any, Protocol
 
 from google.protobuf.message import Message
 
@@ -17,35 +18,65 @@ from replication.errors import Indefinite, Overloaded, Unreachable
 from replication.node.admission import check_admission
 from replication.node.clock import ClockFault, FaultyClock
 from replication.node.cpu_limit import CpuLimit
+from replication.node.invariants import Frame, Invariants, Turn
 from replication.node.messages import wrap_event
-from replication.node.progress import Progress, ReportsProgress, get_progress_reporter
+from replication.node.progress import (
+    Progress,
+    ProgressReport,
+    ReportsProgress,
+    get_progress_reporter,
+)
+from replication.plan.hardware import SimulationSettings
 from replication.plan.workload import named_rng
 from replication.protocol import (
     Core,
+    CpuCosts,
     Effect,
     Instant,
-    Membership,
     NodeId,
     Observe,
     Persist,
     Request,
+    RequestBody,
+    RequestId,
 )
-from replication.simulation.auxiliary import NodeChecker
 from replication.simulation.disk import Disk
 from replication.simulation.effects import VirtualEffectQueue
-from replication.simulation.invariants import ClientCall, CoreFailed
+from replication.simulation.invariants import ClientCall, CoreFailed, check_recovery
+from replication.simulation.loop import Timeline
 from replication.simulation.network import VirtualLink
-from replication.simulation.triggers import ArmedTrigger, Leadership, Step, get_leadership_reporter
+from replication.simulation.triggers import (
+    ArmedTrigger,
+    Leadership,
+    Step,
+    TriggerSet,
+    get_leadership_reporter,
+)
 from replication.system import DiskState
 from replication.v1 import event_pb2
-
-if TYPE_CHECKING:
-    from replication.simulation.world import World
 
 # An arbitrary fixed time: a deterministic simulation must not read the real clock.
 WALL_START_NS = 1_700_000_000 * 1_000_000_000
 
-Frame: TypeAlias = tuple[NodeId, Sequence[Message]]
+# Turns between two recovery checks of a node. One is added for each record on its disk, so that the
+# checks take a constant fraction of the time.
+RECOVERY_CHECK_TURNS = 40
+
+
+class Environment(Protocol):
+    """What the nodes of a simulation share; ``world.World`` implements it."""
+
+    settings: SimulationSettings
+    seed: int
+    costs: CpuCosts
+    timeline: Timeline
+    events: list[tuple[int, NodeId, event_pb2.Event]]
+    progress: list[ProgressReport] | None
+    triggers: TriggerSet
+    watchers: list[Invariants[Any]]
+    auxiliary: Invariants[Any] | None  # one of ``watchers``
+
+    def create_core(self, name: NodeId, rng: Random) -> Core: ...
 
 
 @dataclass(slots=True)
@@ -63,7 +94,7 @@ class VirtualNode:
     ``incarnation`` counts how often the process has been started.
     """
 
-    def __init__(self, name: NodeId, world: "World") -> None:
+    def __init__(self, name: NodeId, world: Environment) -> None:
         settings, seed = world.settings, world.seed
         self.name = name
         self.disk = Disk(settings.disk, named_rng(seed, f"disk:{name}"))
@@ -80,25 +111,23 @@ class VirtualNode:
         self.busy_ns = 0  # total processing time, across restarts
         self.refused = 0  # operations rejected because of overload or shutdown
         self.dropped = 0  # peer messages dropped because of a full inbox or a long pause
-        self.timeline, self.events, self.watcher = world.timeline, world.events, world.watcher
+        self.timeline, self.events, self.watchers = world.timeline, world.events, world.watchers
         self._settings = settings.processor
-        self.costs = settings.processor.costs_of(world.spec.backend.cpu_costs)
+        self.costs = world.costs
         self._rng = named_rng(seed, f"host:{name}")
         self._world = world
-        self._performer: VirtualEffectQueue | None = None
         self._progress: ReportsProgress | None = None
         self._triggers = world.triggers
         self._leadership: Callable[[], Leadership] | None = None
         self._paused_ns = 0
-        self._auxiliary = (
-            None if world.auxiliary is None else NodeChecker(world.auxiliary, name, world.spec)
-        )
+        self._turns_until_recovery_check = RECOVERY_CHECK_TURNS
         self._reset_process_state()
+        self._performer = VirtualEffectQueue(self)  # each process gets a new one
 
     def _reset_process_state(self) -> None:
-        """Clear the in-memory state of the node's process, such as its queues and timers."""
         self._frames: list[Frame] = []  # wait for the next turn
         self._requests: list[tuple[int, Request, int]] = []  # likewise, with arrival times
+        self._submitted: list[tuple[RequestId, RequestBody]] = []  # in this turn
         self.calls: dict[int, ClientCall] = {}  # accepted and not yet answered
         self._next_request = 1
         self._turn_due = False
@@ -120,25 +149,18 @@ class VirtualNode:
         self.alive = True
         self._reset_process_state()
         self._record_event(event_pb2.NodeStarted(recovered_records=self.disk.record_count))
-        spec, rng = (
-            self._world.spec,
-            named_rng(self._world.seed, f"node:{self.name}:{self.incarnation}"),
-        )
-        assert spec.backend.create is not None, "real databases are never simulated"
-        membership = Membership(self.name, spec.nodes)
-        core = self.core = spec.backend.create(membership, spec.settings, rng)
+        rng = named_rng(self._world.seed, f"node:{self.name}:{self.incarnation}")
+        core = self.core = self._world.create_core(self.name, rng)
         self._performer = VirtualEffectQueue(self)
         self._progress = None if self._world.progress is None else get_progress_reporter(core)
         self._leadership = get_leadership_reporter(core)
         instant = self.clock.instant(self.timeline.now_ns)
-        if self.watcher is not None:
-            self.watcher.clock_runs(self.name, self.clock.ppm)
+        for watcher in self.watchers:
+            watcher.clock_runs(self.name, self.clock.ppm)
         try:
             effects = core.start(instant, self.disk)
-            if self.watcher is not None:
-                self.watcher.started(self.name, core)
-            if self._auxiliary is not None:
-                self._auxiliary.started(core)
+            for watcher in self.watchers:
+                watcher.started(self.name, core)
             self._end_turn(core, instant, effects, 0, (), {})
             self._report_progress(everything=True)
         except Exception as error:
@@ -152,7 +174,6 @@ class VirtualNode:
         Waiting clients see a broken connection; peers are not notified.
         """
         assert self.alive, f"{self.name} is not running"
-        assert self._performer is not None, "a running node has an effect queue"
         self.alive = False
         self.paused = False
         self.core = None
@@ -164,8 +185,8 @@ class VirtualNode:
             link.reset()
         self._reset_process_state()
         lost = self.disk.crash(lose_unsynced, torn)
-        if self.watcher is not None:
-            self.watcher.stopped(self.name, wiped=False)
+        for watcher in self.watchers:
+            watcher.stopped(self.name, wiped=False)
         for call in calls:
             broken = Indefinite("UNAVAILABLE", "the connection broke")
             call.answer(call, self.timeline.now_ns, broken)
@@ -174,21 +195,20 @@ class VirtualNode:
     def freeze_permanently(self) -> None:
         """Freeze the node at the end of the simulation: no more inputs or outputs."""
         self.alive = False
-        if self._performer is not None:
-            self._performer.closed = True
+        self._performer.closed = True
 
     def wipe(self) -> int:
         """Erase the disk of a stopped node, and return the number of key-value pairs it held."""
         assert not self.alive, "only a stopped node's disk can be wiped"
-        if self.watcher is not None:
-            self.watcher.stopped(self.name, wiped=True)
-        for node in self._world.nodes.values():
-            node._auxiliary = None  # the rules assume that no disk is lost
+        for watcher in self.watchers:
+            watcher.stopped(self.name, wiped=True)
+        if self._world.auxiliary is not None:  # its rules assume that no disk is lost
+            self.watchers.remove(self._world.auxiliary)
+            self._world.auxiliary = None
         return self.disk.wipe()
 
     def pause(self) -> None:
         """Pause the process; time and the network continue, and inputs queue up."""
-        assert self._performer is not None, "a running node has an effect queue"
         self.paused = True
         self._paused_ns = self.timeline.now_ns
         self._performer.frozen = True
@@ -198,7 +218,6 @@ class VirtualNode:
 
         All queued inputs arrive at once, and overdue timers fire.
         """
-        assert self._performer is not None, "a running node has an effect queue"
         self.paused = False
         self._resumed = True
         self._performer.resume()
@@ -209,19 +228,17 @@ class VirtualNode:
         return self.timeline.now_ns - self._paused_ns
 
     def set_disk(self, state: DiskState) -> None:
-        """Inject or heal a disk fault."""
         disk, performer = self.disk, self._performer
         before_stalled, before_full = disk.stalled, disk.full
         disk.slow_ns, disk.stalled, disk.full = state.slow_ns, state.stalled, state.full
-        if performer is not None and before_stalled and not disk.stalled:
+        if before_stalled and not disk.stalled:
             performer.complete_stalled_sync()
-        if performer is not None and before_full and not disk.full:
+        if before_full and not disk.full:
             # A refused write still ends its process.
             performer.exit_if_write_refused()
 
     def exit(self) -> None:
         """Shut the process down cleanly, after syncing all its writes."""
-        assert self._performer is not None, "a running node has an effect queue"
         self._record_event(event_pb2.NodeStopping(reason="shutdown requested"))
         self._performer.sync_all_writes()
         self.kill()
@@ -229,7 +246,6 @@ class VirtualNode:
     @property
     def is_idle(self) -> bool:
         """Whether no operation, message or write is pending."""
-        assert self._performer is not None, "a running node has an effect queue"
         return not (self.calls or self._frames or self._performer.syncing or self._held)
 
     # For probes.
@@ -242,13 +258,12 @@ class VirtualNode:
     @property
     def last_sync(self) -> tuple[int, int]:
         """The (begin, end) times of the last disk sync, or (now, now) if syncing is off."""
-        if self._performer is None or not self.disk.is_sync_enabled:
+        if not self.disk.is_sync_enabled:
             return self.timeline.now_ns, self.timeline.now_ns
         return self._performer.last_sync
 
     def after_writes(self, call: Callable[[], None]) -> None:
         """Run ``call`` once earlier writes are durable and earlier effects are performed."""
-        assert self._performer is not None, "a running node has an effect queue"
         self._performer.after_writes(call)
 
     def exit_on_disk_failure(self) -> None:
@@ -330,8 +345,8 @@ class VirtualNode:
         effects: list[Effect] = []
         frames: Sequence[Frame] = ()
         try:
-            if self._auxiliary is not None and not self._performer.syncing:  # type: ignore[union-attr]
-                self._auxiliary.check_recovery_if_due(core, instant, self.disk)
+            if self._world.auxiliary is not None and self._turns_until_recovery_check <= 0:
+                self._check_recovery(self._world.auxiliary, core, instant)
             led = self._leadership() if self._triggers.armed and self._leadership else None
             if settings.requests_first and self._requests:
                 cost_ns = self._submit_requests(core, instant, effects, cost_ns)
@@ -363,10 +378,9 @@ class VirtualNode:
         for number, request, since_ns in requests:
             if self._reject_if_overdue(number, request, since_ns, cost_ns):
                 continue
-            if self.watcher is not None:
-                self.watcher.submitted(self.name, request.body)
-            if self._auxiliary is not None:
-                self._auxiliary.requests.append((number, request.body))
+            for watcher in self.watchers:
+                watcher.submitted(self.name, request.body)
+            self._submitted.append((number, request.body))
             effects += core.submit(instant, number, request)
             cost_ns += self.costs.request_ns
         return cost_ns
@@ -410,16 +424,18 @@ class VirtualNode:
         if self._cpu_limit is not None:
             self.busy_ns += settings.throttling_ns
             self._busy_until_ns += self._cpu_limit.wait_ns(leave_ns, self.busy_ns)
-        if self._auxiliary is not None:
-            self._auxiliary.stepped(core, instant, frames, effects)
-        if self.watcher is not None:
-            token = self.watcher.stepped(self.name, core, effects)
+        turn, self._submitted = Turn(instant.monotonic_ns, frames, self._submitted, effects), []
+        self._turns_until_recovery_check -= 1
+        for watcher in self.watchers:
+            token = watcher.stepped(self.name, core, turn)
             if token is not None:
                 # Directly after the last write: a reply in the same step already depends on it.
                 position = len(effects)
                 while position and type(effects[position - 1]) is not Persist:
                     position -= 1
-                released = partial(self.watcher.released, self.name, core, token)
+                # A copy, so that the callback does not become part of ``turn``.
+                effects = [*effects]
+                released = partial(watcher.released, self.name, core, token)
                 effects.insert(position, released)  # type: ignore[arg-type]
         fired = None
         if self._triggers.armed:
@@ -428,7 +444,7 @@ class VirtualNode:
         if fired is not None:
             self._hold_step(*fired)
         elif effects:
-            self._performer.perform(effects, leave_ns)  # type: ignore[union-attr]
+            self._performer.perform(effects, leave_ns)
             if self._progress is not None and Persist in map(type, effects):
                 self._report_progress(everything=False)
         wake_ns, before_ns = core.wake_at(), self._wake_ns
@@ -438,11 +454,19 @@ class VirtualNode:
         if self._alarm_ns is None or before_ns is None or wake_ns is None or wake_ns < before_ns:
             self._arm_timer()
 
+    def _check_recovery(self, invariants: Invariants[Any], core: Core, now: Instant) -> None:
+        """Compare ``core`` with a copy that starts from the disk, if that has all its writes."""
+        if self._performer.syncing:
+            return
+        self._turns_until_recovery_check = RECOVERY_CHECK_TURNS + self.disk.record_count
+        restarted = self._world.create_core(self.name, Random(0))
+        restarted.start(now, self.disk)
+        check_recovery(self.name, invariants.recovered_state(core, restarted))
+
     # Triggered faults.
 
     def _hold_step(self, trigger: ArmedTrigger, effects: list[Effect], performed: int) -> None:
         """Perform the first effects of a step, then stop until the trigger's fault is injected."""
-        assert self._performer is not None, "a running node has an effect queue"
         held = self._held = _HeldStep(effects[performed:], trigger)
 
         def stop() -> None:
@@ -464,7 +488,6 @@ class VirtualNode:
         self._performer.perform([*effects[:performed], stop], self._busy_until_ns)
 
     def _finish_held_step(self) -> None:
-        assert self._performer is not None, "a running node has an effect queue"
         assert self._held is not None, "a step is held"
         effects, self._held = self._held.effects, None
         try:
@@ -517,8 +540,8 @@ class VirtualNode:
     def set_clock(self, fault: ClockFault) -> None:
         """Inject or heal a clock fault, and re-arm the timer for the new clock rate."""
         self.clock.set_fault(self.timeline.now_ns, fault)
-        if self.watcher is not None:
-            self.watcher.clock_runs(self.name, self.clock.ppm)
+        for watcher in self.watchers:
+            watcher.clock_runs(self.name, self.clock.ppm)
         if self.alive and self.core is not None:
             self._wake_ns = self.core.wake_at()
             self._alarm_ns = None

@@ -10,8 +10,7 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import TypeAlias
 
-from google.protobuf.message import Message
-
+from replication.node.invariants import Frame
 from replication.node.message_kinds import MessageTest
 from replication.plan import triggers
 from replication.plan.triggers import StepEffects, Trigger
@@ -20,7 +19,6 @@ from replication.v1 import event_pb2, storage_pb2
 
 # The Raft groups or logs that a node leads, each with its term and its commit index.
 Leadership: TypeAlias = Mapping[str, tuple[int, int]]
-Frames: TypeAlias = Sequence[tuple[NodeId, Sequence[Message]]]
 Release: TypeAlias = Callable[[], None]
 
 _WRITE_RESPONSES = (
@@ -34,7 +32,7 @@ _WRITE_RESPONSES = (
 class Step:
     """What a node has received and done in one turn."""
 
-    frames: Frames
+    frames: Sequence[Frame]
     effects: Sequence[Effect]
     led_before: Leadership
     led_after: Leadership

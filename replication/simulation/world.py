@@ -5,21 +5,30 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import cache, partial
+from random import Random
 from typing import Any
 
 from google.protobuf.message import Message
 
 from replication.errors import InvalidRequest
+from replication.node.invariants import Frame, Invariants
 from replication.node.message_kinds import message_kinds
 from replication.node.progress import ProgressReport
 from replication.plan.hardware import SimulationSettings
 from replication.plan.workload import named_rng
-from replication.protocol import MILLISECOND_NS, Backend, NodeId, RequestBody, validate_request
-from replication.simulation.auxiliary import AuxiliaryInvariants
-from replication.simulation.invariants import ClientCall, InvariantWatcher, Result, TrafficObserver
+from replication.protocol import (
+    MILLISECOND_NS,
+    Backend,
+    Core,
+    Membership,
+    NodeId,
+    RequestBody,
+    validate_request,
+)
+from replication.simulation.invariants import ClientCall, Result, TrafficObserver
 from replication.simulation.loop import Timeline
 from replication.simulation.network import Network, VirtualLink
-from replication.simulation.node import Frame, VirtualNode
+from replication.simulation.node import VirtualNode
 from replication.simulation.triggers import TriggerSet
 from replication.v1 import control_pb2, event_pb2
 
@@ -44,7 +53,6 @@ class ClusterSpec:
 
     @property
     def all_nodes(self) -> tuple[NodeId, ...]:
-        """Return the members and the spares."""
         return (*self.nodes, *self.spares)
 
 
@@ -72,29 +80,28 @@ class World:
         spec: ClusterSpec,
         settings: SimulationSettings,
         seed: int,
-        watcher: InvariantWatcher | None = None,
+        watcher: Invariants[Any] | None = None,
         traffic: TrafficObserver | None = None,
-        auxiliary: AuxiliaryInvariants | None = None,
+        auxiliary: Invariants[Any] | None = None,
     ) -> None:
         self.spec = spec
         self.settings = settings
         self.seed = seed
         self.timeline = Timeline()
         self.events: list[tuple[int, NodeId, event_pb2.Event]] = []
-        self.progress: list[ProgressReport] | None = (
-            None  # set to a list to record replication progress
-        )
+        # Set it to a list to record replication progress.
+        self.progress: list[ProgressReport] | None = None
+        self.costs = settings.processor.costs_of(spec.backend.cpu_costs)
         kinds = cache(partial(message_kinds, spec.backend))
         self.network = Network(self.timeline, settings.network, seed, kinds)
         self.triggers = TriggerSet(kinds)
         self.promises = spec.backend.promises(spec.settings, len(spec.nodes))
         self._check = partial(validate_request, spec.backend, self.promises)
-        self.watcher = watcher
+        self.watchers = [checks for checks in (auxiliary, watcher) if checks is not None]
         self.auxiliary = auxiliary
         self._traffic = traffic
-        self.delivery_hook: DeliveryHook | None = (
-            None  # optional hook that takes over delivery between nodes
-        )
+        # If set, it takes over the delivery of messages between nodes.
+        self.delivery_hook: DeliveryHook | None = None
         self._rng = named_rng(seed, "starts")
         self._replays = named_rng(seed, "replays")
         # The last messages that each node received, across restarts.
@@ -109,6 +116,12 @@ class World:
         # uses few of them.
         self._index = {name: index for index, name in enumerate(spec.all_nodes)}
         self._down_until_ns = {name: array("q", [0] * len(self.nodes)) for name in self.nodes}
+
+    def create_core(self, name: NodeId, rng: Random) -> Core:
+        """Return a core for the node ``name`` that has not been started yet."""
+        spec = self.spec
+        assert spec.backend.create is not None, "real databases are never simulated"
+        return spec.backend.create(Membership(name, spec.nodes), spec.settings, rng)
 
     def _create_link(self, name: NodeId, peer: NodeId) -> VirtualLink:
         assert peer != name, f"{name} sends a message to itself"
@@ -126,7 +139,6 @@ class World:
 
     @property
     def now_ns(self) -> int:
-        """The current virtual time."""
         return self.timeline.now_ns
 
     # Clients.
@@ -248,7 +260,6 @@ class World:
         """Shut the node ``name`` down gracefully, then call ``stopped``.
 
         The callback receives True after a clean shutdown, and False if the node crashed first.
-
         A leader first tries to transfer leadership, as a real node does.
         """
         node = self.nodes[name]

@@ -111,7 +111,7 @@ class SimulatedHarness:
             links={"n2": link},
             calls=dict.fromkeys(range(1000), answered),
             events=RecordingList(self.performed, lambda entry: entry[2]),
-            watcher=None,
+            watchers=[],
         )
         self.performer = VirtualEffectQueue(node)  # type: ignore[arg-type]
 

@@ -3,13 +3,16 @@
 from math import inf
 
 import pytest
+from google.protobuf.message import Message
 
 from replication.backends.registry import load_backend
 from replication.fuzz.seeds import draw_scenario
+from replication.node.invariants import Invariants
 from replication.plan.load import load_scenario
 from replication.plan.scenario import read_scenario
-from replication.simulation.auxiliary import check_recovery, find_auxiliary_invariants
+from replication.protocol import Family
 from replication.simulation.execute import simulate
+from replication.simulation.invariants import check_recovery, find_invariants
 from tests.benchmarks.fuzzer_strength import search_in_new_process
 from tests.support.planting import load_bugs
 
@@ -31,9 +34,52 @@ def test_the_checks_do_not_change_a_run(protocol):
 
 
 def test_only_a_package_with_the_module_has_auxiliary_invariants():
-    assert find_auxiliary_invariants("leader.raft:backend") is not None
-    assert find_auxiliary_invariants("leader.raftos:backend") is None
-    assert find_auxiliary_invariants("tests.support.faulty.planted_raft:votes_twice") is None
+    assert find_invariants("leader.raft:backend", "auxiliary_invariants") is not None
+    assert find_invariants("leader.raftos:backend", "auxiliary_invariants") is None
+    assert (
+        find_invariants("tests.support.faulty.planted_raft:votes_twice", "auxiliary_invariants")
+        is None
+    )
+
+
+class _EffectCounter:
+    """Invariants as users wrote them before there was a base class."""
+
+    effects = 0
+
+    def stepped(self, node, core, effects):
+        assert [*effects] == [effects[index] for index in range(len(effects))]
+        self.effects += len(effects)
+
+    def _ignore(self, *arguments, **keywords): ...
+
+    clock_runs = started = submitted = released = replied = stopped = _ignore
+
+
+class _MessageCounter(Invariants):
+    messages = 0
+
+    def stepped(self, node, core, turn):
+        self.messages += len([*turn.received(Message)])
+
+
+@pytest.mark.parametrize("is_enabled", [True, False])
+def test_a_module_defines_both_sets_and_the_auxiliary_one_needs_the_switch(monkeypatch, is_enabled):
+    module = "tests.support.faulty.planted_raft"
+    always, auxiliary = _EffectCounter(), _MessageCounter()
+    monkeypatch.setattr(f"{module}.invariants", lambda settings, nodes: always)
+    monkeypatch.setattr(f"{module}.auxiliary_invariants", lambda *_: auxiliary, raising=False)
+    tables = {
+        "title": "t",
+        "question": "q",
+        "cluster": {"leader": f"{module}:stale_reads"},
+        "run": {"duration": "2s"},
+        "workload": {"arrival": {"kind": "open", "rate": "20/s"}},
+        "simulation": {"checks": {"auxiliary_invariants": is_enabled}},
+    }
+    assert simulate(read_scenario(tables, "t", "t").plan, Family.LEADER).broken is None
+    assert always.effects > 0
+    assert (auxiliary.messages > 0) == is_enabled
 
 
 def test_a_recovery_failure_names_the_part_and_the_key_that_differ():

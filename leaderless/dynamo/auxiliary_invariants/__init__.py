@@ -1,4 +1,4 @@
-"""The rules that each Dynamo node must follow; see ``replication.simulation.auxiliary``.
+"""The rules that each Dynamo node must follow; see ``replication.node.invariants``.
 
 ``process`` checks the quorums and transfers of one node, ``paxos`` its proposers and acceptors,
 ``cluster`` the copies of a key on all nodes, and ``recovery`` what a restart restores.

@@ -11,7 +11,7 @@ A stopped node counts with the state that it last had in memory.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from leaderless.dynamo.auxiliary_invariants.process import (
     ProcessInvariants,
@@ -24,16 +24,19 @@ from leaderless.dynamo.paxos import NO_BALLOT, ballot_rank
 from leaderless.dynamo.replica import FALLBACK_SPACE, SPACE
 from leaderless.dynamo.ring import Ring, ring_members
 from leaderless.dynamo.settings import DynamoSettings, Purge, Quorum, ReadRepair
-from replication.node.turns import RecoveredPart, Turn, is_majority
-from replication.protocol import Core, NodeId, Observe, Persist, Put, Write
+from replication.node.invariants import (
+    Invariants,
+    RecoveredPart,
+    Turn,
+    is_majority,
+)
+from replication.protocol import NodeId, Observe, Persist, Put, Write
 from replication.v1 import event_pb2, storage_pb2
 from replication.values.versions import EMPTY_VECTOR, Dot, VersionVector, decode
 
 
-class DynamoAuxiliaryInvariants:
-    """Checks one cluster; implements ``replication.simulation.auxiliary.AuxiliaryInvariants``."""
-
-    def __init__(self, settings: DynamoSettings) -> None:
+class DynamoAuxiliaryInvariants(Invariants[DynamoCore]):
+    def __init__(self, settings: DynamoSettings, nodes: Sequence[NodeId]) -> None:
         self._settings = settings
         self._processes: dict[NodeId, ProcessInvariants] = {}  # the last one of each node
         # By key and dot: the coordinator of an acknowledged write, and its quorum.
@@ -43,8 +46,7 @@ class DynamoAuxiliaryInvariants:
         self._rings: dict[int, Ring] = {}  # by epoch
         self._has_replaced_a_node = False
 
-    def started(self, node: NodeId, core: Core) -> None:
-        assert isinstance(core, DynamoCore), "expected a DynamoCore"
+    def started(self, node: NodeId, core: DynamoCore) -> None:
         self._processes[node] = ProcessInvariants(core, self._settings)
         self._written = {place: data for place, data in self._written.items() if place[0] != node}
         # A crash discards a reply together with the coordinator's copy of the write.
@@ -54,7 +56,7 @@ class DynamoAuxiliaryInvariants:
                 if not vector.covers(*dot):
                     del writes[dot]
 
-    def stepped(self, node: NodeId, core: Core, turn: Turn) -> None:
+    def stepped(self, node: NodeId, core: DynamoCore, turn: Turn) -> None:
         process = self._processes[node]
         ring = process.ring
         for response in process.stepped(turn):
@@ -73,9 +75,7 @@ class DynamoAuxiliaryInvariants:
             if before is not None and before.next_preferences and not process.state.next_owners:
                 self._check_ring_change(epoch - 1, before)
 
-    def recovered_state(self, core: Core, restarted: Core) -> Iterator[RecoveredPart]:
-        assert isinstance(core, DynamoCore), "expected a DynamoCore"
-        assert isinstance(restarted, DynamoCore), "expected a DynamoCore"
+    def recovered_state(self, core: DynamoCore, restarted: DynamoCore) -> Iterator[RecoveredPart]:
         return recovered_state(core, restarted)
 
     def _vectors(self, key: str, nodes: Iterable[NodeId]) -> list[VersionVector]:
@@ -122,9 +122,9 @@ class DynamoAuxiliaryInvariants:
 
     def _check_purge(self, node: NodeId, key: str) -> None:
         process = self._processes[node]
-        purged = process.core._node.purged_vectors.get(key, EMPTY_VECTOR)
+        purged = process.core.node_state.purged_vectors.get(key, EMPTY_VECTOR)
         for member in sorted(self._processes.keys() & ring_members(process.state)):
-            other = self._processes[member].core._node
+            other = self._processes[member].core.node_state
             for store in (other.replica, other.fallback_store):
                 assert not any(
                     purged.covers(*dot) and not version.tombstone
@@ -160,7 +160,7 @@ class DynamoAuxiliaryInvariants:
                 # New owners may get a write that asked for fewer replicas late, as a hint.
                 owners, description = ring.next_owners(key), f"owners after epoch {epoch}"
                 self._check_copies(key, owners, description, quorum_min=self._settings.w)
-        acceptors = {node: process.core._acceptors for node, process in self._processes.items()}
+        acceptors = {node: process.core.acceptors for node, process in self._processes.items()}
         for acceptor in acceptors.values():
             for key, record in acceptor._records.items():
                 chosen = ballot_rank(record.committed.ballot)

@@ -18,8 +18,12 @@ from leaderless.dynamo.ring import Ring
 from leaderless.dynamo.settings import DynamoSettings, Quorum, ReadRepair
 from leaderless.v1 import dynamo_pb2
 from replication.errors import OperationError
+from replication.node.invariants import (
+    Result,
+    Turn,
+    is_majority,
+)
 from replication.node.messages import unpack_result
-from replication.node.turns import Turn, is_majority
 from replication.protocol import NodeId, Persist, Reply, RequestBody, RequestId, Response
 from replication.v1 import storage_pb2
 from replication.values.versions import VersionVector, decode
@@ -41,7 +45,7 @@ class QuorumResponse:
 
 def stored_vector(core: DynamoCore, key: str) -> VersionVector:
     """Return the writes of ``key`` that a node has, as a primary or as a fallback node."""
-    node = core._node
+    node = core.node_state
     return node.replica.siblings(key).vector.join(node.fallback_store.siblings(key).vector)
 
 
@@ -50,10 +54,10 @@ class ProcessInvariants:
 
     def __init__(self, core: DynamoCore, settings: DynamoSettings) -> None:
         self.core = core
-        self._node, self._name = core._node, core._node.name
+        self._node, self._name = core.node_state, core.node_state.name
         self._settings = settings
-        self._key_paxos = PaxosRules(self._name, core._acceptors)
-        self._ring_paxos = PaxosRules(self._name, core._ring_manager._ring_acceptors)
+        self._key_paxos = PaxosRules(self._name, core.acceptors)
+        self._ring_paxos = PaxosRules(self._name, core.ring_manager._ring_acceptors)
         self._last_number = 0  # of a store or a load
         self._numbers_before: dict[Origin, int] = {}  # the last one before each operation
         self._unanswered: dict[Origin, RequestBody] = {}
@@ -61,7 +65,7 @@ class ProcessInvariants:
         self._answered: defaultdict[str, dict[NodeId, int]] = defaultdict(dict)  # the last number
         self._pulls: dict[int, tuple[int, int]] = {}  # by number: the epoch and the partition
         self._sources: defaultdict[tuple[int, int], set[NodeId]] = defaultdict(set)  # finished
-        self.ring, self.state = self._node.ring, core._ring_manager.state  # between turns
+        self.ring, self.state = self._node.ring, core.ring_manager.state  # between turns
 
     def stepped(self, turn: Turn) -> list[QuorumResponse]:
         """Check one turn, and return its responses for the checks that involve other nodes."""
@@ -73,7 +77,7 @@ class ProcessInvariants:
             for number, key in self._on_received(sender, message):
                 if message.epoch >= self.state.epoch:
                     requests[sender, number] = key
-        results: list[tuple[Origin, Response | OperationError]] = []
+        results: list[tuple[Origin, Result]] = []
         has_written = Persist in map(type, turn.effects)
         for to, message in turn.sent(dynamo_pb2.DynamoMessage):
             for number in self._on_sent(to, message):
@@ -87,7 +91,7 @@ class ProcessInvariants:
                     self._check_loaded(requests[to, loaded.number], loaded)
         results += [(e.request_id, e.result) for e in turn.effects if type(e) is Reply]
         responses = [self._check_result(origin, result) for origin, result in results]
-        self.ring, self.state = self._node.ring, self.core._ring_manager.state
+        self.ring, self.state = self._node.ring, self.core.ring_manager.state
         return [*filter(None, responses)]
 
     def _on_operation(self, origin: Origin, body: RequestBody) -> None:
@@ -140,7 +144,7 @@ class ProcessInvariants:
                 if movement.HasField("pull"):
                     self._pulls[movement.pull.number] = movement.ring.epoch, movement.pull.partition
                 if (supporters := self._ring_paxos.on_sent(to, movement.vote)) is not None:
-                    states = self.state, self.core._ring_manager.state
+                    states = self.state, self.core.ring_manager.state
                     members = ([{*s.owners}, {*(s.next_owners or s.owners)}] for s in states)
                     self._check_proposal(f"epoch {movement.vote.key}", supporters, members)
         return ()
@@ -174,9 +178,7 @@ class ProcessInvariants:
                     f"from {sorted(sources)}, and needs {needed} old owners"
                 )
 
-    def _check_result(
-        self, origin: Origin, result: Response | OperationError
-    ) -> QuorumResponse | None:
+    def _check_result(self, origin: Origin, result: Result) -> QuorumResponse | None:
         assert origin in self._numbers_before, (
             f"A forwarded operation runs at most once: {self._name} coordinated one that was sent "
             "to it before a restart"
@@ -228,7 +230,7 @@ class ProcessInvariants:
         return explicit or by_level.get(body.consistency, 1), primaries
 
     def _check_owner_quorums(self, key: str, counted: set[NodeId], quorum: int) -> None:
-        if self.core._ring_manager.state.epoch > self.state.epoch + 1:
+        if self.core.ring_manager.state.epoch > self.state.epoch + 1:
             return  # the response may belong to a ring in between
 
         def has_quorums(ring: Ring) -> bool:

@@ -6,23 +6,27 @@ from leaderless.dynamo.core import DynamoCore
 from leaderless.dynamo.paxos import Acceptors
 from leaderless.dynamo.replica import ReplicaStore
 from leaderless.v1 import dynamo_pb2
-from replication.node.turns import RecoveredPart
+from replication.node.invariants import (
+    RecoveredPart,
+    recovered_parts,
+)
 from replication.protocol import NodeId
 
 
 def recovered_state(core: DynamoCore, restarted: DynamoCore) -> Iterator[RecoveredPart]:
     """Yield the keys, the Merkle trees, the hints, the Paxos state and the ring of both cores."""
-    purged = restarted._node.replica.changed  # a node purges the tombstones that are due at once
+    purged = (
+        restarted.node_state.replica.changed
+    )  # a node purges the tombstones that are due at once
     buffered = core._handoff._buffered  # these hints may be lost
     after = _durable_state(restarted, purged, buffered)
-    for name, value in _durable_state(core, purged, buffered).items():
-        yield name, value, after[name]
+    return recovered_parts(_durable_state(core, purged, buffered), after)
 
 
 def _durable_state(
     core: DynamoCore, purged: Container[str], buffered: Container[tuple[NodeId, str]]
 ) -> dict[str, object]:
-    node, rings, forest = core._node, core._ring_manager, core._node.replica._forest
+    node, rings, forest = core.node_state, core.ring_manager, core.node_state.replica._forest
     hints = ((name, key) for name, target in core._handoff._targets.items() for key in target.hints)
     trees = () if forest is None else forest._trees.items()
     return {
@@ -30,7 +34,7 @@ def _durable_state(
         "versions held as a fallback node": _versions(node.fallback_store, ()),
         "Merkle tree": {partition: tree._nodes for partition, tree in trees if tree.root},
         "hints": {hint for hint in hints if hint not in buffered},
-        "Paxos state": _records(core._acceptors),
+        "Paxos state": _records(core.acceptors),
         "ring": rings.state,
         "vote on the next ring": _records(rings._ring_acceptors),
     }

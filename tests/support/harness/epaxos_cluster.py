@@ -30,7 +30,7 @@ class EPaxosCluster(Cluster):
 
     def __init__(self, size: int = 3, *, check: bool = True, **settings: int) -> None:
         names = [f"n{number}" for number in range(1, size + 1)]
-        self.invariants = EPaxosInvariants(names) if check else None
+        self.invariants = EPaxosInvariants(EPaxosSettings(), names) if check else None
         self._starts = 0
         super().__init__(size, EPaxosSettings(**settings), EPaxosCore)
         self.settle()

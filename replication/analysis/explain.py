@@ -6,7 +6,7 @@ from typing import Any
 
 from replication.analysis.checks.last_write_wins import Discard, describe_discard, find_discard
 from replication.analysis.metrics.leadership import role_history
-from replication.analysis.metrics.losses import lost_updates, lww_discarded
+from replication.analysis.metrics.losses import classify_losses
 from replication.checker import phrases
 from replication.checker.findings import FaultBand, Verdict, Witness, WitnessBar, WitnessDiagram
 from replication.checker.linearizability.models import (
@@ -21,9 +21,8 @@ from replication.history import Operation, OperationKind, Outcome
 BARS_MAX = 14
 _CAUSES_MAX = 10
 _EVENTS_MAX = 4
-_LINEARIZED_OPERATIONS_MAX = (
-    2_000  # with more operations on the key, no linearization points are computed
-)
+# With more operations on the key, no linearization points are computed.
+_LINEARIZED_OPERATIONS_MAX = 2_000
 _STEPS_MAX = 20_000
 _LABEL_CHARACTERS_MAX = 24
 
@@ -67,7 +66,8 @@ def find_witness_discard(view: View, witness: Witness) -> Discard | None:
 
 def _overwritten_writes(view: View) -> set[int]:
     """Return the indexes of the acknowledged writes that a conflicting write replaced."""
-    return {write.index for write in (*view.cached(lww_discarded), *view.cached(lost_updates))}
+    losses = view.cached(classify_losses)
+    return {write.index for write in (*losses.discarded, *losses.overwritten)}
 
 
 def _has_read_winner(read: Operation, discard: Discard) -> bool:
@@ -79,12 +79,7 @@ def _has_read_winner(read: Operation, discard: Discard) -> bool:
 
 
 def _describe_causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator[str]:
-    """Yield sentences that explain how a violation came about.
-
-    ``shown`` are the operations of the witness, and ``last`` is the one that exposed the violation.
-    The sentences cover the responding node, the writes that it missed, active faults and related
-    node events.
-    """
+    """Yield sentences on how the violation came about that the operation ``last`` exposed."""
     start_ns = min(op.invoke_ns for op in shown)
     end_ns = last.complete_ns or last.invoke_ns
     if last.node is not None:
@@ -120,10 +115,7 @@ def _describe_faults(view: View, shown: Sequence[Operation], end_ns: int) -> Ite
 
 
 def _describe_responding_node(view: View, last: Operation, node: str) -> Iterator[str]:
-    """Yield a sentence on the role and term of the ``node`` that answered operation ``last``.
-
-    The sentence also names a newer leader, if one had been elected by then.
-    """
+    """Yield a sentence on the role and term of ``node``, and on a newer leader if there was one."""
     turn = view.cached(role_history).at(node, last.invoke_ns)
     term = last.term or (0 if turn is None else turn.term)
     if turn is None or not term:
@@ -154,25 +146,20 @@ def _describe_quorum_miss(view: View, write: Operation, last: Operation) -> Iter
 def _describe_events(view: View, shown: Sequence[Operation], start_ns: int) -> Iterator[str]:
     """Yield a sentence for each node event that mentions one of the witness's writes."""
     ids = {op.write_id for op in shown if op.write_id is not None}
-    later = (event for event in view.events if event.time_ns >= start_ns)
-    for event in islice(
-        (event for event in later if _mentions_write(event.fields, ids)), _EVENTS_MAX
-    ):
-        yield (
-            f"At {phrases.format_time(view, event.time_ns)} "
-            f"{event.node} {phrases.describe_event(event)}."
-        )
+    events = (event for event in view.events if event.time_ns >= start_ns)
+    relevant = (event for event in events if _mentions_write(event.fields, ids))
+    for event in islice(relevant, _EVENTS_MAX):
+        at = phrases.format_time(view, event.time_ns)
+        yield f"At {at} {event.node} {phrases.describe_event(event)}."
 
 
 def _mentions_write(value: Any, ids: set[str]) -> bool:
     """Return whether ``value`` is one of the write ``ids``, or contains one at any depth."""
     if isinstance(value, dict):
         value = list(value.values())
-    return (
-        any(_mentions_write(item, ids) for item in value)
-        if isinstance(value, list)
-        else value in ids
-    )
+    if isinstance(value, list):
+        return any(_mentions_write(item, ids) for item in value)
+    return value in ids
 
 
 def _build_diagram(view: View, shown: Sequence[Operation], last: Operation) -> WitnessDiagram:

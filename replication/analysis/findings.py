@@ -55,9 +55,8 @@ class ConsistencyLevelResult:
 class ConsistencyLevels:
     """The consistency levels that a system achieved in a run, whether guaranteed or not."""
 
-    rungs: list[ConsistencyLevelResult] = field(
-        default_factory=list
-    )  # consistency levels, weakest first
+    # The consistency levels, weakest first.
+    rungs: list[ConsistencyLevelResult] = field(default_factory=list)
     strongest: str | None = None  # title of the strongest consistency level that held
     broke: str | None = None  # title of the weakest consistency level that was violated
     why: str = ""  # the first violation of the weakest violated consistency level
@@ -150,10 +149,7 @@ class SideFindings:
 
     @property
     def inconclusive_reason(self) -> str | None:
-        """Why the run proves nothing about this system, even if all of its checks pass.
-
-        None if there is no such reason.
-        """
+        """Why the run proves nothing about this system even if all checks pass, or None."""
         if self.interrupted:
             return "the run was interrupted"
         if self.machine.too_busy:

@@ -24,10 +24,7 @@ def format_time(view: View, at_ns: int) -> str:
 
 
 def quote_value(value: str | None) -> str:
-    """Return ``value`` in quotes for display, with trailing padding and excess length cut off.
-
-    None is shown as "nothing".
-    """
+    """Return ``value`` in quotes for display, without trailing padding and excess length."""
     if value is None:
         return "nothing"
     bare = value.rstrip(value[-1:])
@@ -107,11 +104,7 @@ def describe_serving_nodes(operation: Operation) -> str:
 def build_witness(
     text: str, shown: Iterable[Operation], at: Operation, at_ns: int | None = None
 ) -> Witness:
-    """Return a witness with the description ``text`` and the operations ``shown`` as evidence.
-
-    The witness takes its key from the operation ``at``. Its time is ``at_ns``, or by default the
-    completion time of ``at``.
-    """
+    """Return a witness with the key of ``at`` and, by default, the time of its completion."""
     ordered = sorted({op.index: op for op in shown}.values(), key=by_invocation)
     moment_ns = at.complete_ns if at_ns is None else at_ns
     return Witness(text, at.key, [op.index for op in ordered], moment_ns)
@@ -120,10 +113,7 @@ def build_witness(
 def missed_write_witness(
     view: View, read: Operation, why: str, shown: Iterable[Operation]
 ) -> Witness:
-    """Return the witness for a read that missed a write.
-
-    ``why`` is a clause that explains why the read had to see the write.
-    """
+    """Return the witness for a read that missed a write, which it had to see because of ``why``."""
     result = f"got {describe_versions(view, read.seen)}" if read.seen else "found nothing"
     text = (
         f"{read.client} began to read {read.key}{describe_serving_nodes(read)} at "

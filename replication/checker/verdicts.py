@@ -1,12 +1,13 @@
 """Defines ``Check``, which guarantees apply to a run, and the evidence needed to pass a check."""
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from itertools import islice
 
 import numpy as np
 
-from replication.checker.findings import Coverage, Finding, Verdict
+from replication.checker.findings import Coverage, Finding, Verdict, Witness
 from replication.checker.view import FaultWindow, Mask, View
 from replication.compat import with_old_keywords
 from replication.history import FaultRecord, History, Operation, OperationKind, Outcome
@@ -102,6 +103,23 @@ def coverage(view: View, *, reads: bool, checked: int | None = None) -> Coverage
     if checked is not None:
         result.judged = checked
     return result
+
+
+def build_finding(
+    check: Check,
+    summary: str,
+    covered: Coverage,
+    witnesses: Iterable[Witness],
+    violations: int,
+    promised: bool,
+    **counts: int,
+) -> Finding:
+    """Return a finding that is VIOLATED or VALID. Only the first few ``witnesses`` are consumed."""
+    verdict = Verdict.VIOLATED if violations else Verdict.VALID
+    shown = [*islice(witnesses, WITNESSES_MAX)]
+    return Finding(
+        check.name, check.title, verdict, summary, covered, shown, violations, promised, counts
+    )
 
 
 def coverage_from_tally(

@@ -45,6 +45,20 @@ def end_ns(operation: Operation) -> int:
     return NEVER if operation.complete_ns is None else operation.complete_ns
 
 
+def effective_end_ns(write: Operation | None, seen_ns: int | None) -> int | None:
+    """Return the time by which a write had certainly taken effect, or None if it is unknown.
+
+    That is its acknowledgement or ``seen_ns``, the end of its first read, whichever is earlier.
+    """
+    if write is None:
+        return seen_ns
+    if seen_ns is not None:
+        seen_ns = max(seen_ns, write.invoke_ns)  # a read from the future proves nothing earlier
+    if write.outcome is not Outcome.OK or write.complete_ns is None:
+        return seen_ns
+    return write.complete_ns if seen_ns is None else min(seen_ns, write.complete_ns)
+
+
 @dataclass(slots=True)
 class OperationColumns:
     """The operations of the workload and its warm-up as parallel arrays, in invocation order."""
@@ -64,9 +78,8 @@ class OperationColumns:
     def client_mask(self, clients: Iterable[str]) -> Mask:
         """Return a boolean mask that selects the operations issued by any of ``clients``."""
         selected = set(clients)
-        return np.array([client in selected for client in self.clients], dtype=np.bool_)[
-            self.client
-        ]
+        is_selected = np.array([client in selected for client in self.clients], dtype=np.bool_)
+        return is_selected[self.client]
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,11 +165,7 @@ class View:
         return self._events_by_name.get(name, [])
 
     def healed_ns(self, fault: FaultRecord) -> int:
-        """Return when ``fault`` was healed.
-
-        A fault without its own healing time lasts until all faults are healed at the end of the
-        run.
-        """
+        """Return when ``fault`` was healed, at the latest with all faults at the end of the run."""
         return self.history.heal_ns if fault.healed_ns is None else fault.healed_ns
 
     def source_writes(self, versions: Iterable[SeenVersion]) -> list[Operation]:
@@ -166,20 +175,8 @@ class View:
         ]
 
     def effective_end_ns(self, write_id: str) -> int | None:
-        """Return the time by which a write had certainly taken effect, or None if it is unknown.
-
-        That is the time of its acknowledgement, or the end of the first read that returned it,
-        whichever is earlier.
-        """
-        write = self.writes.get(write_id)
-        seen = self.first_seen_ns.get(write_id)
-        if write is None:
-            return seen
-        if seen is not None:
-            seen = max(seen, write.invoke_ns)  # a read from the future proves nothing earlier
-        if write.outcome is not Outcome.OK or write.complete_ns is None:
-            return seen
-        return write.complete_ns if seen is None else min(seen, write.complete_ns)
+        """Return the time by which a write had certainly taken effect, or None if it is unknown."""
+        return effective_end_ns(self.writes.get(write_id), self.first_seen_ns.get(write_id))
 
     def final_versions(self, key: str) -> list[SeenVersion] | None:
         """Return the versions of ``key`` that can still be read at the end of the run.

@@ -10,13 +10,14 @@ replaced by one that had read it, directly or transitively. Where puts overwrite
 replaced by one that did not end before it began.
 
 A **stale read** misses a write that was acknowledged before the read began, and that is newer than
-every version it returned (``analysis.staleness``).
+every version it returned (``analysis.metrics.staleness``).
 """
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
+from replication.checker.view import effective_end_ns
 from replication.history import NodeEvent, Operation, OperationKind, Outcome
 from replication.promises import Promises
 from replication.protocol import NodeId
@@ -37,14 +38,12 @@ class _KeyState:
     changed: bool = True
 
     def effective_end_ns(self, write_id: str) -> int | None:
-        """Return the time by which a write had certainly taken effect, or None if not yet known.
+        return effective_end_ns(self.writes.get(write_id), self.seen_ns.get(write_id))
 
-        That is when the write was acknowledged or first returned by a read, whichever came first.
-        """
-        write, seen_ns = self.writes.get(write_id), self.seen_ns.get(write_id)
-        if write is None or write.outcome is not Outcome.OK or write.complete_ns is None:
-            return seen_ns
-        return write.complete_ns if seen_ns is None else min(seen_ns, write.complete_ns)
+    def may_overwrite(self, versions: Iterable[str], write: Operation) -> bool:
+        """Return whether any of ``versions`` may have taken effect after ``write`` began."""
+        ends = map(self.effective_end_ns, versions)
+        return any(end_ns is None or end_ns >= write.invoke_ns for end_ns in ends)
 
     def deletes(self) -> Iterator[Operation]:
         """Yield the deletes that may have taken effect."""
@@ -143,9 +142,7 @@ class LossDetector:
             return False
         key = self._keys[write.key]
         versions = {version for stored in key.stored.values() for version in stored}
-        ends = [key.effective_end_ns(version) for version in versions]
-        has_rival = any(end_ns is None or end_ns >= write.invoke_ns for end_ns in ends)
-        return has_rival or write.write_id in self._lww_dropped
+        return key.may_overwrite(versions, write) or write.write_id in self._lww_dropped
 
     def detect_losses(self, now_ns: int) -> Iterator[tuple[int, Operation]]:
         """Yield (time in ns, write) for each acknowledged write that is newly known to be lost."""
@@ -205,16 +202,12 @@ class LossDetector:
             versions = {delete.write_id or "" for delete in deletes}
         elif self._replaced_only_if_read:
             return False
-        ends = [key.effective_end_ns(write_id) for write_id in versions]
-        return any(end_ns is None or end_ns >= write.invoke_ns for end_ns in ends)
+        return key.may_overwrite(versions, write)
 
     def _find_proof_of_loss(
         self, key: _KeyState, write: Operation, since_ns: int
     ) -> Operation | None:
-        """Return a successful operation that proves that ``write`` is lost, or None if none does.
-
-        The operation must have begun no earlier than ``since_ns``, when the write went missing.
-        """
+        """Return a successful operation that began after ``write`` went missing and proves that."""
         for operation in key.answered:
             if operation.invoke_ns < since_ns or (
                 self._one_leader and operation.node != self._leader[1]

@@ -11,7 +11,7 @@ from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.phrases import pluralize
 from replication.checker.transactions.isolation import Level
-from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
+from replication.checker.verdicts import Check, build_finding, coverage
 from replication.checker.view import View
 from replication.history import Operation, Outcome, SeenVersion
 from replication.plan.pairs import is_on_call
@@ -19,10 +19,7 @@ from replication.plan.transfers import OPENING_BALANCE, account_balance
 
 
 def transaction_read_groups(view: View, key_count: int) -> list[list[Operation]]:
-    """Return the successful reads of each transaction, as one list per transaction.
-
-    Only transactions with exactly ``key_count`` successful reads are included.
-    """
+    """Return the successful reads of each transaction that has exactly ``key_count`` of them."""
     reads = [
         [
             operation
@@ -42,55 +39,27 @@ def live_values(versions: Sequence[SeenVersion]) -> list[str]:
     return [version.value or "" for version in versions if not version.tombstone]
 
 
-def final_values_by_key(view: View) -> dict[str, list[str] | None]:
-    """Return the values that each key holds at the end of the run.
-
-    A key that could not be read at the end maps to None.
-    """
-    # Replicas report the write id of a version, not its value.
-    finals = {key: view.final_versions(key) for key in view.by_key}
-    return {
-        key: None
-        if versions is None
-        else [write.value or "" for write in view.source_writes(versions)]
-        for key, versions in finals.items()
-    }
-
-
 def _invariant_finding(
-    view: View,
-    check: Check,
-    summary: str,
-    checked_count: int,
-    violations: Sequence[tuple[Operation, str]],
+    view: View, check: Check, summary: str, checked: int, violations: list[tuple[Operation, str]]
 ) -> Finding:
     """Build the finding for the check of an application invariant.
 
     ``violations`` has one pair per transaction that saw the invariant broken: the transaction's
     first read, and a description of what it found.
     """
-    witnesses = [
+    witnesses = (
         Witness(
             f"{read.client} read at {phrases.format_time(view, read.invoke_ns)} and found {text}.",
             read.key,
             [read.index],
             read.invoke_ns,
         )
-        for read, text in violations[:WITNESSES_MAX]
-    ]
-    return Finding(
-        check.name,
-        check.title,
-        Verdict.VIOLATED if violations else Verdict.VALID,
-        summary,
-        coverage(view, reads=True, checked=checked_count),
-        witnesses,
-        len(violations),
-        guarantees_level(
-            view, Level.SNAPSHOT_ISOLATION if check is not ON_CALL else Level.SERIALIZABLE
-        ),
-        {"wrong": len(violations)},
+        for read, text in violations
     )
+    level = Level.SERIALIZABLE if check is ON_CALL else Level.SNAPSHOT_ISOLATION
+    covered, promised = coverage(view, reads=True, checked=checked), guarantees_level(view, level)
+    count = len(violations)
+    return build_finding(check, summary, covered, witnesses, count, promised, wrong=count)
 
 
 def _check_total_balance(view: View) -> Finding:
@@ -111,13 +80,16 @@ def _check_total_balance(view: View) -> Finding:
         "transfers": sum(map(_is_committed_transfer, view.cached(group_transactions))),
         "initial": expected,
     }
-    accounts = final_values_by_key(view).values()
-    if any(values is None for values in accounts):
+    finals = [view.final_versions(key) for key in view.by_key]
+    if None in finals:
         finding.reason = "some accounts could not be read at the end"
         finding.coverage.notes.append(finding.reason)
         finding.verdict = Verdict.VIOLATED if wrong else Verdict.UNKNOWN
         return finding
-    left = finding.counts["left"] = sum(account_balance(values or ()) for values in accounts)
+    # Replicas report the write id of a version, not its value.
+    writes = (view.source_writes(versions or ()) for versions in finals)
+    left = sum(account_balance([write.value or "" for write in account]) for account in writes)
+    finding.counts["left"] = left
     finding.summary = f"the final total is {left:,} of {expected:,}; {summary}"
     if left != expected:
         finding.verdict = Verdict.VIOLATED

@@ -21,7 +21,7 @@ time. The same applies to a failed write that was nevertheless read.
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import islice
 from operator import attrgetter
 
@@ -34,7 +34,7 @@ from replication.analysis.checks.sessions import IS_GUARANTEED
 from replication.checker import phrases
 from replication.checker.causal_graph import CausalGraph
 from replication.checker.findings import Finding, Verdict, Witness
-from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
+from replication.checker.verdicts import Check, build_finding, coverage
 from replication.checker.view import View, by_invocation, end_ns
 from replication.history import Operation, OperationKind, Outcome
 
@@ -197,34 +197,21 @@ def _check_causal_by_session(view: View, session_of: Callable[[Operation], Hasha
         ),
         session_of,
     )
-    judged: int | None = 0
-    lacking: list[tuple[int, int]] = []  # reads, each with a write that it misses
-    cycle = None if order.is_too_large else order.compute_closure()
+    covered = coverage(view, reads=True, checked=0)
     if order.is_too_large:
-        verdict = Verdict.UNKNOWN
         summary = "too many operations and concurrent clients to compute the causal order"
-        witnesses = []
-    elif cycle is not None:
-        verdict, judged = Verdict.VIOLATED, None
+        finding = build_finding(CHECK, summary, covered, [], 0, IS_GUARANTEED, lacking=0)
+        return replace(finding, verdict=Verdict.UNKNOWN)
+    if cycle := order.compute_closure():
         summary = f"{len(cycle)} operations depend on each other in a cycle"
-        witnesses = [_cycle_witness(view, [order.operations[node] for node in cycle])]
-    else:
-        judged, lacking = _find_missed_writes(view, order)
-        verdict = Verdict.VIOLATED if lacking else Verdict.VALID
-        reads = phrases.pluralize(judged, "read")
-        summary = f"{len(lacking):,} of {reads} missed a write that they depend on"
-        witnesses = [_missed_write_witness(view, order, *pair) for pair in lacking[:WITNESSES_MAX]]
-    return Finding(
-        CHECK.name,
-        CHECK.title,
-        verdict,
-        summary,
-        coverage(view, reads=True, checked=judged),
-        witnesses,
-        len(lacking) + (cycle is not None),
-        IS_GUARANTEED,
-        {"lacking": len(lacking)},
-    )
+        witness = _cycle_witness(view, [order.operations[node] for node in cycle])
+        covered = coverage(view, reads=True)
+        return build_finding(CHECK, summary, covered, [witness], 1, IS_GUARANTEED, lacking=0)
+    covered.judged, lacking = _find_missed_writes(view, order)
+    count, reads = len(lacking), phrases.pluralize(covered.judged, "read")
+    summary = f"{count:,} of {reads} missed a write that they depend on"
+    witnesses = (_missed_write_witness(view, order, *pair) for pair in lacking)
+    return build_finding(CHECK, summary, covered, witnesses, count, IS_GUARANTEED, lacking=count)
 
 
 def _find_missed_writes(view: View, order: VectorClockGraph) -> tuple[int, list[tuple[int, int]]]:

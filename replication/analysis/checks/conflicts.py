@@ -27,11 +27,12 @@ from itertools import pairwise
 
 from replication.analysis.checks import elements
 from replication.analysis.checks.durability import lost_writes
-from replication.analysis.checks.last_write_wins import find_discard
+from replication.analysis.checks.last_write_wins import find_discard, reported_timestamps_ns
 from replication.analysis.checks.lineage import (
+    ancestor_writes,
     find_sibling_sets,
+    first_drop_events,
     purged_deletes,
-    replaced_writes,
     replacing_writes,
 )
 from replication.analysis.records.data import LostConflictWrite
@@ -39,8 +40,8 @@ from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.phrases import pluralize
 from replication.checker.verdicts import (
-    WITNESSES_MAX,
     Check,
+    build_finding,
     coverage,
     guarantees_durability,
     versions_identify_writes,
@@ -54,17 +55,15 @@ OVERWRITTEN_UNREAD = "overwritten unread"  # the winner began later and had not 
 def check_conflicts(view: View) -> Finding:
     gone, promises = view.cached(writes_lost_to_conflicts), view.history.promises
     acknowledged = sum(view.tally[kind, Outcome.OK] for kind in OperationKind if kind.is_write)
-    finding = Finding(
-        CHECK.name,
-        CHECK.title,
-        Verdict.VIOLATED if gone else Verdict.VALID,
+    finding = build_finding(
+        CHECK,
         f"{len(gone):,} of {pluralize(acknowledged, 'acknowledged write')} lost in conflicts",
         coverage(view, reads=False, checked=acknowledged),
-        [_lost_write_witness(view, write) for write in gone[:WITNESSES_MAX]],
+        (_lost_write_witness(view, write) for write in gone),
         len(gone),
         guarantees_durability(view)
         and (promises.keeps_siblings or (promises.one_order and elements.uses_only_cas(view))),
-        {"vanished": len(gone)},
+        vanished=len(gone),
     )
     looked_at_all = all(
         view.final_versions(write.key) is not None
@@ -99,22 +98,8 @@ def is_read_modify_write(view: View) -> bool:
 
 
 def uses_last_write_wins(view: View) -> bool:
-    """Return whether conflicts in this run are resolved by last-write-wins.
-
-    That is the case if the store keeps no siblings and the writes do not depend on earlier reads.
-    """
+    """Return whether conflicts in this run are resolved by last-write-wins."""
     return not view.history.promises.keeps_siblings and not _writes_depend_on_reads(view)
-
-
-def ancestor_writes(view: View, surviving: set[str]) -> set[str]:
-    """Return the ids of all writes that the ``surviving`` writes replaced, even indirectly."""
-    bases, ancestors, pending = view.cached(replaced_writes), set[str](), [*surviving]
-    while pending:
-        for base in bases.get(pending.pop(), ()):
-            if base not in ancestors:
-                ancestors.add(base)
-                pending.append(base)
-    return ancestors
 
 
 def writes_lost_to_conflicts(view: View) -> list[Operation]:
@@ -181,8 +166,10 @@ def loss_cause(view: View, write: Operation, winner: str | None) -> str:
         return "resurrected delete"  # a version that it had covered is back
     if view.history.promises.keeps_siblings:
         return "lost sibling"
-    if write.write_id in view.cached(_writes_lost_to_timestamp_ties):
-        return "tie"
+    if event := view.cached(first_drop_events).get(write.write_id):
+        loser_ns, winner_ns = reported_timestamps_ns(event)
+        if loser_ns is not None and loser_ns == winner_ns:
+            return "tie"
     other = view.writes.get(winner or "")
     if other is None:
         return "unexplained"
@@ -191,17 +178,6 @@ def loss_cause(view: View, write: Operation, winner: str | None) -> str:
     if were_separated_by_partition(view, write, other):
         return "written across a partition"
     return OVERWRITTEN_UNREAD if other.invoke_ns > end_ns(write) else "concurrent"
-
-
-def _writes_lost_to_timestamp_ties(view: View) -> set[str]:
-    """Return the ids of the writes that lost to another write with the same timestamp."""
-    tied: dict[str, bool] = {}
-    for event in view.events_named("version_dropped"):
-        one, other = (event.fields.get(name) or {} for name in ("dropped", "winner"))
-        stamps = [int(version.get("timestamp_ns") or 0) for version in (one, other)]
-        if all(stamps):
-            tied.setdefault(one["write_id"], stamps[0] == stamps[1])
-    return {write_id for write_id, tie in tied.items() if tie}
 
 
 def were_separated_by_partition(view: View, write: Operation, other: Operation) -> bool:

@@ -40,7 +40,13 @@ from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.linearizability.models import impossible_read_witness
 from replication.checker.phrases import pluralize
-from replication.checker.verdicts import WITNESSES_MAX, Check, coverage, guarantees_durability
+from replication.checker.verdicts import (
+    WITNESSES_MAX,
+    Check,
+    build_finding,
+    coverage,
+    guarantees_durability,
+)
 from replication.checker.view import View, by_completion
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
 
@@ -81,68 +87,50 @@ def _is_acknowledged_entry(write: Operation, event: NodeEvent) -> bool:
 class _WriteOutcomes:
     # Each write with the final versions of its key, if they alone prove the loss.
     lost: list[tuple[Operation, list[SeenVersion] | None]] = field(default_factory=list)
-    failed_visible: list[Operation] = field(
-        default_factory=list
-    )  # failed writes that became visible
+    failed_visible: list[Operation] = field(default_factory=list)
     unread_keys: list[str] = field(default_factory=list)  # with acknowledged writes
     acknowledged: int = 0
     unknown: int = 0
     took_effect: int = 0  # unknown writes that took effect
     resurrected: list[tuple[Operation, Operation]] = field(default_factory=list)  # delete, version
-    unwritten_versions: list[tuple[str, str, list[str]]] = field(
-        default_factory=list
-    )  # key, id, holders
+    # The key, the write id and the holders of each version that no client wrote.
+    unwritten_versions: list[tuple[str, str, list[str]]] = field(default_factory=list)
     duplicated: set[str] = field(default_factory=set)  # writes that took effect twice
 
 
 def check_durability(view: View) -> Finding:
     fate = view.cached(_classify_writes)
-    covered = coverage(view, reads=False)
-    reason = "the run was interrupted" if view.history.interrupted else ""
-    violations = (
-        len(fate.lost)
-        + len(fate.failed_visible)
-        + len(fate.resurrected)
-        + len(fate.unwritten_versions)
+    violations = [*fate.lost, *fate.failed_visible, *fate.resurrected, *fate.unwritten_versions]
+    lost_deletes = sum(write.kind is OperationKind.DELETE for write, _ in fate.lost)
+    finding = build_finding(
+        CHECK,
+        _format_summary(fate),
+        coverage(view, reads=False),
+        sorted(_durability_witnesses(view, fate), key=lambda witness: witness.at_ns or 0),
+        len(violations),
+        guarantees_durability(view),
+        acknowledged=fate.acknowledged,
+        lost=len(fate.lost),
+        failed_visible=len(fate.failed_visible),
+        unknown=fate.unknown,
+        unknown_took_effect=fate.took_effect,
+        resurrected=len(fate.resurrected) + lost_deletes,
+        from_nowhere=len(fate.unwritten_versions),
+        duplicated=len(fate.duplicated),
     )
-    if violations:
-        verdict = Verdict.VIOLATED
-    elif not fate.acknowledged or fate.unread_keys or view.history.interrupted:
-        verdict = Verdict.UNKNOWN
-    else:
-        verdict = Verdict.VALID
     if not fate.acknowledged:
-        reason = "no write was acknowledged, so none can have been lost"
+        finding.reason = "no write was acknowledged, so none can have been lost"
     elif fate.unread_keys:
-        reason = (
+        finding.reason = (
             f"{phrases.join_names(fate.unread_keys)} could not be read at the end, so it is "
             "unknown whether acknowledged writes survived"
         )
-    covered.notes += [reason] if reason else []
-    lost_deletes = sum(write.kind is OperationKind.DELETE for write, _ in fate.lost)
-    return Finding(
-        CHECK.name,
-        CHECK.title,
-        verdict,
-        _format_summary(fate),
-        covered,
-        sorted(_durability_witnesses(view, fate), key=lambda witness: witness.at_ns or 0)[
-            :WITNESSES_MAX
-        ],
-        violations,
-        guarantees_durability(view),
-        {
-            "acknowledged": fate.acknowledged,
-            "lost": len(fate.lost),
-            "failed_visible": len(fate.failed_visible),
-            "unknown": fate.unknown,
-            "unknown_took_effect": fate.took_effect,
-            "resurrected": len(fate.resurrected) + lost_deletes,
-            "from_nowhere": len(fate.unwritten_versions),
-            "duplicated": len(fate.duplicated),
-        },
-        reason=reason,
-    )
+    elif view.history.interrupted:
+        finding.reason = "the run was interrupted"
+    if finding.reason:
+        finding.coverage.notes.append(finding.reason)
+        finding.verdict = Verdict.VIOLATED if finding.violations else Verdict.UNKNOWN
+    return finding
 
 
 def lost_writes(view: View) -> list[Operation]:
@@ -219,10 +207,7 @@ def _record_unexpected_versions(
 
 
 def _record_duplicate_writes(outcomes: _WriteOutcomes, operations: list[Operation]) -> None:
-    """Add to ``outcomes`` the writes of one key that took effect twice.
-
-    Such a write appears in log order both before and after another write.
-    """
+    """Add to ``outcomes`` the writes that appear in log order before and after another write."""
     entries: list[tuple[int, str]] = []
     for operation in operations:
         if operation.outcome is Outcome.OK and operation.log_index is not None:
@@ -285,22 +270,21 @@ def _format_summary(outcomes: _WriteOutcomes) -> str:
         f"{outcomes.took_effect:,} of {pluralize(outcomes.unknown, 'indefinite write')} seen to "
         "take effect",
     ]
-    for amount, what, many in (
-        (len(outcomes.resurrected), "deleted version reappeared", "deleted versions reappeared"),
+    for found, singular, plural in (
+        (outcomes.resurrected, "deleted version reappeared", "deleted versions reappeared"),
         (
-            len(outcomes.unwritten_versions),
+            outcomes.unwritten_versions,
             "version that no client wrote",
             "versions that no client wrote",
         ),
-        (len(outcomes.duplicated), "write took effect twice", "writes took effect twice"),
+        (outcomes.duplicated, "write took effect twice", "writes took effect twice"),
     ):
-        if amount:
-            parts.append(pluralize(amount, what, many))
+        if found:
+            parts.append(pluralize(len(found), singular, plural))
     return ", ".join(parts)
 
 
 def _reads_of_write(view: View, key: str, write_id: str | None) -> list[Operation]:
-    """Return the reads of ``key`` that returned the write ``write_id``."""
     return [
         read
         for read in view.by_key[key]
@@ -319,9 +303,8 @@ def _durability_witnesses(view: View, outcomes: _WriteOutcomes) -> Iterator[Witn
     for delete, version in outcomes.resurrected[:WITNESSES_MAX]:
         text = (
             f"{phrases.describe_write(view, version.write_id)} of {version.key} can be read at "
-            "the end, "
-            f"although {delete.client}'s delete {delete.write_id}, which had read it, was "
-            f"{phrases.describe_evidence(view, delete)}."
+            f"the end, although {delete.client}'s delete {delete.write_id}, which had read it, "
+            f"was {phrases.describe_evidence(view, delete)}."
         )
         yield phrases.build_witness(text, [version, delete], delete)
     for key, write_id, holders in outcomes.unwritten_versions[:WITNESSES_MAX]:
@@ -349,10 +332,7 @@ def _lost_write_witness(view: View, write: Operation, finals: list[SeenVersion] 
 
 
 def _describe_final_versions(view: View, write: Operation, finals: list[SeenVersion] | None) -> str:
-    """Return a clause that says which final versions of the key prove that ``write`` was lost.
-
-    The clause is empty if ``finals`` is None, which means that the proof lies elsewhere.
-    """
+    """Return a clause that says which final versions prove the loss; empty if none do."""
     if finals is None:
         return ""
     if not finals:

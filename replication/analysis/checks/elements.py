@@ -19,11 +19,12 @@ from itertools import pairwise
 
 from replication.analysis.checks import convergence
 from replication.checker import phrases
-from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.findings import Finding, Witness
 from replication.checker.phrases import pluralize
 from replication.checker.verdicts import (
     WITNESSES_MAX,
     Check,
+    build_finding,
     coverage,
     guarantees_durability,
     versions_identify_writes,
@@ -60,9 +61,8 @@ class ElementOutcomes:
 
     acknowledged: int = 0
     stable: int = 0
-    lost: list[tuple[Addition, ReadResult]] = field(
-        default_factory=list
-    )  # with the read that misses it
+    # Each addition with the read that misses it.
+    lost: list[tuple[Addition, ReadResult]] = field(default_factory=list)
     stale: list[tuple[Addition, int]] = field(default_factory=list)  # ns until all reads showed it
     never_read: list[Addition] = field(default_factory=list)
     duplicated: list[tuple[str, ReadResult]] = field(default_factory=list)
@@ -158,11 +158,7 @@ def _has_same_order(before: Sequence[str], after: Sequence[str]) -> bool:
 def out_of_bounds_reads(
     additions: Sequence[Addition], reads: Sequence[ReadResult]
 ) -> list[tuple[ReadResult, int, int]]:
-    """Return (read, lower bound, upper bound) for each counter read outside its bounds.
-
-    The lower bound counts the increments acknowledged before the read began. The upper bound counts
-    those invoked before it ended.
-    """
+    """Return (read, lower bound, upper bound) for each counter read outside its bounds."""
     additions = [addition for addition in additions if not addition.failed]
     begun = sorted(addition.invoke_ns for addition in additions)
     acknowledged = sorted(
@@ -228,7 +224,6 @@ def is_counter_workload(view: View) -> bool:
 
 
 def uses_only_cas(view: View) -> bool:
-    """Return whether every write in the history is a compare-and-set."""
     kinds = {kind for kind, _ in view.tally if kind.is_write}
     return kinds <= {OperationKind.COMPARE_AND_SET}
 
@@ -285,18 +280,16 @@ def _check_elements(view: View) -> Finding:
         for key, result in by_key.items()
         for witness in _element_witnesses(view, key, result)
     ]
-    return Finding(
-        ELEMENTS.name,
-        ELEMENTS.title,
-        Verdict.VIOLATED if violations else Verdict.VALID,
+    return build_finding(
+        ELEMENTS,
         f"{counts['lost']:,} of {pluralize(counts['acknowledged'], 'acknowledged element')} lost, "
         f"{counts['stale']:,} temporarily stale, {counts['never_read']:,} never read, "
         f"{counts['duplicated']:,} duplicated, {counts['unexpected']:,} unexpected",
         coverage(view, reads=True, checked=counts["acknowledged"] - counts["never_read"]),
-        sorted(witnesses, key=lambda witness: witness.at_ns or 0)[:WITNESSES_MAX],
+        sorted(witnesses, key=lambda witness: witness.at_ns or 0),
         violations,
         _guarantees_no_lost_additions(view),
-        counts,
+        **counts,
     )
 
 
@@ -343,26 +336,18 @@ def _check_counters(view: View) -> Finding:
     if (lost := _lost_increments(view)) is not None:
         counts["lost"] = lost
         summary += f", {pluralize(lost, 'acknowledged increment')} lost" if lost else ""
-    return Finding(
-        COUNTER.name,
-        COUNTER.title,
-        Verdict.VIOLATED if violations else Verdict.VALID,
-        summary,
-        coverage(view, reads=True, checked=judged),
-        [
-            _read_witness(
-                view,
-                key,
-                look,
-                f"returned {look.number:,}, although {lower:,} increments were acknowledged before "
-                f"it began and {upper:,} were invoked before it ended",
-            )
-            for key, look, lower, upper in violations[:WITNESSES_MAX]
-        ],
-        len(violations),
-        _guarantees_no_lost_additions(view) and _reads_are_fresh(view),
-        counts,
+    witnesses = (_out_of_bounds_witness(view, *violation) for violation in violations)
+    covered = coverage(view, reads=True, checked=judged)
+    promised = _guarantees_no_lost_additions(view) and _reads_are_fresh(view)
+    return build_finding(COUNTER, summary, covered, witnesses, len(violations), promised, **counts)
+
+
+def _out_of_bounds_witness(view: View, key: str, read: ReadResult, low: int, high: int) -> Witness:
+    description = (
+        f"returned {read.number:,}, although {low:,} increments were acknowledged before it began "
+        f"and {high:,} were invoked before it ended"
     )
+    return _read_witness(view, key, read, description)
 
 
 def _lost_increments(view: View) -> int | None:
@@ -382,10 +367,7 @@ def _lost_increments(view: View) -> int | None:
 
 
 def _final_counter_value(view: View, key: str) -> int | None:
-    """Return the final value of the counter ``key``, or None if it is unknown.
-
-    If the counter ends with several siblings, the greatest value is returned.
-    """
+    """Return the final value of a counter, the greatest among siblings; None if it is unknown."""
     if view.cached(versions_identify_writes):
         versions = view.final_versions(key)
         if versions is None:

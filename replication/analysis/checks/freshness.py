@@ -18,10 +18,10 @@ from collections.abc import Iterator
 
 from replication.analysis.checks.lineage import LatestOperationIndex, Lineage
 from replication.checker import phrases
-from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.findings import Finding, Witness
 from replication.checker.verdicts import (
-    WITNESSES_MAX,
     Check,
+    build_finding,
     coverage,
     guarantees_durability,
     is_weak_read,
@@ -44,16 +44,14 @@ def check_freshness(view: View) -> Finding:
         on_key = _reads_missing_siblings if promises.keeps_siblings else _reads_missing_latest_write
         missed += on_key(view, writes, reads)
     missed.sort(key=lambda pair: by_invocation(pair[0]))
-    finding = Finding(
-        CHECK.name,
-        CHECK.title,
-        Verdict.VIOLATED if missed else Verdict.VALID,
+    finding = build_finding(
+        CHECK,
         f"{len(missed):,} of {phrases.pluralize(judged, 'read')} missed an acknowledged write",
         coverage(view, reads=True, checked=judged),
-        [_stale_read_witness(view, *pair) for pair in missed[:WITNESSES_MAX]],
+        (_stale_read_witness(view, *pair) for pair in missed),
         len(missed),
         promises.overlap or (promises.fresh and guarantees_durability(view)),
-        counts={"missed": len(missed)},
+        missed=len(missed),
     )
     if not judged and not promises.one_order:
         finding.coverage.notes.append("no read quorum was large enough to overlap a write quorum")
@@ -61,12 +59,7 @@ def check_freshness(view: View) -> Finding:
 
 
 def _must_be_fresh(view: View, read: Operation, write_quorum_max: int) -> bool:
-    """Return whether ``read`` is strong enough that it has to see acknowledged writes.
-
-    In a store with a total order per key, that is any read not made at a weak level. Otherwise it
-    is a local-quorum read, or a read whose quorum overlaps a write quorum of ``write_quorum_max``
-    replicas.
-    """
+    """Return whether ``read`` is strong enough that it has to see acknowledged writes."""
     if read.kind is not OperationKind.GET:
         return False
     if view.history.promises.one_order:
@@ -77,10 +70,7 @@ def _must_be_fresh(view: View, read: Operation, write_quorum_max: int) -> bool:
 
 
 def _claimed_quorum_size(view: View, operation: Operation) -> int:
-    """Return how many of the key's replicas the operation had to reach.
-
-    Fallback nodes in a sloppy quorum do not count.
-    """
+    """Return how many of the key's replicas the operation had to reach, without fallback nodes."""
     promises = view.history.promises
     default = promises.w if operation.kind.is_write else promises.r
     asked = operation.replicas_asked or promises.replicas_at(operation.consistency) or default
@@ -169,18 +159,12 @@ def _share_local_quorum(view: View, read: Operation, write: Operation) -> bool:
 
 
 def _stale_read_witness(view: View, read: Operation, write: Operation) -> Witness:
-    why = (
-        f"{phrases.describe_write(view, write.write_id)} "
-        f"had been {phrases.describe_evidence(view, write)}"
-    )
-    if not view.history.promises.one_order:
-        n, r, w = (
-            view.history.promises.n,
-            _claimed_quorum_size(view, read),
-            _claimed_quorum_size(view, write),
-        )
-        if _share_local_quorum(view, read, write):
-            n = view.history.promises.n_per_region
+    promises = view.history.promises
+    missed = phrases.describe_write(view, write.write_id)
+    why = f"{missed} had been {phrases.describe_evidence(view, write)}"
+    if not promises.one_order:
+        r, w = _claimed_quorum_size(view, read), _claimed_quorum_size(view, write)
+        n = promises.n_per_region if _share_local_quorum(view, read, write) else promises.n
         why += f"; with R={r} and W={w} of N={n} replicas, the quorums must overlap"
     return phrases.missed_write_witness(view, read, why, [write])
 

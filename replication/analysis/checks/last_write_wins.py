@@ -7,7 +7,11 @@ writes that are based on it, and it is lost when the newest of those is discarde
 from bisect import bisect_right
 from dataclasses import dataclass
 
-from replication.analysis.checks.lineage import reapplied_writes, replacing_writes
+from replication.analysis.checks.lineage import (
+    first_drop_events,
+    reapplied_writes,
+    replacing_writes,
+)
 from replication.checker import phrases
 from replication.checker.view import View, by_invocation
 from replication.history import NodeEvent, Operation
@@ -42,13 +46,11 @@ def find_discard(view: View, lost: Operation) -> Discard | None:
     if promises.one_order or promises.keeps_siblings:
         return None
     loser = view.cached(_newest_descendants).get(lost.write_id, lost)
-    event = view.cached(_first_drop_events).get(loser.write_id)
+    event = view.cached(first_drop_events).get(loser.write_id)
     if event is not None:
-        dropped, kept = event.fields["dropped"], event.fields["winner"]
-        if (winner := view.writes.get(kept["write_id"])) is None:
+        if (winner := view.writes.get(event.fields["winner"]["write_id"])) is None:
             return None
-        loser_ns, winner_ns = (int(one.get("timestamp_ns") or 0) or None for one in (dropped, kept))
-        return Discard(lost, loser, winner, loser_ns, winner_ns, event)
+        return Discard(lost, loser, winner, *reported_timestamps_ns(event), event)
     stamps = view.cached(timestamps_by_write_id)
     if loser.write_id not in stamps and not view.history.wall_start_ns:
         return None
@@ -120,13 +122,10 @@ def _newest_descendants(view: View) -> dict[str | None, Operation]:
     return newest
 
 
-def _first_drop_events(view: View) -> dict[str | None, NodeEvent]:
-    """Map the id of each write that a node discarded to the first report of that."""
-    events: dict[str | None, NodeEvent] = {}
-    for event in view.events_named("version_dropped"):
-        if event.fields.get("dropped") and event.fields.get("winner"):
-            events.setdefault(event.fields["dropped"]["write_id"], event)
-    return events
+def reported_timestamps_ns(event: NodeEvent) -> tuple[int | None, int | None]:
+    """Return the timestamps of the loser and the winner in a "version_dropped" event."""
+    loser, winner = event.fields["dropped"], event.fields["winner"]
+    return int(loser.get("timestamp_ns") or 0) or None, int(winner.get("timestamp_ns") or 0) or None
 
 
 def _writes_by_timestamp(view: View) -> dict[str, list[Operation]]:

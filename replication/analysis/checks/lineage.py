@@ -64,6 +64,26 @@ def _add_cas_predecessors(
         predecessors[swap.write_id or ""] = list(dict.fromkeys(bases))
 
 
+def ancestor_writes(view: View, surviving: set[str]) -> set[str]:
+    """Return the ids of all writes that the ``surviving`` writes replaced, even indirectly."""
+    bases, ancestors, pending = view.cached(replaced_writes), set[str](), [*surviving]
+    while pending:
+        for base in bases.get(pending.pop(), ()):
+            if base not in ancestors:
+                ancestors.add(base)
+                pending.append(base)
+    return ancestors
+
+
+def first_drop_events(view: View) -> dict[str | None, NodeEvent]:
+    """Map each write that last-write-wins discarded to the first replica's report of that."""
+    events: dict[str | None, NodeEvent] = {}
+    for event in view.events_named("version_dropped"):
+        if event.fields.get("dropped") and event.fields.get("winner"):
+            events.setdefault(event.fields["dropped"]["write_id"], event)
+    return events
+
+
 def purged_deletes(view: View) -> dict[str, int]:
     """Map the write id of each purged delete to the time when a node first purged its tombstone."""
     purged_ns: dict[str, int] = {}
@@ -129,10 +149,7 @@ def replacing_writes(view: View) -> dict[str, list[Operation]]:
 
 
 class Lineage:
-    """Answers which writes of a history may have replaced which others.
-
-    Obtain the shared instance with ``view.cached(Lineage)``.
-    """
+    """Answers which writes may have replaced which. Obtain it with ``view.cached(Lineage)``."""
 
     def __init__(self, view: View) -> None:
         self._view = view
@@ -210,10 +227,7 @@ class Lineage:
         return older_ns is None or (newer_ns is not None and newer_ns >= older_ns)
 
     def descends_from(self, write_id: str, ancestor: Operation) -> bool:
-        """Return whether the write ``write_id`` had read ``ancestor``, directly or transitively.
-
-        This walks the graph of ``replaced_writes``, and caches the results for each ancestor.
-        """
+        """Return whether the write ``write_id`` had read ``ancestor``, directly or transitively."""
         assert ancestor.write_id is not None, "every write must have a write id"
         known = self._descends.setdefault(ancestor.write_id, {ancestor.write_id: True})
         if write_id in known:
@@ -348,21 +362,23 @@ def find_sibling_sets(view: View) -> SiblingSets:
                 episode.live -= _versions_read_by(view, version.write_id)
                 episode.size_max = max(episode.size_max, len(episode.live))
                 by_write[key, version.write_id] = episode
-    for event in view.events_named("version_dropped"):
-        _record_dropped_version(result, event)
+    for event in view.cached(first_drop_events).values():
+        loser, winner = _event_versions((event.fields["dropped"], event.fields["winner"]))
+        result.dropped[loser.write_id] = winner.write_id
+        versions = {version.write_id: version for version in (loser, winner)}
+        episode = SiblingSet(event.fields.get("key", ""), event.time_ns, event.node, versions)
+        episode.dropped_by, episode.ended_at_ns = winner.write_id, event.time_ns
+        result.sets.append(episode)
     result.sets.sort(key=lambda episode: episode.at_ns)
     return result
 
 
+# The time, the node, the key, the versions, and the id of the write that resolved them, if any.
 _SiblingObservation = tuple[int, str | None, str, Sequence[SeenVersion], str | None]
 
 
 def _sibling_observations(view: View) -> list[_SiblingObservation]:
-    """List every time that siblings were observed or resolved, in time order.
-
-    Each entry is (time, node, key, versions, id of the resolving write). The id is None for a mere
-    observation.
-    """
+    """List every time that siblings were observed or resolved, in time order."""
     sightings: list[_SiblingObservation] = []
     for event in view.events:
         key = event.fields.get("key", "")
@@ -393,17 +409,6 @@ def _versions_read_by(view: View, write_id: str) -> set[str]:
     return set() if write is None else set(write.based_on)
 
 
-def _record_dropped_version(result: SiblingSets, event: NodeEvent) -> None:
-    """Record a version dropped by last-write-wins, once even if several replicas report it."""
-    dropped, winner = event.fields.get("dropped"), event.fields.get("winner")
-    if dropped and winner and dropped["write_id"] not in result.dropped:
-        winner_id = result.dropped[dropped["write_id"]] = winner["write_id"]
-        versions = {version.write_id: version for version in _event_versions((dropped, winner))}
-        episode = SiblingSet(event.fields.get("key", ""), event.time_ns, event.node, versions)
-        episode.dropped_by, episode.ended_at_ns = winner_id, event.time_ns
-        result.sets.append(episode)
-
-
 def is_unresolved(view: View, episode: SiblingSet) -> bool:
     """Return whether at least two siblings of the set can still be read at the end of the run."""
     finals = view.final_versions(episode.key) or ()
@@ -411,10 +416,7 @@ def is_unresolved(view: View, episode: SiblingSet) -> bool:
 
 
 def describe_resolution(view: View, episode: SiblingSet) -> tuple[str, int | None]:
-    """Return a phrase that says how a sibling set was resolved, and the time of resolution.
-
-    The time is None if it is unknown, or if the siblings were never resolved.
-    """
+    """Return a phrase that says how a sibling set was resolved, and when, if that is known."""
     if episode.dropped_by is not None:
         return f"dropped by timestamp: {episode.dropped_by} won", episode.ended_at_ns
     if is_unresolved(view, episode):
@@ -424,10 +426,7 @@ def describe_resolution(view: View, episode: SiblingSet) -> tuple[str, int | Non
 
 
 def _resolving_write(view: View, episode: SiblingSet) -> tuple[str | None, int | None]:
-    """Return the id of the write that resolved a sibling set, and the time of resolution.
-
-    Each of the two is None if it is unknown.
-    """
+    """Return the id of the write that resolved a sibling set and the time, each if known."""
     if episode.resolved_by is not None:
         return episode.resolved_by, episode.ended_at_ns
     # Not reported: take the write that covered most of them, the first in time.

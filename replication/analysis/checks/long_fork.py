@@ -15,10 +15,10 @@ from typing import TypeAlias
 from replication.analysis.checks.accounts import transaction_read_groups
 from replication.analysis.checks.transactions import guarantees_level
 from replication.checker import phrases
-from replication.checker.findings import Finding, Verdict, Witness
+from replication.checker.findings import Finding, Witness
 from replication.checker.phrases import pluralize
 from replication.checker.transactions.isolation import Level
-from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
+from replication.checker.verdicts import Check, build_finding, coverage
 from replication.checker.view import NEVER, View, by_invocation
 from replication.history import Operation
 
@@ -87,13 +87,11 @@ def _check_long_fork(view: View) -> Finding:
             (_summarise_posts_read(view, first), _summarise_posts_read(view, second))
         )
     forks = [*chain.from_iterable(map(_find_long_forks, of_pages.values()))]
-    return Finding(
-        CHECK.name,
-        CHECK.title,
-        Verdict.VIOLATED if forks else Verdict.VALID,
+    return build_finding(
+        CHECK,
         f"two readers disagreed {pluralize(len(forks), 'time')} in {pluralize(len(pairs), 'read')}",
         coverage(view, reads=True, checked=len(pairs)),
-        [_long_fork_witness(view, *fork) for fork in forks[:WITNESSES_MAX]],
+        (_long_fork_witness(view, *fork) for fork in forks),
         len(forks),
         guarantees_level(view, Level.SNAPSHOT_ISOLATION),
     )

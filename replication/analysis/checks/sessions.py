@@ -161,10 +161,8 @@ def _check_session_guarantee(name: str, title: str, view: View) -> Finding:
 
 
 def _session_witness(view: View, name: str, violation: SessionViolation) -> Witness:
-    missed, through = (
-        phrases.describe_write(view, violation.missed.write_id),
-        violation.dependency_path,
-    )
+    missed = phrases.describe_write(view, violation.missed.write_id)
+    through = violation.dependency_path
     match name:
         case "read-your-writes":
             why = f"its own {missed} had been {phrases.describe_evidence(view, violation.missed)}"

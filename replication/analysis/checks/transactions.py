@@ -22,7 +22,7 @@ from replication.checker.transactions.history import (
 from replication.checker.transactions.isolation import Level
 from replication.checker.transactions.levels import check_transactions
 from replication.checker.verdicts import Check, coverage, guarantees_durability
-from replication.checker.view import NEVER, View
+from replication.checker.view import NEVER, View, end_ns
 from replication.history import Operation, Outcome, Phase
 
 
@@ -118,15 +118,11 @@ def _build_transaction(view: View, operations: Sequence[Operation]) -> Transacti
         else:
             seen = returned_write_id(operation)
             actions.append((READ, operation.key, seen if known else NO_RESULT))
-    ends = [
-        NEVER if operation.complete_ns is None else operation.complete_ns
-        for operation in operations
-    ]
     return Transaction(
         first.client,
         actions,
         first.invoke_ns,
-        max(ends) if known else NEVER,
+        max(map(end_ns, operations)) if known else NEVER,
         outcome,
         first.index,
         label=f"{first.client} at {phrases.format_time(view, first.invoke_ns)}",

@@ -73,12 +73,7 @@ def repair_counters(view: View) -> dict[str, int]:
 
 
 def _task_timing(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
-    """Return the start, end and duration of a background task, with client latency percentiles.
-
-    A background task is work such as a hinted handoff. The percentiles under "during" cover the
-    task, up to the end of the workload. Those under "before" are the baseline: they cover the time
-    from the end of the warm-up to the first fault.
-    """
+    """Return the times of a background task, with the client latencies before and during it."""
     history = view.history
     first_fault_ns = min((window.start_ns for window in view.faults), default=history.load_end_ns)
     return {
@@ -91,10 +86,7 @@ def _task_timing(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
 
 
 def handoffs(view: View) -> list[Handoff]:
-    """Return the hinted handoffs to nodes that recovered from a fault, in time order.
-
-    A node is included only if hints for it were delivered or refused.
-    """
+    """Return the hinted handoffs to recovered nodes, in time order; refused hints count too."""
     result = [
         handoff
         for window in view.faults

@@ -43,10 +43,7 @@ def effective_policy(view: View) -> dict[str, str]:
 
 
 def explain_unmasked_faults(view: View) -> list[str]:
-    """Return sentences that explain why faults slowed or failed requests despite the quorum.
-
-    Readers expect a quorum to hide a slow replica from clients, so exceptions need an explanation.
-    """
+    """Explain why faults slowed or failed requests, although a quorum should hide them."""
     if not any(operation.replicas for operation in view.operations):
         return []
     explainers = {"disk": _slow_disk_cause, "loss": _forwarding_cause, "delay": _forwarding_cause}
@@ -59,10 +56,7 @@ def explain_unmasked_faults(view: View) -> list[str]:
 
 
 def _strict_quorum_cause(view: View) -> str | None:
-    """Return a sentence saying that a strict quorum made requests fail during the faults.
-
-    Return None if the quorum was not strict or only few requests failed for that reason.
-    """
+    """Return a sentence if a strict quorum made many requests fail during the faults."""
     promises, requests = view.history.promises, view.columns
     if not promises.strict_quorum:
         return None

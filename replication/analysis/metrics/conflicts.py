@@ -9,7 +9,7 @@ time form a pair: a later write is a plain overwrite.
 
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -27,9 +27,9 @@ from replication.analysis.checks.lineage import (
 from replication.analysis.metrics.background import repair_counters
 from replication.analysis.metrics.diagrams import space_time_diagram
 from replication.analysis.metrics.key_history import key_history
-from replication.analysis.metrics.losses import all_losses, lost_updates, lost_writes, lww_discarded
+from replication.analysis.metrics.latency import BUCKET_NS
+from replication.analysis.metrics.losses import classify_losses
 from replication.analysis.metrics.staleness import stale_reads
-from replication.analysis.metrics.timelines import count_over_time
 from replication.analysis.metrics.windows import conflicting_writes
 from replication.analysis.records.data import (
     ConcurrentPair,
@@ -51,13 +51,17 @@ CONTEXT_WALK_MAX = 512
 
 
 def build_conflict_report(view: View) -> ConflictReport:
-    sibling_sets = view.cached(find_sibling_sets)
+    sibling_sets, losses = view.cached(find_sibling_sets), view.cached(classify_losses)
     vanished_writes = view.cached(conflicts.writes_lost_to_conflicts)
     vanished = [conflicts.describe_lost_write(view, write) for write in vanished_writes]
     appeared = _visible_unacknowledged_writes(view)
     set_endings = list(sibling_resolutions(view))
     worst = _conflicting_keys(view, vanished_writes, appeared)
-    updates = len(view.cached(lost_updates)) if conflicts.is_read_modify_write(view) else None
+    updates = len(losses.overwritten) if conflicts.is_read_modify_write(view) else None
+    diagram = None
+    if worst:
+        key = worst[0].key
+        diagram = space_time_diagram(view, key, *_most_notable_anomaly(view, key, vanished_writes))
     return ConflictReport(
         concurrent_writes=sum(
             len(of_key.overlapping) for of_key in view.cached(concurrent_pairs_by_key).values()
@@ -71,9 +75,9 @@ def build_conflict_report(view: View) -> ConflictReport:
         ),
         dropped_by_timestamp=len(sibling_sets.dropped),
         read_repairs=len(view.events_named("read_repaired")),
-        lost_count=len(view.cached(lost_writes)),
+        lost_count=len(losses.lost),
         lost_update_count=updates,
-        lww_discarded_count=len(view.cached(lww_discarded)),
+        lww_discarded_count=len(losses.discarded),
         vanished=vanished[:LISTED_MAX],
         vanished_count=len(vanished_writes) if conflicts.can_lose_to_conflict(view) else None,
         conflicts=[
@@ -107,20 +111,23 @@ def build_conflict_report(view: View) -> ConflictReport:
         ],
         worst_keys=worst,
         open_sets=_open_sibling_sets_over_time(view, [span for _, _, span in set_endings]),
-        losses_over_time=count_over_time(view, view.cached(all_losses)),
-        siblings_over_time=count_over_time(view, view.cached(conflicting_writes)),
+        losses_over_time=_count_over_time(view, losses.all),
+        siblings_over_time=_count_over_time(view, view.cached(conflicting_writes)),
         example=key_history(view),
         repairs=repair_counters(view),
-        space_time=next(
-            (
-                space_time_diagram(
-                    view, stats.key, *_most_notable_anomaly(view, stats.key, vanished_writes)
-                )
-                for stats in worst
-            ),
-            None,
-        ),
+        space_time=diagram,
     )
+
+
+def _count_over_time(view: View, writes: Iterable[Operation]) -> list[tuple[int, int]]:
+    """Return (start of a 100 ms bucket, writes that completed in it) for each non-empty bucket.
+
+    The grid is that of ``Availability.buckets``, extended back into the warm-up. A write that never
+    completed counts at the end of the workload.
+    """
+    origin_ns, load_end_ns = view.history.measure_start_ns, view.history.load_end_ns
+    times_ns = (load_end_ns if write.complete_ns is None else write.complete_ns for write in writes)
+    return sorted(Counter(at_ns - (at_ns - origin_ns) % BUCKET_NS for at_ns in times_ns).items())
 
 
 def _visible_unacknowledged_writes(view: View) -> list[Operation]:
@@ -179,22 +186,16 @@ def _version_record(view: View, seen: SeenVersion) -> dict[str, Any]:
 
 @dataclass(slots=True)
 class ConcurrentWritePairs:
-    """Statistics on the pairs of concurrent writes to one key.
-
-    ``count`` is the number of pairs and ``first`` lists the earliest ones. ``overlapping``
-    identifies the acknowledged writes that also overlapped in time.
-    """
+    """Statistics on the pairs of concurrent writes to one key."""
 
     count: int = 0
-    first: list[tuple[Operation, Operation]] = field(default_factory=list)
-    overlapping: set[int] = field(default_factory=set)  # indexes of acknowledged writes
+    first: list[tuple[Operation, Operation]] = field(default_factory=list)  # the earliest pairs
+    # The indexes of the acknowledged writes that also overlapped in time.
+    overlapping: set[int] = field(default_factory=set)
 
 
 def concurrent_pairs_by_key(view: View) -> dict[str, ConcurrentWritePairs]:
-    """Return the pairs of concurrent writes to each key, in time order.
-
-    Call this through ``View.cached``, so that it is computed only once.
-    """
+    """Return each key's concurrent writes, in time order. Call this through ``View.cached``."""
     by_key: dict[str, ConcurrentWritePairs] = {}
     for key in view.by_key:
         for one, other in _concurrent_write_pairs(view, key):
@@ -244,11 +245,7 @@ def _causal_ancestors(view: View, write: Operation, since_ns: int) -> set[str]:
 
 
 def _concurrent_until_ns(view: View, write: Operation) -> int:
-    """Return the time after which new writes are no longer concurrent with ``write``.
-
-    In a store that keeps siblings, this is when another write replaced it (``NEVER`` if none did).
-    In other stores it is when ``write`` completed.
-    """
+    """Return the time after which new writes are no longer concurrent with ``write``."""
     if not view.history.promises.keeps_siblings:
         return end_ns(write)
     successors = view.cached(replacing_writes).get(write.write_id or "", ())
@@ -315,12 +312,7 @@ def _describe_resolution(
 def _conflicting_keys(
     view: View, vanished: list[Operation], appeared: list[Operation]
 ) -> list[ConflictingKey]:
-    """Return statistics for the keys most affected by conflicts, with the worst key first.
-
-    Keys are ranked by lost or resurrected writes, then by stale reads and siblings. ``vanished``
-    are the lost writes, and ``appeared`` are the writes that took effect without an
-    acknowledgement.
-    """
+    """Return statistics for the keys most affected by conflicts, with the worst key first."""
     by_key: dict[str, ConflictingKey] = {}
 
     def of(key: str) -> ConflictingKey:
@@ -349,12 +341,8 @@ def _conflicting_keys(
         for stats in by_key.values()
         if any(_anomaly_counts_by_severity(stats)[ignored_counts:])
     ]
-    affected.sort(
-        key=lambda stats: (
-            [-count for count in _anomaly_counts_by_severity(stats)[::-1]],
-            stats.key,
-        )
-    )
+    affected.sort(key=lambda stats: stats.key)
+    affected.sort(key=lambda stats: _anomaly_counts_by_severity(stats)[::-1], reverse=True)
     return affected[:KEYS_MAX]
 
 

@@ -138,9 +138,8 @@ def _operation_mark(view: View, operation: Operation) -> OperationMark:
     ended_ns = operation.complete_ns
     end_ns = view.history.settle_end_ns if ended_ns is None else ended_ns
     tries = f", {operation.attempts} attempts" if operation.attempts > 1 else ""
-    tries += (
-        f", {phrases.pluralize(operation.redirects, 'redirect')}" if operation.redirects else ""
-    )
+    if operation.redirects:
+        tries += f", {phrases.pluralize(operation.redirects, 'redirect')}"
     error = f" ({operation.error})" if operation.error else ""
     duration = phrases.format_duration_ns(end_ns - operation.invoke_ns)
     seen = [version.write_id for version in operation.seen]

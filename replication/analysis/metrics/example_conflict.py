@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from replication.analysis.checks.conflicts import were_separated_by_partition
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.checks.lineage import SiblingSet, find_sibling_sets
-from replication.analysis.metrics.losses import all_losses
+from replication.analysis.metrics.losses import classify_losses
 from replication.checker.view import FaultWindow, View, by_invocation
 from replication.history import Operation, Outcome
 
@@ -84,7 +84,7 @@ def _discarding_conflicts(view: View) -> Iterator[ExampleConflict]:
 
     The key's next successful read must return the winner.
     """
-    lost = {write.write_id for write in view.cached(all_losses)}
+    lost = {write.write_id for write in view.cached(classify_losses).all}
     for episode in view.cached(find_sibling_sets).sets:
         losers = episode.versions.keys() - {episode.dropped_by}
         writes = sorted(view.source_writes(episode.versions.values()), key=by_invocation)

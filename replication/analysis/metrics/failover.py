@@ -100,8 +100,7 @@ def predict_detection_time_ns(
 def mean_silence_before_fault_ns(heartbeat_ns: int, write_gap_ns: int | None) -> float:
     """Return the expected time between the leader's last heartbeat or write and a fault.
 
-    ``write_gap_ns`` is the mean interval between writes, or None if there are no writes. The module
-    docstring describes the model.
+    ``write_gap_ns`` is the mean interval between writes, or None if there are no writes.
     """
     if write_gap_ns is None:
         return heartbeat_ns / 2
@@ -238,11 +237,8 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
         add(StepName.REDIRECTED, None)
     write = _first_write_after_fault(view, case, elected)
     at_ns = None if write is None else write.complete_ns
-    add(
-        StepName.FIRST_WRITE,
-        at_ns,
-        f"{write.write_id}{phrases.describe_serving_nodes(write)}" if write else "",
-    )
+    detail = f"{write.write_id}{phrases.describe_serving_nodes(write)}" if write else ""
+    add(StepName.FIRST_WRITE, at_ns, detail)
     add(StepName.RECOVERED, *find_recovery(view, case.window, at_ns))
     _count_outcomes(view, case, report, max(case.window.end_ns, at_ns or 0))
     # If the leader was affected, count until the next fault: its return may cause an election too.
@@ -299,10 +295,7 @@ def _describe_detection(event: NodeEvent) -> str:
 
 
 def _first_redirect(view: View, case: _FaultContext, elected: RoleChange) -> tuple[int | None, str]:
-    """Return (time when the first client switched to the new leader, description for the report).
-
-    Return (None, "") if no client switched.
-    """
+    """Return when the first client switched to the new leader, if any did, and a description."""
     switched_ns: dict[str, int] = {}  # by client: when it first used the new leader
     for op in view.columns.operations:
         if op.node == elected.node and op.outcome is Outcome.OK:
@@ -442,9 +435,7 @@ RECOVERED_FRACTION = 0.95
 
 
 def find_recovery(view: View, window: FaultWindow, from_ns: int | None) -> tuple[int | None, str]:
-    """Return (time at which the service recovered from a fault, evidence as text).
-
-    The search begins at ``from_ns``.
+    """Return (time from ``from_ns`` on at which the service recovered, evidence as text).
 
     The service has recovered at the first time from which it reaches 95 % of its baseline, both
     over the next half second and until the fault ends (after the fault: until the next fault or the
@@ -480,11 +471,8 @@ def find_recovery(view: View, window: FaultWindow, from_ns: int | None) -> tuple
     now = _describe_service_level(
         view, *(int(count) for count in served.count(start_ns, start_ns + RECOVERY_WINDOW_NS))
     )
-    return (
-        start_ns,
-        f"{_describe_wait_for_healing(window, start_ns)}served {now} in the next 0.5 s, versus "
-        f"{before}",
-    )
+    wait = _describe_wait_for_healing(window, start_ns)
+    return start_ns, f"{wait}served {now} in the next 0.5 s, versus {before}"
 
 
 def _describe_service_level(

@@ -8,15 +8,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from replication.analysis.checks import elements
-from replication.analysis.checks.conflicts import ancestor_writes
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
+from replication.analysis.checks.lineage import ancestor_writes
 from replication.analysis.metrics.example_conflict import (
     ExampleConflict,
     fault_during,
     select_conflict,
 )
 from replication.analysis.metrics.latency import partition_sides
-from replication.analysis.metrics.losses import all_losses
+from replication.analysis.metrics.losses import classify_losses
 from replication.analysis.metrics.version_labels import version_labels
 from replication.analysis.records.data import KeyEvent, KeyHistory
 from replication.checker.view import View, by_invocation, end_ns
@@ -167,7 +167,7 @@ def _describe_outcome(view: View, conflict: ExampleConflict) -> str:
     if conflict.merge is not None:
         merges = elements.is_collection_workload(view)
         ending = f"{conflict.merge.client} read and {'merged' if merges else 'replaced'} them"
-    gone = {write.index for write in view.cached(all_losses)}
+    gone = {write.index for write in view.cached(classify_losses).all}
     lost = [f"{write.client}'s write" for write in conflict.writes if write.index in gone]
     loss = "Neither write was lost."
     if lost:

@@ -192,7 +192,6 @@ def _sample_evenly(indexes: Times, count: int) -> Times:
     return indexes[np.arange(count, dtype=np.int64) * len(indexes) // count]
 
 
-_duration_ns = attrgetter("duration_ns")
 BUCKET_NS = 100_000_000
 BUCKETS_MAX = 360_000  # ten hours; later operations count in the last bucket
 
@@ -258,18 +257,15 @@ def _group_availability(
     view: View, name: str, mask: Mask, start_ns: int, end_ns: int
 ) -> Availability:
     columns = view.columns
-    intended, complete, outcome = (
-        columns.intended[mask],
-        columns.complete[mask],
-        columns.outcome[mask],
-    )
+    complete, outcome = columns.complete[mask], columns.outcome[mask]
     ok, fail, unknown = (int(np.count_nonzero(outcome == code)) for code in (OK, FAIL, UNKNOWN))
-    result = Availability(name, ok, fail, unknown, due=len(intended))
+    result = Availability(name, ok, fail, unknown, due=len(outcome))
     refused = int(np.count_nonzero(mask & view.cached(_refused_conflicts_mask)))
     result.refused_conflicts, result.other_failures = refused, fail + unknown - refused
-    if len(intended):
-        result.ok_share = ok / len(intended)
-        longest = max(find_outages(view, mask, start_ns, end_ns), key=_duration_ns, default=None)
+    if len(outcome):
+        result.ok_share = ok / len(outcome)
+        outages = find_outages(view, mask, start_ns, end_ns)
+        longest = max(outages, key=attrgetter("duration_ns"), default=None)
         result.longest_outage_ns = 0 if longest is None else longest.duration_ns
         result.outage_start_ns = None if longest is None else longest.start_ns
         result.outage_resolution_ns = shortest_detectable_outage_ns(view, mask, start_ns, end_ns)

@@ -276,11 +276,7 @@ def lease_periods(view: View) -> list[LeasePeriod]:
 
 
 def _end_lease(view: View, lease: LeasePeriod, event: NodeEvent | None) -> None:
-    """Set the end time of ``lease`` and the reason, if the lease ended.
-
-    It ends when its node stops or at ``event``, the node's next lease change (None if there is
-    none).
-    """
+    """Record when and why ``lease`` ended: its node stopped, or reported the change ``event``."""
     until_ns = view.history.settle_end_ns if event is None else event.time_ns
     for turn in view.cached(role_history).changes.get(lease.node, []):
         if turn.role == DOWN and lease.start_ns < turn.at_ns <= until_ns:

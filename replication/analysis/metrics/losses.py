@@ -5,8 +5,7 @@
   does this too (Berenson et al. 1995, P4).
 - **Discarded by last-write-wins**: the store kept a conflicting version with a higher timestamp.
 
-The kinds are disjoint. ``checks.durability`` and ``checks.conflicts`` find the writes. Call the
-public functions through ``View.cached``; they return operations in order of acknowledgement.
+The kinds are disjoint. ``checks.durability`` and ``checks.conflicts`` find the writes.
 """
 
 from bisect import bisect_left, bisect_right
@@ -16,41 +15,28 @@ from itertools import accumulate
 
 from replication.analysis.checks import conflicts, durability, elements
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
+from replication.analysis.checks.lineage import ancestor_writes
 from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import View, by_completion, end_ns
 from replication.history import Operation, Outcome
 
 
-def lost_writes(view: View) -> list[Operation]:
-    """Return the acknowledged writes that the store dropped; a lower bound."""
-    return view.cached(_classify_lost_writes).lost
-
-
-def lost_updates(view: View) -> list[Operation]:
-    """Return the acknowledged updates of counters, sets and lists that another client overwrote."""
-    return view.cached(_classify_lost_writes).overwritten
-
-
-def lww_discarded(view: View) -> list[Operation]:
-    """Return the acknowledged writes that last-write-wins discarded."""
-    return view.cached(_classify_lost_writes).discarded
-
-
-def all_losses(view: View) -> list[Operation]:
-    """Return the acknowledged writes that are gone, of all three kinds."""
-    losses = view.cached(_classify_lost_writes)
-    return sorted([*losses.lost, *losses.overwritten, *losses.discarded], key=by_completion)
-
-
 @dataclass(frozen=True, slots=True)
-class _Losses:
-    lost: list[Operation]
-    overwritten: list[Operation]
+class Losses:
+    """The acknowledged writes that are gone, each kind in order of acknowledgement."""
+
+    lost: list[Operation]  # a lower bound
+    overwritten: list[Operation]  # lost updates of counters, sets and lists
     discarded: list[Operation]
 
+    @property
+    def all(self) -> list[Operation]:
+        return sorted([*self.lost, *self.overwritten, *self.discarded], key=by_completion)
 
-def _classify_lost_writes(view: View) -> _Losses:
-    losses = _Losses([], [], [])
+
+def classify_losses(view: View) -> Losses:
+    """Find and classify the losses of a run. Call this through ``View.cached``."""
+    losses = Losses([], [], [])
     if not view.cached(versions_identify_writes):
         return losses
     promises = view.history.promises
@@ -71,11 +57,8 @@ def _classify_lost_writes(view: View) -> _Losses:
     return losses
 
 
-def _loss_list_for_conflict(view: View, losses: _Losses, write: Operation) -> list[Operation]:
-    """Return the list in ``losses`` (lost, overwritten or discarded) to which ``write`` belongs.
-
-    ``write`` was replaced by another write whose client had not read it.
-    """
+def _loss_list_for_conflict(view: View, losses: Losses, write: Operation) -> list[Operation]:
+    """Return the list in ``losses`` for a write that was replaced without having been read."""
     promises = view.history.promises
     if promises.keeps_siblings:
         return losses.lost  # the store had to keep it as a sibling
@@ -85,11 +68,8 @@ def _loss_list_for_conflict(view: View, losses: _Losses, write: Operation) -> li
     if not view.final_versions(write.key) and not conflicts.uses_last_write_wins(view):
         return losses.lost  # no version won
     by_clients = conflicts.is_read_modify_write(view) and not elements.uses_only_cas(view)
-    return (
-        losses.overwritten
-        if by_clients and view.cached(_build_update_race_predicate)(write)
-        else losses.discarded
-    )
+    raced = by_clients and view.cached(_build_update_race_predicate)(write)
+    return losses.overwritten if raced else losses.discarded
 
 
 def _lost_to_higher_timestamp(view: View, write: Operation) -> bool:
@@ -123,7 +103,7 @@ def _build_update_race_predicate(view: View) -> Callable[[Operation], bool]:
     spans_by_key: dict[str, list[tuple[int, int, int]]] = {}  # start, end, operation index
     for key, operations in view.by_key.items():
         final_ids = {version.write_id for version in view.final_versions(key) or ()}
-        surviving = final_ids | conflicts.ancestor_writes(view, final_ids)
+        surviving = final_ids | ancestor_writes(view, final_ids)
         last_read_ns: dict[str, int] = {}
         spans = spans_by_key[key] = []
         for operation in operations:
@@ -191,5 +171,4 @@ def _increments_lost_in_merges(view: View) -> list[Operation]:
 
 
 def _counter_value(write: Operation) -> int:
-    """Return the counter value that ``write`` stored."""
     return int(write.value) if write.value and write.value.isdecimal() else 0

@@ -98,10 +98,7 @@ def find_outages(view: View, selected: Mask, start_ns: int, end_ns: int) -> list
 
 
 def served_mask(view: View) -> Mask:
-    """Return a boolean mask of the requests in ``view.columns`` that were served.
-
-    Call this through ``View.cached``, so that it is computed only once.
-    """
+    """Return which requests in ``view.columns`` were served. Call this through ``View.cached``."""
     requests = view.columns
     rejected = (operation.error in _REJECTED_FOR_CONTENT for operation in requests.operations)
     return requests.ok | np.fromiter(rejected, dtype=np.bool_, count=len(requests.ok))

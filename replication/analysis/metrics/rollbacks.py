@@ -27,10 +27,7 @@ from replication.history import Operation, Outcome
 
 @dataclass(slots=True)
 class _LeaderTenure:
-    """The successful operations that one leader served without a restart, role or term change.
-
-    Both lists are in order of invocation.
-    """
+    """The successful operations that a leader served in one tenure, in order of invocation."""
 
     writes: list[Operation] = field(default_factory=list)
     reads: list[Operation] = field(default_factory=list)
@@ -42,11 +39,7 @@ class _LeaderTenure:
         )
 
     def surviving_reads(self, survivors: Collection[str]) -> list[Operation]:
-        """Return the reads that saw a leader state which was not rolled back later.
-
-        These are the reads after the first acknowledged write and before the last write in
-        ``survivors``.
-        """
+        """Return the reads that saw a leader state which was not rolled back later."""
         since_ns = min(map(end_ns, self.writes))
         until_ns = self.survived_until_ns(survivors)
         return [
@@ -75,12 +68,9 @@ def rolled_back_writes(view: View, lost: Collection[str | None]) -> list[Operati
             if end_ns(write) < survived_until_ns or write.write_id in survivors:
                 continue
             if write.write_id not in lost:
-                witnesses = (
-                    read for read in reads.get(write.key, ()) if read.index not in own_reads
-                )
-                if write.invoke_ns <= first_loss_ns and not _is_missed_by_later_read(
-                    view, write, witnesses
-                ):
+                others = (read for read in reads.get(write.key, ()) if read.index not in own_reads)
+                follows_loss = write.invoke_ns > first_loss_ns
+                if not follows_loss and not _is_missed_by_later_read(view, write, others):
                     continue
                 inferred.append(write)
             first_loss_ns = min(first_loss_ns, end_ns(write))
@@ -88,10 +78,7 @@ def rolled_back_writes(view: View, lost: Collection[str | None]) -> list[Operati
 
 
 def _group_by_leader_tenure(view: View) -> list[_LeaderTenure]:
-    """Group successful operations by tenure: the uninterrupted period of the leader that served.
-
-    Operations that cannot be assigned to exactly one tenure are omitted.
-    """
+    """Group the successful operations by tenure, omitting those that span several."""
     boundaries = _tenure_boundaries(view)
     tenures: dict[tuple[str, int], _LeaderTenure] = {}
     for operation in view.operations:

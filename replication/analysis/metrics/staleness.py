@@ -28,10 +28,7 @@ STALEST_READS_MAX = 10
 
 
 def staleness(view: View) -> Staleness:
-    """Return the number of stale reads and statistics on their age.
-
-    The age of a stale read is the time since the write that it missed was acknowledged.
-    """
+    """Return the number of stale reads and statistics on their age."""
     result = Staleness(judged=sum(1 for op in view.operations if _is_measured_read(op)))
     stale = view.cached(stale_reads)
     result.stale = len(stale)
@@ -86,10 +83,8 @@ def missed_writes(view: View, read: Operation) -> list[Operation]:
 
     Only writes that are newer than every version returned by the read count.
     """
-    writes, seen_ns = (
-        view.cached(_acknowledged_writes_by_key)[read.key],
-        newest_returned_version_time_ns(view, read),
-    )
+    writes = view.cached(_acknowledged_writes_by_key)[read.key]
+    seen_ns = newest_returned_version_time_ns(view, read)
     # Writes that had ended by then are older.
     first = bisect_right(writes, seen_ns, key=end_ns)
     late = writes[first : bisect_left(writes, read.invoke_ns, key=end_ns)]
@@ -327,10 +322,7 @@ def _fault_intervals(view: View) -> Iterator[tuple[int, int]]:
 
 
 def _write_read_pairs(view: View) -> Iterator[_Pair]:
-    """Pair each read with the newest write acknowledged before it began.
-
-    Yield (milliseconds between the two, whether the read saw the write, their routing).
-    """
+    """Pair each read with the newest write acknowledged before it began."""
     owners = {
         key: {replica.node for replica in replicas} for key, replicas in view.final_contents.items()
     }
@@ -383,13 +375,9 @@ def _coordinator_placement(
     writes, reads = write.node in holders, read.node in holders
     if writes and reads:
         return CoordinatorPlacement.SAME if write.node == read.node else CoordinatorPlacement.APART
-    return (
-        CoordinatorPlacement.WRITE
-        if writes
-        else CoordinatorPlacement.READ
-        if reads
-        else CoordinatorPlacement.NONE
-    )
+    if writes:
+        return CoordinatorPlacement.WRITE
+    return CoordinatorPlacement.READ if reads else CoordinatorPlacement.NONE
 
 
 def _was_forwarded(view: View, operation: Operation) -> bool:

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from itertools import pairwise
 
-from replication.analysis.checks.conflicts import ancestor_writes
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
+from replication.analysis.checks.lineage import ancestor_writes
 from replication.checker.view import View
 from replication.history import Operation, OperationKind
 from replication.wording.amounts import DASH, SECOND_NS

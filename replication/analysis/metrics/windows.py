@@ -104,10 +104,7 @@ def _measured_faults(view: View) -> list[_Fault]:
 
 
 def _partition_groups(view: View, fault: FaultRecord) -> Groups:
-    """Return the clients on each side of a partition, keyed by names such as "minority side".
-
-    Sides without clients are omitted.
-    """
+    """Return the clients of each partition side that has some, by names like "minority side"."""
     return {
         f"{name.removeprefix('the ')} side" if name.startswith("the ") else name: clients
         for name, clients in partition_sides(view, fault).items()
@@ -165,10 +162,7 @@ class _FaultWindowMetricsCalculator:
         after: Sequence[Interval],
         sides: Groups,
     ) -> Iterator[WindowMetrics]:
-        """Yield the metrics before, during and after a fault for each group of clients.
-
-        The groups are all clients, each region, and each side of a partition in ``sides``.
-        """
+        """Yield a fault's metrics for all clients, for each region, and for each of ``sides``."""
         groups = {ALL_CLIENTS: self._requests.clients, **region_clients(self._view), **sides}
         for name, clients in groups.items():
             for period, intervals in ((BEFORE, before), (DURING, during), (AFTER, after)):
@@ -184,14 +178,8 @@ class _FaultWindowMetricsCalculator:
                     duration_ns=sum(end_ns - start_ns for start_ns, end_ns in intervals),
                     reads=self._outcomes(selected & ~self._requests.write),
                     writes=self._outcomes(selected & self._requests.write),
-                    stale_reads=None
-                    if self._stale is None
-                    else _count_true(selected & self._stale),
-                    conflicts=(
-                        None
-                        if self._conflicting is None
-                        else _count_true(selected & self._conflicting)
-                    ),
+                    stale_reads=_count_among(selected, self._stale),
+                    conflicts=_count_among(selected, self._conflicting),
                     requests=due,
                     failed_or_slow=affected,
                     failed_or_slow_share=affected / due if due else None,
@@ -225,3 +213,7 @@ class _FaultWindowMetricsCalculator:
 
 def _count_true(mask: Mask) -> int:
     return int(np.count_nonzero(mask))
+
+
+def _count_among(selected: Mask, known: Mask | None) -> int | None:
+    return None if known is None else _count_true(selected & known)

@@ -1,18 +1,19 @@
 """Every acknowledged write that is gone has exactly one kind of loss."""
 
-from replication.analysis.metrics.losses import lost_updates, lost_writes, lww_discarded
+from replication.analysis.metrics.losses import classify_losses
 from replication.checker.view import View
 from replication.history import SeenVersion
 from tests.support.histories import LAST_WRITE_WINS, REGISTER, SIBLINGS, SWAP, Script
 
 
 def losses_by_kind(script: Script) -> dict[str, list[str | None]]:
-    view = View(script.history)
-    return {
-        kind.__name__: [write.write_id for write in view.cached(kind)]
-        for kind in (lost_writes, lost_updates, lww_discarded)
-        if view.cached(kind)
+    losses = classify_losses(View(script.history))
+    kinds = {
+        "lost_writes": losses.lost,
+        "lost_updates": losses.overwritten,
+        "lww_discarded": losses.discarded,
     }
+    return {kind: [write.write_id for write in writes] for kind, writes in kinds.items() if writes}
 
 
 def add_overwritten_update(script: Script, *, read_at_ms: float) -> Script:

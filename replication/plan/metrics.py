@@ -515,12 +515,6 @@ PER_SIDE_CLAUSE = re.compile(r"\[([^\[\]]*)\]")
 PLACEHOLDER = re.compile(r"\{([^{}:]+)(?::([^{}]+))?\}")
 
 
-def metrics_in_template(template: str) -> list[Metric]:
-    """Return the metrics that appear as placeholders in ``template``, without duplicates."""
-    metrics = (find_metric(name) for name, _ in PLACEHOLDER.findall(template))
-    return list(dict.fromkeys(metric for metric in metrics if metric is not None))
-
-
 def answer_template_errors(template: str) -> Iterator[str]:
     """Yield the errors in the answer template of a scenario."""
     outside = PER_SIDE_CLAUSE.sub("", template)

@@ -3,37 +3,30 @@
 In these cases an outage duration or a whole-run average alone would mislead the reader.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import metric_value, path_segment
-from replication.plan.metrics import (
-    DURING_FAULTS,
-    SLOW_REQUEST,
-    SLOW_REQUEST_NS,
-    Metric,
-    metrics_in_template,
-)
+from replication.plan.metrics import DURING_FAULTS, SLOW_REQUEST, SLOW_REQUEST_NS, Metric
 from replication.wording import amounts
 
 SUCCESS_RATE_MIN = 0.9  # a lower success rate during a fault is always reported
 _WHOLE_RUN = ("write-outage", "failover-write-outage", "writes-acknowledged")
 
 
-def outage_metrics(template: str) -> list[Metric]:
-    """Return the outage metrics that appear as placeholders in a headline template."""
-    return [metric for metric in metrics_in_template(template) if metric.is_outage]
-
-
-def describe_no_outage(side: SideFindings, outages: Sequence[Metric], template: str) -> str:
+def describe_no_outage(
+    side: SideFindings, outages: Sequence[Metric], reported: Sequence[Metric]
+) -> str:
     """Return a sentence saying that a system had no outage, and how many requests failed.
 
-    Example: "Dynamo had no outage; 5 of its 568 writes failed or timed out."
+    Example: "Dynamo had no outage; 5 of its 568 writes failed or timed out." ``outages`` are the
+    metrics that are 0, and ``reported`` all metrics of the headline.
     """
     kinds = _operation_kinds(outages)
     # Say "read" or "write" if the other kind had an outage or has its own sentence.
+    reported_kinds = _operation_kinds([metric for metric in reported if metric.is_outage])
     ambiguous = any(
-        other in _operation_kinds(outage_metrics(template)) or metric_value(side, f"{other}-outage")
+        other in reported_kinds or metric_value(side, f"{other}-outage")
         for other in {"read", "write"}.difference(kinds)
     )
     subject = f"{kinds[0]} outage" if ambiguous else "outage"
@@ -70,14 +63,13 @@ def _operation_kinds(outages: Sequence[Metric]) -> list[str]:
 
 
 def describe_partial_availability(
-    template: str, sides: Mapping[str, SideFindings]
+    named: Set[str], sides: Mapping[str, SideFindings]
 ) -> Iterator[str]:
-    """Yield a sentence on low write success rates during faults, if the template hides them.
+    """Yield a sentence on low write success rates during faults, if ``named`` metrics hide them.
 
     An outage metric misses a cluster that fails only for some keys or clients. An average over the
     whole run dilutes the fault with the time in which the cluster was healthy.
     """
-    named = {metric.name for metric in metrics_in_template(template)}
     if "fault-writes-acknowledged" in named or named.isdisjoint(_WHOLE_RUN):
         return
     clauses = [

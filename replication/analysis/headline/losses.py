@@ -1,14 +1,18 @@
 """Headline text for data loss and for violations of the workload's own invariants."""
 
-import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Set
 
 from replication.analysis.findings import SideFindings
+from replication.analysis.headline.sentences import (
+    Placeholder,
+    Sentence,
+    metric_names_in,
+    parse_template,
+)
 from replication.analysis.metrics.lookup import metric_value
-from replication.plan.metrics import PLACEHOLDER, find_metric
+from replication.plan.metrics import SYSTEM, find_metric
 from replication.wording.phrases import pluralize
 
-_SENTENCES = re.compile(r"(?<=\.) ")
 _LOSS_METRICS = {"lost-writes", "lost-updates", "lww-discarded"}
 _LOST_WRITES_SENTENCE = {"lost-writes", "acknowledged-writes"}
 # Sentences that replace one about lost writes, by the metric that it would hide.
@@ -29,15 +33,15 @@ _VIOLATIONS = (
 )
 
 
-def reveal_hidden_losses(template: str, sides: Collection[SideFindings]) -> str:
-    """Rewrite a headline template that would say "0 lost writes" although data was lost.
+def reveal_hidden_losses(
+    template: list[Sentence], sides: Collection[SideFindings]
+) -> list[Sentence]:
+    """Replace the sentences that would say "0 lost writes" although data was lost.
 
     The metric ``lost-writes`` does not count every kind of loss, for example writes discarded by
-    last-write-wins. If such a loss occurred and the template does not mention it, the sentence
-    about ``lost-writes`` is replaced with one that does. Any other metric in the replaced sentence
-    gets a sentence of its own.
+    last-write-wins. Any other metric in a replaced sentence gets a sentence of its own.
     """
-    named = _template_metric_names(template)
+    named = metric_names_in(template)
     if named & _LOSS_METRICS != {"lost-writes"} or not named.isdisjoint(_REPLACEMENTS):
         return template
     hidden = (
@@ -49,17 +53,16 @@ def reveal_hidden_losses(template: str, sides: Collection[SideFindings]) -> str:
     if replacement is None:
         return template
     sentences = []
-    for sentence in _SENTENCES.split(template):
-        metrics = _template_metric_names(sentence)
+    for sentence in template:
+        metrics = metric_names_in([sentence])
         if "lost-writes" not in metrics:
             sentences.append(sentence)
             continue
-        sentences.append(replacement)
-        others = map(find_metric, sorted(metrics - _LOST_WRITES_SENTENCE))
-        sentences += [
-            f"{other.label}: [{{{other.name}}} with {{system}}]." for other in others if other
-        ]
-    return " ".join(dict.fromkeys(sentences))
+        sentences += parse_template(replacement)
+        for other in filter(None, map(find_metric, sorted(metrics - _LOST_WRITES_SENTENCE))):
+            clause = (Placeholder(other.name), " with ", Placeholder(SYSTEM))
+            sentences.append(Sentence((f"{other.label}: ", clause, ".")))
+    return list(dict.fromkeys(sentences))
 
 
 def _has_loss_beyond_lost_writes(side: SideFindings, name: str) -> bool:
@@ -67,21 +70,20 @@ def _has_loss_beyond_lost_writes(side: SideFindings, name: str) -> bool:
     return _metric_or_zero(side, name) > included
 
 
-def unreported_lost_writes(template: str, side: SideFindings) -> Iterator[str]:
-    """Yield a phrase like "lost 3 of 500 acknowledged writes", unless ``template`` reports it."""
+def unreported_lost_writes(named: Set[str], side: SideFindings) -> Iterator[str]:
+    """Yield a phrase like "lost 3 of 500 acknowledged writes", unless ``named`` has it."""
     lost = _metric_or_zero(side, "lost-writes")
-    synonyms = _template_metric_names(template) & {"lost-writes", "deletes-undone"}
+    synonyms = named & {"lost-writes", "deletes-undone"}
     if lost > max((_metric_or_zero(side, name) for name in synonyms), default=0):
         acknowledged = _metric_or_zero(side, "acknowledged-writes")
         yield f"lost {lost:,.0f} of {pluralize(acknowledged, 'acknowledged write')}"
 
 
-def unreported_anomalies(template: str, side: SideFindings) -> Iterator[str]:
-    """Yield a phrase such as "lost 2 increments" for each anomaly that ``template`` omits.
+def unreported_anomalies(named: Set[str], side: SideFindings) -> Iterator[str]:
+    """Yield a phrase such as "lost 2 increments" for each anomaly that is not in ``named``.
 
     Anomalies are violations of the workload's invariants and writes lost in conflicts.
     """
-    named = _template_metric_names(template)
     reported = sum(_metric_or_zero(side, name) for name in named & _LOSS_METRICS)
     for name, phrase, noun in _VIOLATIONS:
         value = _metric_or_zero(side, name)
@@ -106,12 +108,6 @@ def unreported_anomalies(template: str, side: SideFindings) -> Iterator[str]:
         yield f"discarded {pluralize(discarded, 'write')} by last-write-wins"
     if "lost-updates" not in named and (updates := _metric_or_zero(side, "lost-updates")):
         yield f"had {pluralize(updates, 'lost update')} (clients overwrote each other)"
-
-
-def _template_metric_names(template: str) -> set[str]:
-    """Return the names of the metrics in a template, whether given by name or by path."""
-    metrics = (find_metric(name) for name, _ in PLACEHOLDER.findall(template))
-    return {metric.name for metric in metrics if metric is not None}
 
 
 def _metric_or_zero(side: SideFindings, name: str) -> float:

@@ -1,20 +1,30 @@
 """Builds a run's headline by filling the scenario's answer template with measured values.
 
-``plan.metrics`` defines the template syntax. A clause in square brackets is repeated for each
-compared system, except for systems that lack a metric used in that clause.
+A clause in square brackets is repeated for each compared system, except for systems that lack a
+metric used in that clause.
 """
 
-import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
+from itertools import pairwise
 
-from replication.analysis.findings import SideFindings
+from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.headline.availability import (
     describe_no_outage,
     describe_partial_availability,
-    outage_metrics,
 )
-from replication.analysis.headline.caveats import headline_caveats
-from replication.analysis.headline.losses import reveal_hidden_losses
+from replication.analysis.headline.losses import (
+    reveal_hidden_losses,
+    unreported_anomalies,
+    unreported_lost_writes,
+)
+from replication.analysis.headline.sentences import (
+    Clause,
+    Placeholder,
+    Sentence,
+    metric_names_in,
+    metrics_in,
+    parse_template,
+)
 from replication.analysis.metrics.lookup import (
     NO_OUTAGE,
     format_metric,
@@ -24,21 +34,15 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.plan.metrics import (
     LEADER_REGION,
-    PER_SIDE_CLAUSE,
-    PLACEHOLDER,
     SYSTEM,
     find_metric,
-    metrics_in_template,
 )
-from replication.wording.phrases import pluralize, upper_first
+from replication.wording.phrases import lower_first, pluralize, upper_first
 
 BUSY_MACHINE_WARNING = "This machine was too busy: latencies and success rates are unreliable."
 CONTROL_RUN_PREFIX = "Control run, without faults:"
 _NEVER_HIDDEN = ("write-outage", "lost-writes", "lost-updates", "lww-discarded", "stale-reads")
-_SENTENCES = re.compile(r"(?<=\.) ")
-_CONJUNCTION = re.compile(r", | and | or ")  # marks a compound clause
-_AFTER_SYSTEM = re.compile(r"(?<=\{system\})[^{]+(?=\{)")
-_TRAILING_TEXT = re.compile(r"[^{}]*$")
+_CONJUNCTIONS = (", ", " and ", " or ")
 _TIMES = {1: "once", 2: "twice"}
 
 
@@ -53,25 +57,17 @@ def build_headline(template: str, sides: Mapping[str, SideFindings]) -> str:
         if side.problems
     ]
     sides = {name: side for name, side in sides.items() if not side.problems}
-    template = reveal_hidden_losses(template, sides.values())
+    form = reveal_hidden_losses(parse_template(template), sides.values())
     if any(side.machine.too_busy for side in sides.values()):
-        data_sentences = [
-            sentence
-            for sentence in _SENTENCES.split(template)
-            if _mentions_only_data_metrics(sentence)
-        ]
-        template = " ".join([*data_sentences, BUSY_MACHINE_WARNING])
+        form = [*filter(_is_independent_of_timing, form), Sentence((BUSY_MACHINE_WARNING,))]
     if have_mixed_disks(sides.values()):
-        template = " ".join(
-            sentence for sentence in _SENTENCES.split(template) if not _mentions_latency(sentence)
-        )
-    filled = _fill_template(template, sides) if template else ""
-    partial = describe_partial_availability(template, sides)
+        form = [one for one in form if not any(m.is_latency for m in metrics_in([one]))]
+    named = metric_names_in(form)
     sentences = [
         *failures,
-        *([filled] if filled else []),
-        *partial,
-        *headline_caveats(template, sides),
+        *(text for sentence in form for text in _fill_sentence(sentence, form, sides.values())),
+        *describe_partial_availability(named, sides),
+        *(text for side in sides.values() for text in _describe_unreported_harm(named, side)),
     ]
     sentences += _describe_anomalies_hidden_by_medians(sides.values())
     if sentences and any(side.control for side in sides.values()):
@@ -92,91 +88,106 @@ def _describe_anomalies_hidden_by_medians(sides: Iterable[SideFindings]) -> Iter
                 )
 
 
-def _mentions_only_data_metrics(sentence: str) -> bool:
-    """Return whether all metrics in the sentence are independent of the machine's speed."""
-    metrics = [find_metric(name) for name, _ in PLACEHOLDER.findall(sentence) if name != SYSTEM]
-    return all(metric is not None and metric.is_data_metric for metric in metrics)
+def _describe_unreported_harm(named: Set[str], side: SideFindings) -> Iterator[str]:
+    """Yield sentences on data loss and violations, which are reported even if not ``named``."""
+    harm = list(unreported_lost_writes(named, side))
+    stale = metric_value(side, "stale-reads")
+    if stale and not any(name.startswith("stale-reads") for name in named):
+        harm.append(f"returned {pluralize(stale, 'stale read')}")
+    if phrases := [*harm, *unreported_anomalies(named, side)]:
+        yield f"{side.title} {' and '.join(phrases)}."
+    violated = [
+        finding.title
+        for finding in side.findings.values()
+        if finding.promised and finding.verdict is Verdict.VIOLATED
+    ]
+    if violated and not harm:
+        yield f"{side.title} violated a guarantee: {lower_first(violated[0])}."
+    if not side.operations.get("ok"):
+        yield f"{side.title} acknowledged no operations."
 
 
-def _mentions_latency(sentence: str) -> bool:
-    """Return whether the sentence contains a latency metric."""
-    metrics = [find_metric(name) for name, _ in PLACEHOLDER.findall(sentence) if name != SYSTEM]
-    return any(metric is not None and metric.is_latency for metric in metrics)
+def _is_independent_of_timing(sentence: Sentence) -> bool:
+    return all(metric and metric.is_data_metric for metric in map(find_metric, sentence.names))
 
 
-def _fill_template(template: str, sides: Mapping[str, SideFindings]) -> str:
-    """Fill in a headline template, dropping sentences for which no system has the metrics."""
-    sentences = []
-    for sentence in _SENTENCES.split(template):
-        text = sentence
-        outages = outage_metrics(sentence)
-        # A side without an outage gets its own sentence instead of "unavailable for 0 ms".
-        unaffected = {
-            name: side
-            for name, side in sides.items()
-            if outages and all(metric_value(side, outage.name) == 0 for outage in outages)
-        }
-        only_outages = len(outages) == len(metrics_in_template(sentence))
-        subjects = {
-            name: s for name, s in sides.items() if not (only_outages and name in unaffected)
-        }
-        for part in PER_SIDE_CLAUSE.findall(sentence):
-            clauses = _clauses_per_side(part, subjects)
-            if not clauses:
-                break
-            text = text.replace(
-                f"[{part}]", ("; " if _CONJUNCTION.search(part) else ", ").join(clauses)
-            )
-        else:
-            sentences.append(upper_first(text))
-        sentences += (describe_no_outage(side, outages, template) for side in unaffected.values())
-    return " ".join(sentences)
+def _fill_sentence(
+    sentence: Sentence, template: Sequence[Sentence], sides: Collection[SideFindings]
+) -> Iterator[str]:
+    """Yield the sentence with its values, unless no system has the metrics of one of its clauses.
+
+    A side without an outage gets its own sentence instead of "unavailable for 0 ms".
+    """
+    metrics = metrics_in([sentence])
+    outages = [metric for metric in metrics if metric.is_outage]
+    unaffected = [
+        side
+        for side in sides
+        if outages and all(metric_value(side, outage.name) == 0 for outage in outages)
+    ]
+    omitted = unaffected if outages == metrics else []
+    subjects = [side for side in sides if not any(side is other for other in omitted)]
+    texts = [
+        part if isinstance(part, str) else _fill_for_each(part, subjects) for part in sentence.parts
+    ]
+    if None not in texts:
+        yield upper_first("".join(filter(None, texts)))
+    yield from (describe_no_outage(side, outages, metrics_in(template)) for side in unaffected)
 
 
-def _clauses_per_side(clause_template: str, sides: Mapping[str, SideFindings]) -> list[str]:
-    """Fill in ``clause_template`` once for each system that has the metrics it uses.
+def _fill_for_each(clause: Clause, sides: Sequence[SideFindings]) -> str | None:
+    """Fill in ``clause`` once for each system that has its metrics; None if no system has them.
 
     Clauses after the first are shortened if that is unambiguous: "Raft lost 0 of 505 acknowledged
     writes, Dynamo 16 of 498".
     """
-    clauses: list[str] = []
-    for side in sides.values():
-        short = bool(clauses) and not _CONJUNCTION.search(clause_template)
-        template = (
-            _AFTER_SYSTEM.sub(" ", _TRAILING_TEXT.sub("", clause_template))
-            if short
-            else clause_template
-        )
-        clauses += filter(None, [_fill_clause(template, side, short=short)])
-    return clauses
+    words = [token for token in clause if isinstance(token, str)]
+    is_compound = any(conjunction in text for text in words for conjunction in _CONJUNCTIONS)
+    texts: list[str] = []
+    for side in sides:
+        short = bool(texts) and not is_compound
+        if text := _fill_clause(_shorten(clause) if short else clause, side, short=short):
+            texts.append(text)
+    return ("; " if is_compound else ", ").join(texts) or None
 
 
-def _fill_clause(template: str, side: SideFindings, *, short: bool) -> str | None:
-    """Fill in ``template`` with one system's metrics; return None if one of them is missing."""
-    text = template
-    for field in PLACEHOLDER.finditer(template):
-        value = _format_placeholder(field, side, short=short)
-        if value is None:
+def _shorten(clause: Clause) -> Clause:
+    """Return a clause without its verb, which follows the system, and without its last words."""
+    tokens = clause[:-1] if isinstance(clause[-1], str) else clause
+    return tuple(
+        " " if isinstance(token, str) and before == Placeholder(SYSTEM) else token
+        for before, token in pairwise(("", *tokens))
+    )
+
+
+def _fill_clause(clause: Clause, side: SideFindings, *, short: bool) -> str | None:
+    """Fill in one system's metrics; return None if one of them is missing."""
+    text = ""
+    for token in clause:
+        if isinstance(token, str):
+            text += token
+        elif value := _format_value(token, side, short=short, is_total=text.endswith(" of ")):
+            text += value
+        else:
             return None
-        text = text.replace(field[0], value, 1)
     return text
 
 
-def _format_placeholder(field: re.Match[str], side: SideFindings, *, short: bool) -> str | None:
-    """Return the text that replaces a template placeholder, or None if the value is missing."""
-    name, noun = field.groups()
+def _format_value(field: Placeholder, side: SideFindings, *, short: bool, is_total: bool) -> str:
+    """Return the text that replaces a placeholder, or "" if the value is missing."""
+    name, noun = field.name, field.noun
     if name == SYSTEM:
         return side.title
     if name == LEADER_REGION:
-        return ", then ".join(side.leader_regions) or None
+        return ", then ".join(side.leader_regions)
     value = metric_value(side, name)
     if value is None:
-        return None
+        return ""
     if not noun:
         text = format_metric(name, value)
         return "0 ms" if text == NO_OUTAGE else text
     if noun == "time" and value in _TIMES:
         return _TIMES[int(value)]
-    if value or noun == "time" or field.string[: field.start()].endswith(" of "):
+    if value or noun == "time" or is_total:
         return f"{value:,.0f}" if short and noun != "time" else pluralize(value, noun)
     return "none" if short else f"no {noun}s"

@@ -1,0 +1,66 @@
+"""A scenario's answer template as data: sentences of text and of clauses with placeholders.
+
+``plan.metrics`` defines and validates the syntax.
+"""
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from replication.plan.metrics import PER_SIDE_CLAUSE, PLACEHOLDER, SYSTEM, Metric, find_metric
+
+_SENTENCE_END = re.compile(r"(?<=\.) ")
+
+
+@dataclass(frozen=True, slots=True)
+class Placeholder:
+    """``{name}``, or ``{name:noun}`` for a count of that noun."""
+
+    name: str
+    noun: str = ""
+
+
+# The text in square brackets, which is repeated for each compared system.
+Clause = tuple[str | Placeholder, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Sentence:
+    """One sentence of a template."""
+
+    parts: tuple[str | Clause, ...]
+
+    @property
+    def names(self) -> list[str]:
+        """The names of its placeholders, apart from the system's."""
+        tokens = (token for part in self.parts if isinstance(part, tuple) for token in part)
+        return [t.name for t in tokens if isinstance(t, Placeholder) and t.name != SYSTEM]
+
+
+def parse_template(template: str) -> list[Sentence]:
+    return [Sentence(tuple(_parts(text))) for text in _SENTENCE_END.split(template) if text]
+
+
+def _parts(sentence: str) -> Iterator[str | Clause]:
+    for index, text in enumerate(PER_SIDE_CLAUSE.split(sentence)):
+        yield tuple(filter(None, _tokens(text))) if index % 2 else text
+
+
+def _tokens(clause: str) -> Iterator[str | Placeholder]:
+    start = 0
+    for match in PLACEHOLDER.finditer(clause):
+        yield clause[start : match.start()]
+        yield Placeholder(match[1], match[2] or "")
+        start = match.end()
+    yield clause[start:]
+
+
+def metrics_in(sentences: Iterable[Sentence]) -> list[Metric]:
+    """Return the metrics that the sentences report, without duplicates."""
+    metrics = (find_metric(name) for sentence in sentences for name in sentence.names)
+    return list(dict.fromkeys(filter(None, metrics)))
+
+
+def metric_names_in(sentences: Sequence[Sentence]) -> set[str]:
+    """Return the names of the reported metrics, whether a placeholder has the name or the path."""
+    return {metric.name for metric in metrics_in(sentences)}

@@ -297,6 +297,16 @@ def limit_memory(size: int) -> None:
             resource.setrlimit(resource.RLIMIT_AS, (size, size))
 
 
+def memory_limit_bytes() -> int | None:
+    """Return the limit on the address space of this process, or None. Only Linux has one."""
+    if sys.platform != "linux":
+        return None
+    import resource
+
+    limit, _ = resource.getrlimit(resource.RLIMIT_AS)
+    return None if limit == resource.RLIM_INFINITY else limit
+
+
 @contextmanager
 def interval_timer(clock: Clock, seconds: float, handler: SignalHandler) -> Iterator[None]:
     """Call ``handler`` like a signal handler after every ``seconds`` of the ``with`` block.

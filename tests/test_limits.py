@@ -44,6 +44,12 @@ LIMITS = {
     "nodes of one side in a simulation": constant("plan.schema:NODES_MAX"),
     "nodes of one side as real": constant("plan.schema:PROCESSES_MAX"),
     "spare nodes": constant("plan.schema:SPARES_MAX"),
+    "different regions": constant("plan.regions:REGIONS_MAX"),
+    "`[[fault]]`": constant("plan.run_size:FAULTS_MAX"),
+    "`[[variant]]`": constant("plan.run_size:VARIANTS_MAX"),
+    "`swarm.faults`": constant("plan.schema:SWARM_FAULTS_MAX"),
+    "`weight`": constant("plan.schema:PROFILE_WEIGHT_MAX"),
+    "error messages": constant("plan.problems:MESSAGES_MAX"),
     "clients": constant("plan.schema:CLIENTS_MAX"),
     "keys": constant("plan.schema:KEYS_MAX"),
     "preloaded keys": constant("plan.preload:PRELOAD_KEYS_MAX"),
@@ -98,6 +104,7 @@ def test_each_row_states_its_constant() -> None:
     [
         (r"a latency of (\S+ ms)", "plan.run_size:CLOSED_LOOP_LATENCY_NS"),
         (r"at most (\S+) operations per second", "plan.run_size:CLOSED_LOOP_RATE_PER_S_MAX"),
+        (r"less than (\S+ bytes) per written", "plan.run_size:MEMORY_PER_WRITTEN_BYTE"),
         (r"A run needs (\S+ MB)", "report.run_directory:RUN_BYTES"),
     ],
 )

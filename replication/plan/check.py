@@ -86,11 +86,10 @@ def check_run(document: Document, problems: Problems) -> None:
 def check_round_trips(document: Document, problems: Problems) -> None:
     """Check that the round trip between every pair of the cluster's regions is known."""
     cluster = document.cluster
-    for one, other in region_pairs_without_round_trip(
-        cluster.regions, merge_round_trips(cluster.round_trips)
-    ):
-        unknown = other if find_region(one) else one
-        meant = closest_region(unknown, builtin_regions())
+    known = merge_round_trips(cluster.round_trips)
+    suggestions = {name: closest_region(name, builtin_regions()) for name in set(cluster.regions)}
+    for one, other in region_pairs_without_round_trip(cluster.regions, known):
+        meant = suggestions[other if find_region(one) else one]
         hint = f'; did you mean "{meant}"?' if meant else ""
         message = (
             f"no round-trip time is known between {one} and {other}; expected for example "

@@ -31,6 +31,7 @@ from replication.plan.problems import (
     format_path,
 )
 from replication.plan.reference import ReferenceTable, scenario_keys
+from replication.plan.run_size import check_list_lengths, check_memory
 from replication.plan.scenario import Scenario, read_scenario
 from replication.plan.settings import setting_names
 from replication.plan.unused_settings import (
@@ -40,6 +41,7 @@ from replication.plan.unused_settings import (
     used_settings,
 )
 from replication.plan.validation import read_document
+from replication.portability import memory_limit_bytes
 from replication.protocol import Family
 
 _UNABBREVIATED_PREFIXES = ("simulation.", "swarm.")  # other keys have the same names
@@ -263,8 +265,10 @@ def load_scenario(
     tables = read_toml(path)
     if "suite" in tables:
         raise ConfigError([f"{path.name} is a suite, expected a scenario; {_SUITE_COMMANDS}"])
+    check_list_lengths(tables, path.name)
 
     def read(variant: str) -> Scenario:
+        suffix = f":{variant}" if variant else ""
         raw = tables if not variant else _apply_variant(tables, variant, path.name)
         changed, problems = _apply_abbreviated_overrides(raw, overrides)
         for (family, backend), model in selected_models(changed).items():
@@ -276,11 +280,12 @@ def load_scenario(
         try:
             parsed = read_scenario(
                 changed,
-                f"{path.stem}:{variant}" if variant else path.stem,
-                f"{path.name}:{variant}" if variant else path.name,
+                path.stem + suffix,
+                path.name + suffix,
                 known_checks=known_checks,
                 measure_problem=measure_problem,
             )
+            check_memory(parsed.plan, memory_limit_bytes(), path.name + suffix)
         except ConfigError as error:
             problems += error.problems
         if problems:

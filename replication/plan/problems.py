@@ -4,10 +4,11 @@ import re
 from collections.abc import Iterable, Sequence
 from copy import copy
 from difflib import get_close_matches
+from itertools import chain
 from typing import TypeAlias
 
 from replication.errors import ConfigError
-from replication.wording.phrases import join_names
+from replication.wording.phrases import join_names, pluralize
 
 # Keys and positions from the top of the file; positions count from 0, in messages from 1.
 Path: TypeAlias = tuple[str | int, ...]
@@ -31,6 +32,7 @@ def format_path(path: Path) -> str:
 
 _WORD_SEPARATOR = re.compile(r"[-_. ]")  # separators between the words of a name
 SUGGESTED_KEYS_MAX = 10  # most keys that a message lists when none resembles the unknown key
+MESSAGES_MAX = 50  # of one file; further errors are only counted
 
 
 class Problems:
@@ -44,7 +46,8 @@ class Problems:
         self.source = source
         self._table: Path = ()  # paths are relative to this table
         self._errors: list[tuple[Path, str]] = []
-        self._invalid_paths: list[Path] = []
+        self._invalid_paths: set[Path] = set()
+        self._tables_with_errors: set[Path] = set()  # every prefix of an invalid path
 
     def at(self, *table: str | int) -> "Problems":
         """Return a view of the same errors with paths relative to ``table``."""
@@ -79,7 +82,9 @@ class Problems:
 
     def mark_invalid(self, path: Path | str | int) -> None:
         """Mark the value at ``path`` as invalid without a message: another error explains it."""
-        self._invalid_paths.append(self._absolute_path(path))
+        path = self._absolute_path(path)
+        self._invalid_paths.add(path)
+        self._tables_with_errors.update(_prefixes(path))
 
     def is_valid(self, *paths: Path | str) -> bool:
         """Return whether no error was reported at, inside or above any of these ``paths``.
@@ -87,20 +92,26 @@ class Problems:
         Without arguments, the current table is tested.
         """
         return not any(
-            path[: len(bad)] == bad or bad[: len(path)] == path
+            path in self._tables_with_errors or not self._invalid_paths.isdisjoint(_prefixes(path))
             for path in map(self._absolute_path, paths or ((),))
-            for bad in self._invalid_paths
         )
 
     def lines(self) -> list[str]:
-        """Return the error messages in the order of the sections of a scenario file."""
+        """Return up to MESSAGES_MAX error messages, in the order of a scenario file's sections."""
         ordered = sorted(self._errors, key=lambda problem: _sort_key(problem[0]))
-        return [f"{self.source}: {line}" for line in dict.fromkeys(line for _, line in ordered)]
+        lines = list(dict.fromkeys(line for _, line in ordered))
+        if len(lines) > MESSAGES_MAX:
+            lines[MESSAGES_MAX:] = [f"and {pluralize(len(lines) - MESSAGES_MAX, 'more error')}"]
+        return [f"{self.source}: {line}" for line in lines]
 
     def raise_if_any(self) -> None:
         """Raise a ConfigError with all errors, if there are any."""
         if self._errors:
             raise ConfigError(self.lines())
+
+
+def _prefixes(path: Path) -> Iterable[Path]:
+    return (path[:length] for length in range(len(path) + 1))
 
 
 def _sort_key(path: Path) -> tuple[int, int]:
@@ -121,11 +132,8 @@ def closest_name(word: str, known: Iterable[str]) -> str | None:
     If no name is similar, returns the first one that contains ``word`` as a whole word, or None.
     """
     names = list(known)
-    similar = get_close_matches(word, names, n=1)
-    return next(
-        iter([*similar, *(name for name in names if word.lower() in _WORD_SEPARATOR.split(name))]),
-        None,
-    )
+    containing = (name for name in names if word.lower() in _WORD_SEPARATOR.split(name))
+    return next(chain(get_close_matches(word, names, n=1), containing), None)
 
 
 def unknown_key_error(key: str, known: Sequence[str]) -> str:

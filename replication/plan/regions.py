@@ -13,6 +13,7 @@ from typing import TypeAlias
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId
 
+REGIONS_MAX = 50  # of one cluster; every pair of them needs a round-trip time
 ROUND_TRIP_SOURCE = "medians that Microsoft measured between Azure regions in June 2026"
 
 # Round trips in milliseconds from each region to those listed above it. One way takes half.
@@ -57,16 +58,18 @@ def builtin_regions() -> list[str]:
 
 def find_region(name: str) -> str | None:
     """Return the built-in region with this name or alias; None if there is none."""
-    wanted = _normalize_name(name)
-    for region, names in REGION_ALIASES.items():
-        if wanted in map(_normalize_name, (region, *names)):
-            return region
-    return None
+    return _REGIONS_BY_NAME.get(_normalize_name(name))
 
 
 def _normalize_name(name: str) -> str:
     return "".join(char for char in name.casefold() if char.isalnum())
 
+
+_REGIONS_BY_NAME = {
+    _normalize_name(name): region
+    for region, aliases in REGION_ALIASES.items()
+    for name in (region, *aliases)
+}
 
 # Most round trips per operation: one from client to node and two between nodes, since a leader
 # confirms a read with a round of messages, which may have to wait for the round in progress.

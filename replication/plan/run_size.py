@@ -1,19 +1,65 @@
-"""Rejects a scenario that would run for days, or whose history would not fit into memory."""
+"""Rejects a scenario that would take too long to validate or run, or would not fit into memory."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from typing import Any
 
+from replication.errors import ConfigError
 from replication.plan.check import SelectedBackends
 from replication.plan.fault_kinds import FaultKind
+from replication.plan.model_settings import subtable
 from replication.plan.parts import client_names
+from replication.plan.plan import Plan
 from replication.plan.problems import Path, Problems
+from replication.plan.regions import REGIONS_MAX
 from replication.plan.schema import Document
 from replication.plan.units import duration_text
+from replication.plan.workload import GeneratedWorkload
 from replication.protocol import SECOND_NS
 
 VALUES_BYTES_MAX = 1_000_000_000  # read and written in a run; each node may keep a copy of its part
 # A closed loop has no rate, so its operations are estimated from these.
 CLOSED_LOOP_LATENCY_NS = 1_000_000
 CLOSED_LOOP_RATE_PER_S_MAX = 10_000
+FAULTS_MAX = 10_000  # more than the fuzzer can draw for one seed
+VARIANTS_MAX = 200  # the most runs of one command
+# A lower bound. With the copies in messages, logs, disks and histories, simulating both sides takes
+# 25 to 30 bytes.
+MEMORY_PER_WRITTEN_BYTE = 8
+
+
+def check_list_lengths(tables: Mapping[str, Any], source: str) -> None:
+    """Raise ConfigError if a scenario lists too many regions, faults or variants.
+
+    Call it before validation, whose time grows quadratically with each of them.
+    """
+    problems, regions = Problems(source), subtable(tables, "cluster").get("regions")
+    if isinstance(regions, list):
+        regions = list(set(map(str, regions)))  # a region is repeated to give it more nodes
+    for path, entries, noun, most in (
+        (("cluster", "regions"), regions, "regions", REGIONS_MAX),
+        (("fault",), tables.get("fault"), "faults", FAULTS_MAX),
+        (("variant",), tables.get("variant"), "variants", VARIANTS_MAX),
+    ):
+        if isinstance(entries, list) and len(entries) > most:
+            problems.add(path, f"{len(entries):,} {noun} are too many, expected at most {most:,}")
+    problems.raise_if_any()
+
+
+def check_memory(plan: Plan, limit_bytes: int | None, source: str) -> None:
+    """Raise ConfigError if the values that an open loop writes cannot fit into ``limit_bytes``."""
+    workload = plan.workload
+    if limit_bytes is None or plan.closed_loop or not isinstance(workload, GeneratedWorkload):
+        return
+    writes = plan.estimated_operations * sum(share for kind, share in workload.mix if kind.is_write)
+    value_bytes = len(workload.written_value("c1", 1)) if workload.kind == "register" else 0
+    needed_bytes = writes * value_bytes * MEMORY_PER_WRITTEN_BYTE
+    if needed_bytes > limit_bytes:
+        problem = (
+            f"the written values need more than {needed_bytes / 1e9:,.1f} GB of memory, but this "
+            f"process is limited to {limit_bytes / 1e9:,.1f} GB (ulimit -v); write smaller or "
+            "fewer values"
+        )
+        raise ConfigError([f"{source}: workload.value_bytes: {problem}"])
 
 
 def check_run_size(document: Document, problems: Problems, backends: SelectedBackends) -> None:
@@ -37,10 +83,8 @@ def check_run_size(document: Document, problems: Problems, backends: SelectedBac
         written = _open_loop_operations(document) * document.workload.value_bytes
         if written > VALUES_BYTES_MAX:
             total, most = f"{written / 1e9:,.1f} GB", f"{VALUES_BYTES_MAX / 1e9:g} GB"
-            problems.add(
-                ("workload", "value_bytes"),
-                f"the values add up to {total}, expected at most {most}",
-            )
+            message = f"the values add up to {total}, expected at most {most}"
+            problems.add(("workload", "value_bytes"), message)
 
 
 def estimate_operations(document: Document) -> int:
@@ -73,11 +117,7 @@ def _operation_counts(
             yield ("workload", "arrival"), count, f"the clients may send {count:,} operations"
     for family, chosen in backends.items():
         election = chosen.promises.election
-        if (
-            document.run.side in (None, family)
-            and election is not None
-            and election.heartbeat_ns > 0
-        ):
+        if document.run.side in (None, family) and election and election.heartbeat_ns > 0:
             count = document.run.duration // election.heartbeat_ns
             description = f"these settings give {count:,} heartbeats"
             yield (family.value, chosen.backend.name), count, description

@@ -19,7 +19,7 @@ from replication.plan.plan import Plan
 from replication.plan.problems import Problems
 from replication.plan.region_names import with_resolved_regions
 from replication.plan.regions import merge_round_trips
-from replication.plan.run_size import check_run_size, estimate_operations
+from replication.plan.run_size import check_list_lengths, check_run_size, estimate_operations
 from replication.plan.schema import SEED_MAX, FaultTable, ScenarioDocument, Section
 from replication.plan.settings import FindBackend, SelectedBackend, read_backends
 from replication.plan.transfer_clients import recommended_transfer_clients
@@ -92,8 +92,11 @@ def read_scenario(
     expectations may use any name of that kind. The limits on the size of a run do not apply to the
     scenario of a stored run (``is_stored``), which may be older than they are.
     """
+    if not is_stored:
+        check_list_lengths(raw, source)
     problems = Problems(source)
-    document = with_resolved_regions(read_document(raw, problems))
+    tables = {**raw, "swarm": {}} if is_stored else raw  # a run ignores it, but it has limits too
+    document = with_resolved_regions(read_document(tables, problems))
     check_run(document, problems)
     check_round_trips(document, problems)
     backends = read_backends(document, problems, find)
@@ -105,9 +108,8 @@ def read_scenario(
     names = [table.name for table in document.variant]
     for index, variant in enumerate(names):
         if variant in names[:index]:
-            problems.add(
-                ("variant", index, "name"), f'"{variant}" is already the name of another variant'
-            )
+            message = f'"{variant}" is already the name of another variant'
+            problems.add(("variant", index, "name"), message)
     expectations = read_expectations(document, problems, backends, known_checks, measure_problem)
     problems.raise_if_any()
     leader = backends[Family.LEADER]

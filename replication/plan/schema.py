@@ -50,6 +50,8 @@ DRIFT_PPM_MAX = 200_000
 CLIENTS_MAX = 10_000  # one request in flight each: enough for 3,000/s between the farthest regions
 KEYS_MAX = 100_000
 SEED_MAX = 2**63 - 1
+SWARM_FAULTS_MAX = 500  # of each of the three ranges in [swarm], for one seed
+PROFILE_WEIGHT_MAX = 1_000
 
 Duration: TypeAlias = Annotated[
     int, BeforeValidator(parse_duration_ns), PlainSerializer(duration_text)
@@ -603,10 +605,14 @@ class SimulationTable(Section):
     checks: ChecksTable = ChecksTable()
 
 
-NonNegativeInt: TypeAlias = Annotated[int, Field(ge=0)]
-IntRange: TypeAlias = Annotated[list[NonNegativeInt], Field(min_length=2, max_length=2)]
-DurationRange: TypeAlias = Annotated[list[Duration], Field(min_length=2, max_length=2)]
-RateRange: TypeAlias = Annotated[list[Rate], Field(min_length=2, max_length=2)]
+_PAIR = Field(min_length=2, max_length=2)
+IntRange: TypeAlias = Annotated[list[Annotated[int, Field(ge=0)]], _PAIR]
+KeyCountRange: TypeAlias = Annotated[list[Annotated[int, Field(ge=0, le=KEYS_MAX)]], _PAIR]
+FaultCountRange: TypeAlias = Annotated[
+    list[Annotated[int, Field(ge=0, le=SWARM_FAULTS_MAX)]], _PAIR
+]
+DurationRange: TypeAlias = Annotated[list[Duration], _PAIR]
+RateRange: TypeAlias = Annotated[list[Rate], _PAIR]
 Choices: TypeAlias = dict[str, Annotated[list[Any], Field(min_length=1)]]
 # The fuzzer's names for a kind of fault with certain keys, such as a disk fault with one effect.
 SWARM_CLOCK_PRESETS = ("clock-jump", "clock-drift")
@@ -654,7 +660,7 @@ class SwarmLimits(Section):
         [3, 5], "cluster sizes to choose from", min_length=1
     )
     clients: IntRange = schema_field([2, 6], "number of clients")
-    keys: IntRange = schema_field([1, 4], "number of keys")
+    keys: KeyCountRange = schema_field([1, 4], "number of keys")
     rate: RateRange = schema_field([50.0, 300.0], "total rate of all clients")
     duration: DurationRange = schema_field([1_000_000_000, 3_000_000_000], "length of the load")
     settle: Duration | None = schema_field(
@@ -663,7 +669,9 @@ class SwarmLimits(Section):
     operation_timeout: DurationRange | None = schema_field(
         None, "client timeout; default: run.operation_timeout", ["200ms", "1s"]
     )
-    faults: IntRange = schema_field([1, 6], "number of faults; [0, 0]: use the scenario's faults")
+    faults: FaultCountRange = schema_field(
+        [1, 6], "number of faults; [0, 0]: use the scenario's faults"
+    )
     fault_kinds: list[SwarmFaultKind] = schema_field(
         _DEFAULT_SWARM_KINDS,
         "kinds of faults to inject; default: all but "
@@ -674,7 +682,7 @@ class SwarmLimits(Section):
     fault_length: DurationRange = schema_field(
         [20_000_000, 1_200_000_000], "duration of each fault"
     )
-    triggered_faults: IntRange = schema_field(
+    triggered_faults: FaultCountRange = schema_field(
         [0, 0], "number of further faults that wait for a protocol event", [5, 20]
     )
     triggered_kinds: list[SwarmTriggeredKind] = schema_field(
@@ -695,7 +703,7 @@ class SwarmLimits(Section):
         "delay:, jitter: or duplicate:; default: all",
         ["duplicate:request-vote"],
     )
-    message_faults: IntRange = schema_field(
+    message_faults: FaultCountRange = schema_field(
         [0, 0], "number of further faults that drop, delay or duplicate one kind of message", [0, 3]
     )
     one_node: bool = schema_field(False, "whether all faults of a seed target the same node")
@@ -744,7 +752,9 @@ class SwarmProfile(SwarmLimits):
     """``[[swarm.profile]]``: keys of ``[swarm]`` with other values, for a fraction of the seeds."""
 
     name: NonEmptyText = Field(description="shown in a seed's title", examples=["elections"])
-    weight: int = schema_field(1, "how often it is drawn, relative to the others", ge=1)
+    weight: int = schema_field(
+        1, "how often it is drawn, relative to the others", ge=1, le=PROFILE_WEIGHT_MAX
+    )
     systems: list[NonEmptyText] = schema_field([], "draw it only for these systems", ["raft"])
 
 

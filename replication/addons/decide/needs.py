@@ -12,6 +12,7 @@ from replication.plan.problems import Problems
 from replication.plan.reference import ReferenceKey, ReferenceTable, setting_keys
 from replication.plan.regions import (
     REGION_ALIASES,
+    REGIONS_MAX,
     builtin_regions,
     find_region,
     merge_round_trips,
@@ -67,6 +68,8 @@ class Needs:
                 yield f"{name} is {value}, expected 1 or more"
         if not 0 <= self.value_bytes <= VALUE_BYTES_MAX:
             yield f"value_bytes is {self.value_bytes:,}, expected 0 to {VALUE_BYTES_MAX:,}"
+        if len(self.regions) > REGIONS_MAX:
+            yield f"regions has {len(self.regions):,} entries, expected at most {REGIONS_MAX}"
         if self.n > NODES_MAX:
             yield f"n is {self.n:,}, expected at most {NODES_MAX:,}"
         for name in ("w", "r"):

@@ -59,10 +59,7 @@ Check.__init__ = with_old_keywords(Check.__init__)  # type: ignore[method-assign
 
 
 def is_weak_read(view: View, read: Operation) -> bool:
-    """Return whether ``read`` ran at a consistency level that allows stale results.
-
-    The level is the one that the read requested, or the store's default if it requested none.
-    """
+    """Return whether the level that ``read`` requested, or else the default, allows staleness."""
     if read.consistency is not None:
         return read.consistency in _WEAK_LEVELS
     promises = view.history.promises

@@ -1,7 +1,7 @@
 """Measures the one-way delay of each leg (stage) of a quorum operation.
 
 The delays are the input of the probabilistically bounded staleness model (PBS,
-``analysis.staleness``).
+``analysis.metrics.staleness``).
 
 Nodes send each other probes: small messages that only collect a timestamp at each stage. Both ends
 of a probe use one clock: the virtual clock of a simulation, or the machine's monotonic clock, which
@@ -29,11 +29,7 @@ SAMPLES_MAX = 4_000  # per leg in a history
 def probe_spans_by_leg(
     probes: Iterable[peer_pb2.Probe], zero_ns: int = 0
 ) -> dict[str, list[tuple[int, int]]]:
-    """Return the (begin, end) times that the probes measured, grouped by leg of an operation.
-
-    A leg is one stage of an operation, such as "write" or "acknowledgement". Times are in
-    nanoseconds after ``zero_ns``.
-    """
+    """Return the (begin, end) that the probes measured for each leg, in ns after ``zero_ns``."""
     spans: dict[str, list[tuple[int, int]]] = {}
     for probe in sorted(probes, key=lambda probe: probe.taken_ns):
         decided, left, sent, taken = probe.decided_ns, probe.left_ns, probe.sent_ns, probe.taken_ns
@@ -80,8 +76,7 @@ def delays_outside_windows(
 ) -> dict[str, list[int]]:
     """Return the durations of the spans that overlap none of ``windows``, in nanoseconds.
 
-    The result is keyed by leg (stage of an operation), and omits legs that have no span left. Long
-    lists are evenly downsampled to at most ``SAMPLES_MAX`` durations.
+    Legs that have no span left are omitted, and long lists are evenly downsampled.
     """
     delays = {
         leg: [
@@ -99,8 +94,5 @@ def delays_outside_windows(
 
 
 def excluded_windows(history: History) -> list[tuple[float, float]]:
-    """Return the time intervals in which message delays are not measured.
-
-    These are the faults, and the times before and after the workload.
-    """
+    """Return the intervals whose delays don't count: faults, and before and after the workload."""
     return [(-inf, history.load_start_ns), *fault_windows(history), (history.load_end_ns, inf)]

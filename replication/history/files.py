@@ -132,21 +132,13 @@ def _convert_record(location: str, record: dict[str, Any], kind: type[T]) -> T:
 
 
 def parse_header(place: str, record: dict[str, Any]) -> History:
-    """Parse the header record of ``history.jsonl`` into a History.
-
-    The history has no operations, faults or events yet. ``place`` is the file and line to name in
-    error messages.
-    """
+    """Parse the header of ``history.jsonl`` into a History without operations, faults or events."""
     if record.get("format") == 1:
         record["promises"] = msgspec.to_builtins(_promises_of_format_1(record))
     return _convert_record(place, record, History)
 
 
 def parse_operation(place: str, record: dict[str, Any]) -> Operation:
-    """Parse one operation record of ``history.jsonl``.
-
-    ``place`` is the file and line to name in error messages.
-    """
     return _convert_record(place, {"complete_ns": None, **record}, Operation)
 
 

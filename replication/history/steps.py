@@ -41,11 +41,8 @@ class Step:
     role: str = ""  # the node's new role: "leads term 2"
     sent: list[Message] = field(default_factory=list)  # to nodes
     answers: list[Message] = field(default_factory=list)  # to clients
-    version_changes: dict[tuple[str, str], tuple[str, ...]] = (
-        field(  # changes since the last sample
-            default_factory=dict  # (node, key) -> versions
-        )
-    )
+    # By node and key: the versions, if they changed since the last sample.
+    version_changes: dict[tuple[str, str], tuple[str, ...]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)

@@ -4,6 +4,7 @@ The failure is a violated guarantee, a metric outside its expected range, or an 
 selection is called a focus.
 """
 
+from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
@@ -77,9 +78,7 @@ def focus_on_witness(history: History, witness: Witness) -> TraceFocus:
 
 
 def witness_operations(history: History, witness: Witness) -> list[Operation]:
-    """Return the operations that prove a violation, with the violating operation last.
-
-    The others are in order of completion.
+    """Return the operations of a witness in order of completion, but the violating one last.
 
     A supporting operation may complete later, such as a write that was read before it was
     acknowledged.
@@ -107,11 +106,8 @@ def _focus_on_read(history: History, proof: Sequence[Operation], base: TraceFocu
     known = {op.write_id for op in of_key if op.write_id}
     known |= {version.write_id for op in of_key for version in op.live}
     missed = sorted(known - {*returned})
-    missed_text, returned_text, headline = (
-        _format_write_ids(missed[:1]) or "a write",
-        _format_write_ids(returned[:2]),
-        base.headline,
-    )
+    missed_text = _format_write_ids(missed[:1]) or "a write"
+    returned_text, headline = _format_write_ids(returned[:2]), base.headline
     if wrong.phase is Phase.FINAL:
         headline = f"{missed_text} was acknowledged and is lost" + (
             f": {returned_text} is stored instead" if returned_text else ""
@@ -301,13 +297,8 @@ def _focus_on_write_messages(history: History, base: TraceFocus) -> TraceFocus:
 
 def _focus_on_request(history: History, operation: Operation, base: TraceFocus) -> TraceFocus:
     base = replace(base, key=operation.key, until_ns=operation.complete_ns or history.load_end_ns)
-    return _complete_focus(
-        history,
-        [operation],
-        base,
-        [operation.write_id or ""],
-        [version.write_id for version in operation.live],
-    )
+    found = [version.write_id for version in operation.live]
+    return _complete_focus(history, [operation], base, [operation.write_id or ""], found)
 
 
 def _complete_focus(
@@ -319,9 +310,8 @@ def _complete_focus(
 ) -> TraceFocus:
     """Return a copy of ``base`` with ``operations`` and their nodes, versions and events added.
 
-    A focus is the selection of operations and events that a trace shows to explain a failure.
-    ``base`` is a focus that already describes the failure. ``missed`` holds the ids of the writes
-    that should have been seen, and ``found`` the ids of the writes that were seen instead.
+    ``missed`` holds the ids of the writes that should have been seen, and ``found`` the ids of the
+    writes that were seen instead.
     """
     nodes = dict.fromkeys(node for op in operations for node in (op.node, *op.replicas) if node)
     kinds = dict.fromkeys(found, "found") | dict.fromkeys(missed, "missed")
@@ -381,24 +371,11 @@ def focus_on_rule_violation(
         finally:
             history.events = events
 
-    end = _binary_search(len(events), lambda count: is_violated(0, count))
-    begin = end - _binary_search(end, lambda count: is_violated(end - count, end))
+    end = bisect_left(range(len(events)), True, key=lambda count: is_violated(0, count))
+    begin = end - bisect_left(range(end), True, key=lambda count: is_violated(end - count, end))
     proof = [events[begin], *events[max(begin + 1, end - 1) : end]] if events else []
-    return _focus_on_elections(
-        history,
-        proof,
-        TraceFocus(verdict_text, verdict_text, [], history.settle_end_ns),
-        elected=True,
-    )
-
-
-def _binary_search(upper_bound: int, predicate: Callable[[int], bool]) -> int:
-    """Return the least number up to ``upper_bound`` that satisfies a monotonic ``predicate``."""
-    low, high = 0, upper_bound
-    while low < high:
-        middle = (low + high) // 2
-        low, high = (low, middle) if predicate(middle) else (middle + 1, high)
-    return low
+    base = TraceFocus(verdict_text, verdict_text, [], history.settle_end_ns)
+    return _focus_on_elections(history, proof, base, elected=True)
 
 
 def _focus_on_elections(
@@ -455,16 +432,12 @@ def _context_events(history: History, focus: TraceFocus) -> Iterator[ContextEven
         if _new_role(event) == "leader":
             text = f"leads term {event.number('term')}"
             items.append(ContextEvent(event.time_ns, event.node, text, kind="elected"))
-    items.sort(key=_event_time_ns)
+    items.sort(key=lambda item: item.at_ns)
     before = {item.node: item for item in items if item.at_ns < start_ns}  # latest per node
     yield from (before[node] for node in before if node in focus.nodes and before[node].kind)
     inside = [item for item in items if start_ns <= item.at_ns <= focus.until_ns]
     own = [item for item in inside if item.node in focus.nodes or item.kind == "elected"]
     yield from own[-CONTEXT_EVENTS_MAX:]
-
-
-def _event_time_ns(event: ContextEvent) -> int:
-    return event.at_ns
 
 
 def _format_write_ids(names: Iterable[str]) -> str:

@@ -198,15 +198,8 @@ class _TraceBuilder:
             return f"{received.sender} asks {step.node}: {text} {join_names(received.keys)}"
         kind, row.content = self.recorder.printer.format_message(body)
         source = self.row_of_step.get(self.selection.sources.get(received.number, -1))
-        self.arrows.append(
-            Arrow(
-                received.sender,
-                step.node,
-                self._message_label(kind, row.content),
-                source,
-                row_index,
-            )
-        )
+        label = self._message_label(kind, row.content)
+        self.arrows.append(Arrow(received.sender, step.node, label, source, row_index))
         text = f"{step.node} receives {kind} from {received.sender}"
         delivery = step.node, received.sender, received.content
         again = delivery in self.deliveries

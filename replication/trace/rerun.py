@@ -29,23 +29,17 @@ def add_trace_to_report(
     run cannot be reproduced because its nodes ran in real time or the software has changed.
     """
     for name, side in run.sides.items():
-        all_witnesses = [
-            witness for finding in side.findings.values() for witness in finding.witnesses
-        ]
         # Ignore the text: that of ``wanted`` may have been reworded for display.
         matching = [
             witness
-            for witness in all_witnesses
-            if wanted and _witness_identity(witness) == _witness_identity(wanted)
+            for finding in side.findings.values()
+            for witness in finding.witnesses
+            if wanted and (witness.operations, witness.at_ns) == (wanted.operations, wanted.at_ns)
         ]
         witnesses = _violation_witnesses(side) if wanted is None else matching[:1]
         if side.simulated and (witnesses or (side.problems and wanted is None)):
             return _write_traced_report(folder, run, Family(name), witnesses)
     return None
-
-
-def _witness_identity(witness: Witness) -> tuple[Sequence[int], int | None]:
-    return witness.operations, witness.at_ns
 
 
 def _violation_witnesses(side: SideFindings) -> list[Witness]:

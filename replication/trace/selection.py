@@ -85,10 +85,7 @@ class StepSelection:
 
 
 def select_steps(steps: Sequence[Step], focus: TraceFocus) -> StepSelection:
-    """Choose the few recorded steps that explain the failure described by ``focus``.
-
-    The chosen steps are in the order in which they happened.
-    """
+    """Choose the few recorded steps that explain the failure in ``focus``, in time order."""
     return _StepSelector(steps, focus).select()
 
 
@@ -145,11 +142,7 @@ class _StepSelector:
             self.ranks, key=lambda number: (self.ranks[number], direction * number)
         ):
             node = by_number[number].node
-            source = (
-                self.sending_step.get(received.number)
-                if (received := by_number[number].received)
-                else None
-            )
+            source = self._source_of(by_number[number])
             with_step = nodes | {node} | ({source.node} if source else set())
             if len(chosen) < ROWS_MAX and len(with_step) <= NODES_MAX:
                 nodes = with_step
@@ -173,11 +166,15 @@ class _StepSelector:
         if role_steps and not self.focus.unserved:
             self.steps = [step for step in self.steps if step.number <= role_steps[-1].number]
 
+    def _source_of(self, step: Step) -> Step | None:
+        """Return the step that sent the message which ``step`` received."""
+        return self.sending_step.get(step.received.number) if step.received else None
+
     def _busiest_root_step(self) -> Step:
         """Return the client request or timer step that caused the largest number of later steps."""
         roots: dict[int, Step] = {}
         for step in self.steps:
-            source = self.sending_step.get(step.received.number) if step.received else None
+            source = self._source_of(step)
             roots[step.number] = roots.get(source.number, step) if source else step
         counts = Counter(root.number for root in roots.values())
         return max(roots.values(), key=lambda root: (counts[root.number], -root.number))
@@ -220,7 +217,7 @@ class _StepSelector:
         """
         self.ranks[step.number] = min(rank, self.ranks.get(step.number, rank))
         for _ in range(CHAIN_LENGTH_MAX):
-            source = self.sending_step.get(step.received.number) if step.received else None
+            source = self._source_of(step)
             if source is None or source.at_ns < self.start_ns:
                 return
             step = self._first_delivery(source)
@@ -239,15 +236,11 @@ class _StepSelector:
     def _find_answer(self, operation: Operation) -> Step | None:
         """Return the step that sent the response to ``operation``, or None if there is none."""
         end_ns = operation.complete_ns or self.focus.until_ns
-        return next(
-            (
-                step
-                for step in self.steps
-                for message in step.answers
-                if message.receiver == operation.client and end_ns in message.arrivals
-            ),
-            None,
-        )
+        for step in self.steps:
+            for message in step.answers:
+                if message.receiver == operation.client and end_ns in message.arrivals:
+                    return step
+        return None
 
     def _follow_operation(self, operation: Operation) -> None:
         """Add an operation's request and response steps to the trace, and follow its messages."""

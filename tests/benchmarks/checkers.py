@@ -28,8 +28,8 @@ from replication.checker.linearizability.zones import (
     find_zone_violations,
 )
 from replication.checker.objects.calls import CallHistory
-from replication.checker.objects.checker import check_calls
 from replication.checker.view import NEVER
+from tests.support.call_checks import check_calls
 from tests.support.oracles import zones as plain_zones
 from tests.support.random_calls import cas_history
 

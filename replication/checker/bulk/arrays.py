@@ -27,10 +27,10 @@ def number_distinct(values: NDArray[Any]) -> tuple[Ints, int]:
         return ranks[offsets], int(ranks[-1]) + 1
     if len({*values[:_PROBE_SIZE].tolist()}) <= _SEARCHED_MAX:
         ordered = np.sort(values)
-        distinct = ordered[_starts_of_runs(ordered)]
+        distinct = ordered[starts_of_runs(ordered)]
         return np.searchsorted(distinct, values), len(distinct)
     order, ordered = sort_with_order(values)
-    ranks = np.cumsum(_starts_of_runs(ordered))
+    ranks = np.cumsum(starts_of_runs(ordered))
     ranks -= 1
     numbers = np.empty(len(values), np.int64)
     numbers[order] = ranks
@@ -52,9 +52,12 @@ def sort_with_order(values: NDArray[Any]) -> tuple[Ints, NDArray[Any]]:
     return order, packed
 
 
-def _starts_of_runs(ordered: NDArray[Any]) -> NDArray[np.bool_]:
-    starts = np.ones(len(ordered), np.bool_)
-    starts[1:] = ordered[1:] != ordered[:-1]
+def starts_of_runs(first: NDArray[Any], *others: NDArray[Any]) -> NDArray[np.bool_]:
+    """Return a mask of the rows that differ from the previous row in any of the columns."""
+    starts = np.ones(len(first), np.bool_)
+    starts[1:] = first[1:] != first[:-1]
+    for column in others:
+        starts[1:] |= column[1:] != column[:-1]
     return starts
 
 

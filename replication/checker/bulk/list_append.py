@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from replication.checker.bulk.arrays import concatenated_ranges, offsets_of
+from replication.checker.bulk.arrays import concatenated_ranges, offsets_of, starts_of_runs
 from replication.checker.findings import Coverage, Verdict
 from replication.checker.transactions.descriptions import serial_order_summary
 from replication.checker.transactions.graph import (
@@ -115,7 +115,7 @@ def _infer_version_order(history: ListAppendColumns) -> tuple[VersionOrder, Mask
     is_append, first, size = history.is_append[rows], history.first[rows], history.size[rows]
     appends, reads = np.flatnonzero(is_append), np.flatnonzero(~is_append)
     _require(len(appends) > 0 and len(reads) > 0)
-    starts_group = _starts_run(key, transaction)
+    starts_group = starts_of_runs(key, transaction)
     group = np.cumsum(starts_group) - 1
 
     keys = int(history.key.max()) + 1
@@ -130,7 +130,7 @@ def _infer_version_order(history: ListAppendColumns) -> tuple[VersionOrder, Mask
     position[append_at] = np.arange(len(observed))
 
     # An observed append directly follows the previous append of its group.
-    starts_version = _starts_run(group[appends])
+    starts_version = starts_of_runs(group[appends])
     later = np.flatnonzero(~starts_version & (position >= 0))
     _require((position[later - 1] >= 0) & (position[later - 1] + 1 == position[later]))
 
@@ -171,15 +171,6 @@ def _infer_version_order(history: ListAppendColumns) -> tuple[VersionOrder, Mask
 def _stable_order(key: Ints) -> Ints:
     """Return the stable sorting permutation of key numbers, faster than a stable ``argsort``."""
     return np.sort(key << 32 | np.arange(len(key))) & 0xFFFF_FFFF
-
-
-def _starts_run(*columns: Ints) -> Mask:
-    """Return a mask of the rows that differ from the previous row in any of the columns."""
-    starts = np.zeros(len(columns[0]), dtype=np.bool_)
-    starts[0] = True
-    for column in columns:
-        starts[1:] |= column[1:] != column[:-1]
-    return starts
 
 
 def _longest_reads(

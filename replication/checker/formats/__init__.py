@@ -1,7 +1,7 @@
 """Imports histories recorded by other tools, and exports histories for external checkers.
 
     file ──sources──▶ text ──loader──▶ records ──events, tables──▶ Calls ──semantics──▶ Calls
-    Calls ──analysis.objects──▶ Finding          (transactions ──analysis.transactions──▶ Finding)
+    Calls ──checker.objects──▶ Finding          (transactions ──checker.transactions──▶ Finding)
     History ──export──▶ text
 
 Start with ``loader``, which detects the format. A record is either an event, that is the

@@ -61,10 +61,7 @@ class ColumnRoles:
 
 @dataclass(slots=True)
 class _ColumnCandidate:
-    """A table column, with the roles (such as "key" or "start") that its name could mean.
-
-    The most likely role comes first.
-    """
+    """A table column, with the roles that its name could mean, the most likely first."""
 
     position: int
     roles: list[str]
@@ -126,14 +123,8 @@ def _parse_column_name(place: int, name: str) -> _ColumnCandidate:
         flags = [role for role in _FLAG_ROLES if whole in ROLES[role]]
         if flags:
             return _ColumnCandidate(place, flags, 0, None)
-    word = next(
-        (
-            candidate
-            for candidate in ("-".join(significant), *significant[::-1])
-            if _roles_for_word(candidate)
-        ),
-        "",
-    )
+    candidates = "-".join(significant), *significant[::-1]
+    word = next(filter(_roles_for_word, candidates), "")
     roles = _roles_for_word(word)
     if len(words) > 1 and not {*words}.isdisjoint(_TIME_WORDS):
         roles = [role for role in roles if role in ("start", "end", "duration")] or roles

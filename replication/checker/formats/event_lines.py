@@ -32,21 +32,19 @@ _EDN_TO_JSON = (
 )
 
 
-class NotLineDelimitedError(Exception):
-    """The text is not in the one-event-per-line form that this module parses."""
+class NeedsFullParserError(Exception):
+    """The text has something that only the general parser handles, such as a multi-line event."""
 
 
 def parse_event_lines(text: str, place: str) -> Iterator[tuple[int, dict[str, Any]]]:
     """Yield (line number, event) for each line of an EDN or JSON history.
 
-    EDN keywords keep their leading colons.
-
-    Raises NotLineDelimitedError if an event spans lines, or a line is not an event.
+    Keywords keep their colons. Raises NeedsFullParserError unless each line is one event.
     """
     keywords: dict[str, str] = {}
     for first, block in _split_blocks(text):
         if any(word in block for word in _BOOLEANS):
-            raise NotLineDelimitedError
+            raise NeedsFullParserError
         lines = block.replace("#jepsen.history.Op{", "{").splitlines()
         if text[:100].lstrip("[ \t\r\n")[:2] == '{"':
             yield from _parse_json_lines(lines, first)
@@ -55,10 +53,7 @@ def parse_event_lines(text: str, place: str) -> Iterator[tuple[int, dict[str, An
 
 
 def _split_blocks(text: str) -> Iterator[tuple[int, str]]:
-    """Split ``text`` into blocks of about 1 MB; yield (number of its first line, block).
-
-    Blocks end at line boundaries.
-    """
+    """Split ``text`` into blocks of whole lines; yield (number of its first line, block)."""
     begin, line = 0, 1
     while begin < len(text):
         end = text.find("\n", begin + _BLOCK_CHARACTERS)
@@ -75,11 +70,11 @@ def _parse_json_lines(lines: list[str], first: int) -> Iterator[tuple[int, dict[
     try:
         records = json.loads(f"[{','.join(stripped[number] for number in numbers)}]")
     except (ValueError, RecursionError):
-        raise NotLineDelimitedError from None
+        raise NeedsFullParserError from None
     if len(records) != len(numbers) or not all(isinstance(record, dict) for record in records):
-        raise NotLineDelimitedError
+        raise NeedsFullParserError
     if _has_too_deep_record(map(stripped.__getitem__, numbers), records):
-        raise NotLineDelimitedError
+        raise NeedsFullParserError
     yield from zip(numbers, records, strict=True)
 
 
@@ -110,7 +105,7 @@ def _parse_edn_lines(
 
 
 def _needs_full_parser(line: str) -> bool:
-    """Return whether the line has a string or a nested map, and so needs the full parser."""
+    """Return whether the line has a string or a nested map."""
     return '"' in line or line.count("{") > 1
 
 
@@ -142,7 +137,7 @@ def _parse_single_line(line: str, number: int, place: str) -> dict[str, Any]:
     try:
         forms = [form for _, form in EdnReader(line, place).records()]
     except ConfigError:
-        raise NotLineDelimitedError from None
+        raise NeedsFullParserError from None
     if len(forms) != 1 or not isinstance(forms[0], dict):
-        raise NotLineDelimitedError
+        raise NeedsFullParserError
     return forms[0]

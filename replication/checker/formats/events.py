@@ -59,14 +59,12 @@ _STATUS_TYPES = {Status.OK: "ok", Status.FAIL: "fail", Status.UNKNOWN: "info"}
 _REDUNDANT_FIELDS = ("index", "exception")
 
 
-def ignored_fields_notes(names: Iterable[Any]) -> list[str]:
-    """Return a note with those field ``names`` of client events that the check does not use."""
-    ignored = sorted(
-        str(name)
-        for name in names
-        if str(name).removeprefix(":") not in (*JSON, *_REDUNDANT_FIELDS)
-    )
-    return [f"ignored fields: {join_names(ignored, len(ignored))}"] if ignored else []
+def ignored_event_notes(nemesis_events: int, field_names: Iterable[Any]) -> list[str]:
+    """Return notes on the nemesis events, and on the fields of other events that are not used."""
+    notes = [f"{pluralize(nemesis_events, 'nemesis event')} ignored"] if nemesis_events else []
+    used = (*JSON, *_REDUNDANT_FIELDS)
+    ignored = sorted(name for name in map(str, field_names) if name.removeprefix(":") not in used)
+    return [*notes, f"ignored fields: {join_names(ignored, None)}"] if ignored else notes
 
 
 def map_events(
@@ -131,11 +129,8 @@ def pair_events(
     pairing.add_events(records())
     clock = pairing.clock
     if clock.first_decreasing_line and clock.first_untimed_line is not None:
-        cause = (
-            "the timestamp decreases, and line "
-            f"{clock.first_untimed_line} has no timestamp to sort by"
-        )
-        raise ConfigError([f"{place}:{clock.first_decreasing_line}: {cause}"])
+        cause = f"the timestamp decreases, and line {clock.first_untimed_line} has no timestamp"
+        raise ConfigError([f"{place}:{clock.first_decreasing_line}: {cause} to sort by"])
     if clock.first_decreasing_line:
         if pairing.problems or pairing.has_decreasing_time:
             clock = TimestampParser()
@@ -152,10 +147,7 @@ def pair_events(
 
 
 class _EventsToCallsConverter:
-    """Builds calls by matching each invocation event with the completion event of its process.
-
-    The calls are kept in invocation order, along with the timestamps of their events.
-    """
+    """Builds calls, in invocation order, by matching each invocation with its completion."""
 
     def __init__(self, place: str, fields: EventFields) -> None:
         self.clock = TimestampParser()
@@ -307,8 +299,7 @@ class _EventsToCallsConverter:
                 call.complete_ns = rank[end]
         self._notes.append(
             f"timestamps decrease at line {self.clock.first_decreasing_line}, so events are "
-            "ordered by "
-            "timestamp"
+            "ordered by timestamp"
         )
 
     def build_history(self, *, untimed: bool) -> CallHistory:
@@ -316,9 +307,7 @@ class _EventsToCallsConverter:
             raise ConfigError(self.problems)
         if not self._calls:
             raise ConfigError([f"{self._place}: no client operations found, expected events"])
-        if self._nemesis:
-            self._notes.append(f"{pluralize(self._nemesis, 'nemesis event')} ignored")
-        self._notes += ignored_fields_notes(self._field_names)
+        self._notes += ignored_event_notes(self._nemesis, self._field_names)
         if untimed and self.clock.first_untimed_line is not None:
             subject = (
                 f"line {self.clock.first_untimed_line} has"

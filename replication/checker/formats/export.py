@@ -79,11 +79,7 @@ def _jepsen_events(history: History) -> Iterator[dict[str, Any]]:
 
 
 class _JepsenValueConverter:
-    """Converts the values that operations wrote and read into the values of Jepsen events.
-
-    Depending on the workload, a read returns a register's string, a counter's integer or a set's
-    elements.
-    """
+    """Converts the strings that operations wrote and read into the values of Jepsen events."""
 
     def __init__(self, history: History) -> None:
         self._written = {op.write_id: _written_value(op) for op in history.operations}

@@ -30,6 +30,7 @@ from replication.history import History, OperationKind, Outcome
 from replication.history.files import parse_header, parse_operation, parse_record
 from replication.nesting import TOO_DEEP
 from replication.promises import Promises
+from replication.wording.phrases import lower_first
 
 
 class _Version(msgspec.Struct, gc=False):
@@ -188,4 +189,4 @@ def _decode_error(where: str, error: Exception) -> ConfigError:
         reason = before.strip().removeprefix("JSON is malformed: ")
         column = int(position.rstrip(")")) + 1
         return ConfigError([f"{where}: column {column}: {reason}, expected one JSON object"])
-    return ConfigError([f"{where}: {message[:1].lower()}{message[1:]}"])
+    return ConfigError([f"{where}: {lower_first(message)}"])

@@ -124,7 +124,7 @@ def _parse_edn(text: str, place: str, mapping: NameMapping | None) -> CallHistor
         return _parse_events(
             lambda: event_lines.parse_event_lines(text, place), place, EDN, mapping
         )
-    except event_lines.NotLineDelimitedError:
+    except event_lines.NeedsFullParserError:
         return _parse_events(lambda: EdnReader(text, place).records(), place, EDN, mapping)
 
 
@@ -133,10 +133,7 @@ def _empty_file_error(place: str) -> ConfigError:
 
 
 def _unwrap_records(record: object) -> Sequence[object]:
-    """Return the records inside a wrapper such as {"history": [...]}.
-
-    If ``record`` is not such a wrapper, it is returned as the only element.
-    """
+    """Return the records inside a wrapper such as {"history": [...]}, or else the record itself."""
     if isinstance(record, dict) and len(record) == 1:
         (inner,) = record.values()
         if isinstance(inner, list) and all(isinstance(item, dict) for item in inner):

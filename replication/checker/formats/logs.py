@@ -35,15 +35,7 @@ def parse_log_records(text: str, place: str) -> Iterator[tuple[int, dict[str, An
         match = _LINE.match(line)
         if match is not None:
             value = _parse_value(match["value"] or "", f"{place}:{number}", match.start("value"))
-            yield (
-                number,
-                {
-                    "process": match["process"],
-                    "type": match["type"],
-                    "f": match["f"],
-                    "value": value,
-                },
-            )
+            yield number, match.groupdict() | {"value": value}
 
 
 def _parse_value(text: str, place: str, column: int) -> Any:

@@ -21,16 +21,13 @@ _PHASES = {
     )
     for word in words.split()
 }
-SAMPLE_ROWS = 200  # rows
+SAMPLE_ROWS = 200
 
 
 def find_event_type_column(
     names: Sequence[str], rows: Sequence[tuple[int, Sequence[Any]]]
 ) -> int | None:
-    """Return the index of the column that marks each row as an invocation or a completion.
-
-    Returns None if the table has no such column.
-    """
+    """Return the index of the column that marks rows as invocations or completions, if any."""
     for index, name in enumerate(names):
         if normalize_name(name) in _NAMES:
             phases = {_row_event_type(row, index) for _, row in rows}

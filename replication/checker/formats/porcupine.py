@@ -70,10 +70,8 @@ def flatten_records(records: Iterable[tuple[int, dict[str, Any]]]) -> FlatRecord
         for name in [name for name, value in record.items() if isinstance(value, dict)]:
             is_response = name not in flat.inputs and _role(name) in ("result", "end")
             if is_response and (not has_map_values or any(map(_response_role, record[name]))):
-                flat.records[index] = (
-                    line,
-                    _flatten_field(flat.records[index][1], name, flat.outputs),
-                )
+                flattened = _flatten_field(flat.records[index][1], name, flat.outputs)
+                flat.records[index] = line, flattened
     return flat
 
 

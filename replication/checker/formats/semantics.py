@@ -7,12 +7,7 @@ from typing import Any
 from replication.checker.formats.names import COUNTER_UPDATES
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.calls import DRAIN, Call, CallHistory
-from replication.checker.objects.values import (
-    format_value,
-    is_collection,
-    is_number,
-    to_comparable,
-)
+from replication.checker.objects.values import format_value, is_collection, is_number, to_comparable
 from replication.checker.phrases import pluralize
 from replication.errors import ConfigError
 from replication.history import Outcome
@@ -167,10 +162,7 @@ def _are_key_value_pairs(calls: Sequence[Call]) -> bool:
 
 
 def _result_fits_keyed_argument(call: Call) -> bool:
-    """Return whether a call's result is consistent with an argument of the form [key value].
-
-    The result must either be a pair with the same key, or be a collection returned by a read.
-    """
+    """Return whether the result repeats the key of a [key value] argument, or is a collection."""
     return _result_repeats_key(call) or (call.name == "read" and is_collection(call.result))
 
 
@@ -313,11 +305,7 @@ def _normalize_call(call: Call, refusals: bool) -> str | None:
 
 
 def _micro_operations(value: Any, known: bool) -> tuple[Any, ...]:
-    """Return the steps of a transaction as (function, key, value) tuples.
-
-    If ``known`` is false, the transaction's results are unknown and each read has the value
-    NO_RESULT.
-    """
+    """Return the steps as (function, key, value). Reads have NO_RESULT unless ``known``."""
     return tuple(
         (
             _MICRO_OPERATIONS[name],

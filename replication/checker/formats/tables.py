@@ -213,10 +213,7 @@ class _Table:
 
 
 def _parse_cell(text: str) -> Any:
-    """Parse a CSV cell as JSON if possible, and as a string otherwise.
-
-    An empty cell or a word such as "nil" gives None.
-    """
+    """Parse a CSV cell as JSON if possible, and else as a string. "" and "nil" give None."""
     if text.lower() in _NULL_WORDS:
         return None
     if text in _BOOLEANS:

@@ -4,19 +4,14 @@ This module converts the calls of a history, in any file format, to transactions
 are usually EDN with one event per line. A fast path reads such files without building calls first.
 """
 
-import gc
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from replication.checker.formats.event_lines import NotLineDelimitedError, parse_event_lines
-from replication.checker.formats.events import EDN, JSON, ignored_fields_notes
+from replication.checker.formats.event_lines import NeedsFullParserError, parse_event_lines
+from replication.checker.formats.events import EDN, JSON, ignored_event_notes
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.calls import Call, CallHistory
-from replication.checker.phrases import pluralize
-from replication.checker.transactions.bank import (
-    BankHistory,
-    is_bank_workload,
-)
+from replication.checker.transactions.bank import BankHistory, is_bank_workload
 from replication.checker.transactions.history import (
     APPEND,
     READ,
@@ -75,7 +70,7 @@ def calls_to_transactions(history: CallHistory) -> TransactionHistory | CallHist
             call.process,
             call.argument if call.name == "txn" else _plain_actions(call),
             call.invoke_ns,
-            NEVER if call.complete_ns is None else call.complete_ns,
+            call.end_ns,
             call.outcome,
             call.line,
             call.end_line,
@@ -96,28 +91,17 @@ def parse_simple_transactions(text: str, place: str) -> TransactionHistory | Non
     The fast path requires one event per line, integer process IDs and non-decreasing timestamps.
     """
     pairing = _TransactionEventParser()
-    # The parsed lists have no reference cycles, and garbage collection takes a quarter of the time.
-    gc_enabled = gc.isenabled()
-    gc.disable()
     try:
         transactions = pairing.transactions(parse_event_lines(text, place))
-    except (NotLineDelimitedError, _NeedsFullParserError):
+    except NeedsFullParserError:
         return None
-    finally:
-        if gc_enabled:
-            gc.enable()
-    notes = [f"{pluralize(pairing.nemesis_events, 'nemesis event')} ignored"]
-    notes = notes[: pairing.nemesis_events] + ignored_fields_notes(pairing.field_names)
+    notes = ignored_event_notes(pairing.nemesis_events, pairing.field_names)
     return TransactionHistory(transactions, notes)
-
-
-class _NeedsFullParserError(Exception):
-    """Raised when the fast transaction parser meets input that only the general parser handles."""
 
 
 class _TransactionEventParser:
     def __init__(self) -> None:
-        self.nemesis_events = 0  # number of nemesis events
+        self.nemesis_events = 0
         self.field_names: set[Any] = set()  # of the events of clients
         self._interned: dict[Any, Any] = {}  # interns list elements, which repeat across reads
 
@@ -138,18 +122,18 @@ class _TransactionEventParser:
             self.field_names.update(event)
             now = event.get(fields.time)
             if type(process) is not int or type(now) is not int or now < time:
-                raise _NeedsFullParserError
+                raise NeedsFullParserError
             time = now
             if kind in (":invoke", "invoke"):
                 if process in pending or not isinstance(value, list | tuple):
-                    raise _NeedsFullParserError
+                    raise NeedsFullParserError
                 invoked = Transaction(str(process), value, position, line=line)
                 transactions.append(invoked)
                 pending[process] = invoked
                 continue
             txn = pending.pop(process, None)
             if txn is None or not isinstance(kind, str) or kind not in _OUTCOMES:
-                raise _NeedsFullParserError
+                raise NeedsFullParserError
             txn.outcome, txn.end_line = _OUTCOMES[kind], line
             txn.end = NEVER if txn.outcome is Outcome.UNKNOWN else position
             known = txn.outcome is Outcome.OK and isinstance(value, list | tuple)
@@ -159,11 +143,7 @@ class _TransactionEventParser:
         return transactions
 
     def _parse_actions(self, value: Any, known: bool) -> Sequence[Action]:
-        """Parse a transaction's reads and writes into (function, key, value) tuples.
-
-        ``known`` says whether the transaction committed. If it is false, each read has the value
-        NO_RESULT.
-        """
+        """Parse the steps as (function, key, value). Reads have NO_RESULT unless ``known``."""
         actions: list[Action] = []
         try:
             for name, key, given in value:
@@ -173,7 +153,7 @@ class _TransactionEventParser:
                 actions.append((_NAMES[name], key, argument))
             hash(tuple(actions))
         except (KeyError, TypeError, ValueError):
-            raise _NeedsFullParserError from None
+            raise NeedsFullParserError from None
         return tuple(actions)
 
     def _intern_list(self, value: Any) -> Any:

@@ -89,14 +89,10 @@ def check_linearizability_with_coverage(
             )
         elif weak and judgement.violation_count:
             finding.promised = False
+            rest = "no violation was found" if strong.undecided else "every key is linearizable"
             finding.coverage.notes.append(
                 f"{pluralize(len(weak), 'read')} requested a weaker consistency level; "
-                "without such reads "
-                + (
-                    "every key is linearizable"
-                    if not strong.undecided
-                    else "no violation was found"
-                )
+                f"without such reads {rest}"
             )
     return finding
 
@@ -157,10 +153,7 @@ def register_columns(operations: Sequence[Operation]) -> RegisterColumns:
 
 
 def _zone_violations(view: View, operations: Sequence[Operation]) -> Iterator[_Violation]:
-    """Yield the linearizability violations that the zone algorithm finds in ``operations``.
-
-    The operations must be on keys without compare-and-set.
-    """
+    """Yield the violations among ``operations``, whose keys must have no compare-and-set."""
     violations = find_zone_violations(register_columns(operations))
     assert not len(violations.unwritten_reads), "reads of unwritten values were filtered out"
     for row in violations.future_reads.tolist():
@@ -180,11 +173,7 @@ def _zone_violations(view: View, operations: Sequence[Operation]) -> Iterator[_V
 def _search_violations(
     view: View, cas_operations: dict[str, list[Operation]], orders: dict[str, SearchResult]
 ) -> Iterator[_Violation]:
-    """Yield a violation for each key for which the search proved that no linearization exists.
-
-    ``cas_operations`` holds all operations of each key that has a compare-and-set, and ``orders``
-    holds the result of the search for each of those keys.
-    """
+    """Yield a violation for each key for which the search proved that no linearization exists."""
     for key, order in orders.items():
         if order.verdict is Verdict.VIOLATED:
             placed = frozenset(order.placed)

@@ -118,11 +118,8 @@ def _apply_set_action(state: State, action: Action) -> State | None:
     """
     if action.name == "add":
         return state if action.argument in state else _sorted_elements((*state, action.argument))
-    return (
-        state
-        if action.result is NO_RESULT or state == _sorted_elements(action.result or ())
-        else None
-    )
+    is_possible = action.result is NO_RESULT or state == _sorted_elements(action.result or ())
+    return state if is_possible else None
 
 
 def _sorted_elements(elements: Any) -> State:
@@ -178,9 +175,9 @@ def _apply_transaction(state: State, action: Action) -> State | None:
             stored[register] = value
         elif name == "append":
             stored[register] = _append(stored.get(register), value)
-        elif value is not NO_RESULT and _empty_to_none(stored.get(register)) != _empty_to_none(
-            value
-        ):
+        elif value is NO_RESULT:
+            continue
+        elif _empty_to_none(stored.get(register)) != _empty_to_none(value):
             return None
     return _sorted_items(stored)
 
@@ -251,9 +248,8 @@ class ModelType:
     """A data type that ``--model`` can select: its operation names and a factory for its model."""
 
     operations: tuple[str, ...]
-    create: Callable[
-        [Any], Register | PartialUpdateModel
-    ]  # from the initial value, None if none was given
+    # Takes the initial value, or None if none was given.
+    create: Callable[[Any], Register | PartialUpdateModel]
 
 
 def _initial_list_state(start: Any) -> State:
@@ -327,11 +323,7 @@ class VersionedRegister:
         return action.name in ("write", "cas")
 
     def required_value(self, action: Action) -> Hashable | None:
-        """Return what the register must hold for ``action`` to be possible.
-
-        A read requires the number of the write that it saw. A compare-and-set requires its expected
-        value, which is returned as a 1-tuple. Other actions return None.
-        """
+        """Return the number of the write that a read saw, or a 1-tuple of the expected value."""
         if action.name == "read":
             number: int = action.result
             return number
@@ -509,8 +501,7 @@ def impossible_read_witness(view: View, read: Operation, version: SeenVersion | 
         text = (
             f"{read.client} got {len(read.live)} values of {read.key} at once{at}: "
             f"{phrases.describe_versions(view, read.live)}. A register holds one value; these are "
-            "siblings "
-            "from concurrent writes."
+            "siblings from concurrent writes."
         )
         return phrases.build_witness(text, [*view.source_writes(read.live), read], read)
     write = view.writes.get(version.write_id)

@@ -354,10 +354,7 @@ class _LinearizationSearch:
 
 
 def _group_equivalent_steps(actions: Sequence[Action], changes: Sequence[bool]) -> dict[int, int]:
-    """Group the state-changing steps that have identical actions.
-
-    Returns a mapping from step index to group id. Steps with a unique action are omitted.
-    """
+    """Map the index of each state-changing step whose action is not unique to its group."""
     groups: dict[Action, list[int]] = {}
     for index, action in enumerate(actions):
         if changes[index]:

@@ -113,10 +113,7 @@ def group_by_key(calls: Iterable[Call]) -> dict[Hashable, list[Call]]:
 
 
 def build_witness(text: str, shown: Iterable[Call]) -> Witness:
-    """Return a witness with the description ``text`` and the calls in ``shown`` as evidence.
-
-    The first call in ``shown`` must be the one that exposes the violation.
-    """
+    """Return a witness with the evidence ``shown``, whose first call exposes the violation."""
     first, *others = {id(call): call for call in shown}.values()
     return Witness(
         text,
@@ -124,6 +121,11 @@ def build_witness(text: str, shown: Iterable[Call]) -> Witness:
         [call.line for call in (first, *others)],
         first.invoke_ns,
     )
+
+
+def lazy_witness(call: Call, clause: str, *evidence: Call) -> LazyWitness:
+    """Return a violation whose text is the description of ``call``, followed by ``clause``."""
+    return lambda: build_witness(f"{describe_call(call)}{clause}.", [call, *evidence])
 
 
 def first_sentence(witness: Witness) -> str:
@@ -184,10 +186,7 @@ def format_line_numbers(call: Call) -> str:
 
 
 def key_phrase(preposition: str, call: Call) -> str:
-    """Return ``preposition`` followed by the call's key, as in ' from "x"'.
-
-    Returns "" if the call has no key, because the history has only one object.
-    """
+    """Return ``preposition`` and the call's key, as in ' from "x"', or "" if it has no key."""
     return "" if call.key is None else f"{preposition} {format_value(call.key)}"
 
 

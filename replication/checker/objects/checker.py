@@ -29,7 +29,6 @@ from replication.checker.objects.levels import (
     check_weaker_levels,
 )
 from replication.checker.objects.model_inference import (
-    initial_values,
     matching_models,
     require_matching_model,
     to_exact_decimals,
@@ -55,25 +54,6 @@ _LEVEL_TITLES = {EVENTUAL: "Eventually consistent"}
 @dataclass(slots=True)
 class ObjectFinding(Finding):
     levels: dict[str, Verdict] = field(default_factory=dict)  # if it is not linearizable
-
-
-def check_calls(
-    history: CallHistory,
-    model: str | None,
-    initial: Any,
-    budget: Budget | None = None,
-    *,
-    level: str = LINEARIZABLE,
-) -> Finding:
-    """Check whether the history is linearizable, or satisfies the weaker ``level``.
-
-    The finding's ``violations`` is the number of objects (keys) with a violation. ``model``
-    defaults to the simplest model that supports the history's operations. Raises ConfigError if the
-    given model does not support them.
-    """
-    model = choose_model(history.calls, model)
-    starts = initial_values(model, initial, history.calls)
-    return check_objects(history, model, starts, budget or Budget(), level)[0]
 
 
 def choose_model(calls: Sequence[Call], model: str | None) -> str:
@@ -110,7 +90,8 @@ def check_objects(
 ) -> tuple[ObjectFinding, list[Hashable]]:
     """Check the history against ``level``, given its model and the initial value of each key.
 
-    Returns the finding, and the keys that were not shown to be linearizable.
+    Returns the finding, whose ``violations`` counts keys, and the keys that were not shown to be
+    linearizable.
     """
     calls, starts, notes = _normalize(history.calls, model, starts)
     by_key = group_by_key(calls)
@@ -190,10 +171,7 @@ def _normalize(
 def _check_objects(
     by_key: dict[Hashable, list[Call]], model: str, starts: dict[Hashable, Any], budget: Budget
 ) -> tuple[dict[Hashable, LazyWitness], list[Hashable]]:
-    """Check each key for linearizability.
-
-    Returns the violation of each key that has one, and the keys that could not be decided.
-    """
+    """Return the linearizability violation of each key that has one, and the undecided keys."""
     violations: dict[Hashable, LazyWitness] = {}
     to_search: dict[Hashable, list[Call]] = {}
     if model in ("register", "cas-register"):

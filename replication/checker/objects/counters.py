@@ -13,22 +13,19 @@ cheap test before the search.
 from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Sequence
-from functools import partial
 from heapq import heappop, heappush
 from itertools import accumulate
 
-from replication.checker.findings import Witness
 from replication.checker.objects.calls import (
     Call,
     LazyWitness,
-    build_witness,
     by_invocation,
     describe_call,
     ended_before,
     format_line_numbers,
+    lazy_witness,
 )
 from replication.checker.objects.values import format_value
-from replication.checker.view import NEVER
 
 _BEGINS, _ENDS = 0, 1  # at equal times invocations sort first: intervals are closed
 
@@ -58,19 +55,15 @@ def _find_out_of_bounds_read(
         if violation is not None:
             return violation
     for read in reads:
-        assert read.complete_ns is not None, "a read with a result has completed"
-        lower = (
-            start
-            + increments.completed_before(read.invoke_ns)
-            + decrements.invoked_by(read.complete_ns)
-        )
-        upper = (
-            start
-            + increments.invoked_by(read.complete_ns)
-            + decrements.completed_before(read.invoke_ns)
-        )
-        if not lower <= read.result <= upper:
-            return partial(_out_of_bounds_witness, read, lower, upper)
+        began, ended = read.invoke_ns, read.end_ns
+        lower = start + increments.completed_before(began) + decrements.invoked_by(ended)
+        upper = start + increments.invoked_by(ended) + decrements.completed_before(began)
+        if read.result > upper:
+            clause = f", but the additions invoked by then allow at most {format_value(upper)}"
+            return lazy_witness(read, clause)
+        if read.result < lower:
+            clause = f", but the completed additions require at least {format_value(lower)}"
+            return lazy_witness(read, clause)
     return None
 
 
@@ -83,16 +76,10 @@ def _find_decreasing_read(reads: Sequence[Call]) -> LazyWitness | None:
             other = ended.popleft()
             highest = other if highest is None or other.result > highest.result else highest
         if highest is not None and read.result < highest.result:
-            return partial(_decreasing_read_witness, read, highest)
+            proof = describe_call(highest, past_perfect=True)
+            clause = f", although {proof} before that and nothing was subtracted"
+            return lazy_witness(read, clause, highest)
     return None
-
-
-def _decreasing_read_witness(read: Call, most: Call) -> Witness:
-    text = (
-        f"{describe_call(read)}, although {describe_call(most, past_perfect=True)} "
-        "before that and nothing was subtracted."
-    )
-    return build_witness(text, [read, most])
 
 
 class _AdditionPrefixSums:
@@ -115,20 +102,6 @@ class _AdditionPrefixSums:
         return self._ended_sums[bisect_left(self._ended, at_ns, key=lambda entry: entry[0])]
 
 
-def _out_of_bounds_witness(read: Call, least: float, most: float) -> Witness:
-    if read.result > most:
-        text = (
-            f"{describe_call(read)}, but the additions invoked "
-            f"by then allow at most {format_value(most)}."
-        )
-    else:
-        text = (
-            f"{describe_call(read)}, but the completed "
-            f"additions require at least {format_value(least)}."
-        )
-    return build_witness(text, [read])
-
-
 def _check_equal_increments(
     additions: Sequence[Call], reads: Sequence[Call], start: float, amount: float
 ) -> LazyWitness | None:
@@ -147,45 +120,27 @@ def _check_equal_increments(
     count = 0
     for _, kind, number in events:
         if number >= 0:
-            ends_ns = additions[number].complete_ns
             if kind == _BEGINS:
-                heappush(pending, (NEVER if ends_ns is None else ends_ns, number))
+                heappush(pending, (additions[number].end_ns, number))
             elif not counted[number]:
                 counted[number], count = True, count + 1
             continue
         read = reads[-1 - number]
         wanted, remainder = divmod(read.result - start, amount)
         if remainder:
-            return partial(_unreachable_sum_witness, read, amount)
+            return lazy_witness(
+                read, f", although every addition had the amount {format_value(amount)}"
+            )
         if kind == _BEGINS and count > wanted:
-            return partial(_read_too_low_witness, read, start + count * amount)
+            least = format_value(start + count * amount)
+            clause = f", although earlier reads and completed additions require at least {least}"
+            return lazy_witness(read, clause)
         while kind == _ENDS and count < wanted:
             while pending and counted[pending[0][1]]:
                 heappop(pending)
             if not pending:
-                return partial(_read_too_high_witness, read, start + count * amount)
+                most = f"{format_value(start + count * amount)} ({format_line_numbers(read)})"
+                clause = f", but given the earlier reads, the sum was at most {most}"
+                return lazy_witness(read, clause)
             counted[heappop(pending)[1]], count = True, count + 1
     return None
-
-
-def _unreachable_sum_witness(read: Call, amount: float) -> Witness:
-    return build_witness(
-        f"{describe_call(read)}, although every addition had the amount {format_value(amount)}.",
-        [read],
-    )
-
-
-def _read_too_low_witness(read: Call, least: float) -> Witness:
-    text = (
-        f"{describe_call(read)}, although earlier reads and completed additions require at least "
-        f"{format_value(least)}."
-    )
-    return build_witness(text, [read])
-
-
-def _read_too_high_witness(read: Call, most: float) -> Witness:
-    text = (
-        f"{describe_call(read)}, but given the earlier reads, the sum was at most "
-        f"{format_value(most)} ({format_line_numbers(read)})."
-    )
-    return build_witness(text, [read])

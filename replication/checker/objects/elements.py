@@ -5,7 +5,6 @@ They run first, because they need no search.
 
 from collections.abc import Hashable, Iterable, Sequence
 from functools import partial
-from typing import Any
 
 from replication.checker.findings import Witness
 from replication.checker.objects.calls import (
@@ -87,32 +86,21 @@ def real_time_witness(before: Call, after: Call, revealing_read: Call | None) ->
     The results require ``before`` to precede ``after``, but ``after`` completed before ``before``
     was invoked. If both are additions, ``revealing_read`` is the read that reveals their order.
     """
-    if before.name == "read" and after.name != "read":
-        text = (
-            f"{describe_process(before)} read "
-            f"{format_value(before.result)}{key_phrase(' from', before)} "
-            f"({format_line_numbers(before)}) "
-            f"without {format_value(after.argument)}, although "
-            f"{describe_call(after, past_perfect=True)} "
-            "before that."
-        )
-        return build_witness(text, [before, after])
     if before.name == "read":
-        missing = _first_missing_element(after.result, before.result)
-        text = (
-            f"{describe_process(before)} read "
-            f"{format_value(before.result)}{key_phrase(' from', before)} "
-            f"({format_line_numbers(before)}) "
-            f"without {format_value(missing)}, although {describe_process(after)} had read it "
-            "before that "
-            f"({format_line_numbers(after)})."
-        )
+        if after.name == "read":
+            present = set(before.result)
+            missing = next((element for element in after.result if element not in present), None)
+            proof = f"{describe_process(after)} had read it before that"
+            proof += f" ({format_line_numbers(after)})"
+        else:
+            missing = after.argument
+            proof = f"{describe_call(after, past_perfect=True)} before that"
+        text = f"{describe_call(before)} without {format_value(missing)}, although {proof}."
         return build_witness(text, [before, after])
     if after.name == "read":
         text = (
             f"{describe_element_read(after, before.argument)} before {describe_process(before)} "
-            "began to add it "
-            f"({format_line_numbers(before)})."
+            f"began to add it ({format_line_numbers(before)})."
         )
         return build_witness(text, [after, before])
     assert revealing_read is not None, "only a read reveals the order of additions"
@@ -129,8 +117,3 @@ def real_time_witness(before: Call, after: Call, revealing_read: Call | None) ->
         f"({format_line_numbers(before)})."
     )
     return build_witness(text, [revealing_read, after, before])
-
-
-def _first_missing_element(more: Any, less: Any) -> Hashable:
-    present = set(less)
-    return next((element for element in more if element not in present), None)

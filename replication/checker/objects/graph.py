@@ -184,7 +184,6 @@ def build_causal_graph(
 
 
 def _to_bitset(nodes: Iterable[int]) -> int:
-    """Return an integer in which the bit at each position in ``nodes`` is set."""
     bits = bytearray()
     for node in nodes:
         if node >> 3 >= len(bits):

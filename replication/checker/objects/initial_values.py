@@ -4,6 +4,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 from itertools import takewhile
+from operator import attrgetter
 from typing import Any
 
 from replication.checker.linearizability.models import ANY_STATE
@@ -31,13 +32,13 @@ def observed_initial_value(calls: Sequence[Call], model: str) -> Any:
     A successful compare-and-set reads the value that it expects. A failed write counts only if it
     tried to write the value that was read, so that an aborted read is still a violation.
     """
-    first = min(filter(_reads_value, calls), key=_completion, default=None)
+    first = min(filter(_reads_value, calls), key=attrgetter("end_ns"), default=None)
     if first is None or model not in (*REGISTER_MODELS, "counter", "set", "append"):
         return None
     value = _value_read(first)
     for call in calls:
         if (
-            call.invoke_ns <= _completion(first)
+            call.invoke_ns <= first.end_ns
             and call.is_write
             and call is not first
             and (call.outcome is not Outcome.FAIL or _may_explain(call, value))
@@ -52,10 +53,6 @@ def _reads_value(call: Call) -> bool:
 
 def _value_read(call: Call) -> Any:
     return call.argument[0] if call.name == "cas" else call.result
-
-
-def _completion(call: Call) -> int:
-    return NEVER if call.complete_ns is None else call.complete_ns
 
 
 def _may_explain(write: Call, value: Any) -> bool:
@@ -116,7 +113,7 @@ def candidate_initial_values(calls: Sequence[Call], model: str) -> Candidates:
     # An operation can see the initial value only if no read or overwrite completed before it.
     deadline_ns = min(
         (
-            _completion(call)
+            call.end_ns
             for call in calls
             if _reads_value(call) or (call.name == "write" and call.outcome is Outcome.OK)
         ),
@@ -144,7 +141,7 @@ def _queue_candidates(calls: Sequence[Call]) -> Candidates:
         for call in sorted(calls, key=by_invocation)
         if call.is_completed_dequeue
         and call.result is not None
-        and _completion(call) < enqueued_ns.get(call.result, NEVER)
+        and call.end_ns < enqueued_ns.get(call.result, NEVER)
     )
     # Any other element that was both enqueued and dequeued could be an initial element too.
     is_exhaustive = not any(
@@ -158,15 +155,15 @@ def _counter_candidates(calls: Sequence[Call]) -> Candidates:
     reads = (call for call in calls if call.is_completed_read and call.result is not None)
     # Without reads, an addition that returned the sum serves as one. It counts as concurrent below.
     sums_read = (call for call in calls if call.has_sum)
-    first = min([*reads] or sums_read, key=_completion, default=None)
+    first = min([*reads] or sums_read, key=attrgetter("end_ns"), default=None)
     if first is None:
         return Candidates(())
     additions = [call for call in calls if _may_take_effect(call)]
-    certain = [call.argument for call in additions if _completion(call) < first.invoke_ns]
+    certain = [call.argument for call in additions if call.end_ns < first.invoke_ns]
     optional = [
         call.argument
         for call in additions
-        if call.invoke_ns <= _completion(first) and _completion(call) >= first.invoke_ns
+        if call.invoke_ns <= first.end_ns and call.end_ns >= first.invoke_ns
     ]
     sums, is_exhaustive = subset_sums(map(_exact, optional), _SUMS_MAX)
     rest = _exact(first.result) - sum(map(_exact, certain))
@@ -212,7 +209,7 @@ def _list_candidates(calls: Sequence[Call], reads: Sequence[Call]) -> Candidates
         appended = sum(
             len(str(call.argument)) if isinstance(result, str) else 1
             for call in calls
-            if _may_take_effect(call) and call.invoke_ns <= _completion(read)
+            if _may_take_effect(call) and call.invoke_ns <= read.end_ns
         )
         for length in range(max(0, len(result) - appended), len(result) + 1):
             prefixes[result[:length]] = None

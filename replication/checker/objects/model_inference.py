@@ -9,12 +9,7 @@ from decimal import MAX_PREC, Context, Decimal
 from typing import Any
 
 from replication.checker.objects.calls import Call, describe_call
-from replication.checker.objects.values import (
-    format_value,
-    is_collection,
-    is_number,
-    to_comparable,
-)
+from replication.checker.objects.values import format_value, is_collection, is_number, to_comparable
 from replication.checker.phrases import join_names
 from replication.errors import ConfigError
 
@@ -101,8 +96,8 @@ def _require_read_type(calls: Iterable[Call], model: str, fits: Any) -> None:
     for call in calls:
         if call.is_completed_read and call.result is not None and not fits(call.result):
             expected = _EXPECTED_VALUES[model]
-            raise ConfigError([f"line {call.end_line or call.line}: a read returned "
-                               f"{format_value(call.result)}, expected {expected}"])  # fmt: skip
+            problem = f"a read returned {format_value(call.result)}, expected {expected}"
+            raise ConfigError([f"line {call.end_line or call.line}: {problem}"])
 
 
 def require_matching_model(calls: Sequence[Call], model: str) -> None:
@@ -111,12 +106,8 @@ def require_matching_model(calls: Sequence[Call], model: str) -> None:
     if model not in fitting:
         display_names = {"refused": "cas", "txn": "transactions"}
         names = sorted({display_names.get(call.name, call.name) for call in calls})
-        raise ConfigError(
-            [
-                f"the operations are {join_names(names)}: --model {model} does not support them; "
-                f"use --model {fitting[0]}"
-            ]
-        )
+        problem = f"the operations are {join_names(names)}: --model {model} does not support them"
+        raise ConfigError([f"{problem}; use --model {fitting[0]}"])
 
 
 def initial_values(
@@ -166,12 +157,8 @@ def _parse_initial_value(model: str, initial: Any) -> Any:
         "multi-register": isinstance(initial, dict),
     }
     if initial is not None and not fits.get(model, True):
-        raise ConfigError(
-            [
-                f"--initial is {format_value(value)}, expected {_EXPECTED_VALUES[model]} for "
-                f"--model {model}"
-            ]
-        )
+        expected = f"{_EXPECTED_VALUES[model]} for --model {model}"
+        raise ConfigError([f"--initial is {format_value(value)}, expected {expected}"])
     return initial if model in ("mutex", "multi-register") else value
 
 

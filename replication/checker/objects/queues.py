@@ -20,7 +20,9 @@ from replication.checker.objects.calls import (
     build_witness,
     by_invocation,
     describe_call,
+    ended_before,
     format_line_numbers,
+    lazy_witness,
 )
 from replication.checker.objects.values import format_value
 from replication.checker.view import NEVER
@@ -57,11 +59,13 @@ def check_queue(
         other = dequeues.setdefault(call.result, call)
         write = enqueues.get(call.result)
         if write is None:
-            return True, partial(_unexpected_element_witness, call, failed.get(call.result))
+            return True, _unexpected_element_violation(call, failed.get(call.result))
         if other is not call:
-            return True, partial(_duplicate_dequeue_witness, call, other)
-        if call.complete_ns is not None and call.complete_ns < write.invoke_ns:
-            return True, partial(_early_dequeue_witness, call, write)
+            proof = describe_call(other, past_perfect=True)
+            clause = f", although {proof} and it was enqueued only once"
+            return True, lazy_witness(call, clause, other)
+        if ended_before(call, write):
+            return True, lazy_witness(call, f" before {describe_call(write)}", write)
     pairs: list[tuple[Call, Call | None]] = [
         (enqueues[element], call) for element, call in dequeues.items()
     ]
@@ -110,9 +114,9 @@ def _find_fifo_violation(pairs: _Pairs) -> LazyWitness | None:
             other = heappop(waiting)[1]
             later = pairs[other][1]
             longest = max(longest, (NEVER if later is None else later.invoke_ns, other))
-        if dequeue and dequeue.complete_ns is not None and dequeue.complete_ns < longest[0]:
+        if dequeue and dequeue.end_ns < longest[0]:
             return partial(_fifo_violation_witness, enqueue, dequeue, *pairs[longest[1]])
-        heappush(waiting, (NEVER if enqueue.complete_ns is None else enqueue.complete_ns, at))
+        heappush(waiting, (enqueue.end_ns, at))
     return None
 
 
@@ -135,29 +139,17 @@ def _find_wrongly_empty_dequeue(calls: Sequence[Call], pairs: _Pairs) -> LazyWit
             index = bisect_left(merged, (call.invoke_ns, -NEVER, -1)) - 1
             if index >= 0 and merged[index][1] > call.complete_ns:
                 present = next(at for start, end, at in intervals if start < call.invoke_ns < end)
-                return partial(_wrongly_empty_dequeue_witness, call, pairs[present][0])
+                put = pairs[present][0]
+                proof = describe_call(put, past_perfect=True)
+                return lazy_witness(call, f", although {proof} and it had not been dequeued", put)
     return None
 
 
-def _unexpected_element_witness(call: Call, failed: Call | None) -> Witness:
+def _unexpected_element_violation(call: Call, failed: Call | None) -> LazyWitness:
     if failed is None:
-        return build_witness(f"{describe_call(call)}, which was never enqueued.", [call])
-    text = (
-        f"{describe_call(call)}, although enqueuing it had failed ({format_line_numbers(failed)})."
-    )
-    return build_witness(text, [call, failed])
-
-
-def _duplicate_dequeue_witness(call: Call, other: Call) -> Witness:
-    text = (
-        f"{describe_call(call)}, although "
-        f"{describe_call(other, past_perfect=True)} and it was enqueued only once."
-    )
-    return build_witness(text, [call, other])
-
-
-def _early_dequeue_witness(call: Call, put: Call) -> Witness:
-    return build_witness(f"{describe_call(call)} before {describe_call(put)}.", [call, put])
+        return lazy_witness(call, ", which was never enqueued")
+    clause = f", although enqueuing it had failed ({format_line_numbers(failed)})"
+    return lazy_witness(call, clause, failed)
 
 
 def _fifo_violation_witness(put: Call, taken: Call, first: Call, later: Call | None) -> Witness:
@@ -168,15 +160,7 @@ def _fifo_violation_witness(put: Call, taken: Call, first: Call, later: Call | N
     )
     text = (
         f"{describe_call(taken)}, although {describe_call(first, past_perfect=True)} before "
-        f"{format_value(put.argument)} "
-        f"({format_line_numbers(put)}), and the earlier element {then}."
+        f"{format_value(put.argument)} ({format_line_numbers(put)}), and the earlier element "
+        f"{then}."
     )
     return build_witness(text, [taken, first, put])
-
-
-def _wrongly_empty_dequeue_witness(call: Call, put: Call) -> Witness:
-    text = (
-        f"{describe_call(call)}, although "
-        f"{describe_call(put, past_perfect=True)} and it had not been dequeued."
-    )
-    return build_witness(text, [call, put])

@@ -12,20 +12,13 @@ from replication.checker.objects.calls import Call
 
 
 class Linearization:
-    """A linearization that is built batch by batch and checked against real time.
-
-    The operations of each batch are ordered after all operations of the earlier batches.
-    """
+    """A linearization that is built batch by batch and checked against real time."""
 
     def __init__(self) -> None:
         self._last: Call | None = None  # the placed operation that was invoked last
 
     def find_real_time_conflict(self, calls: Iterable[Call]) -> tuple[Call, Call] | None:
-        """Check whether ordering ``calls`` after all placed operations contradicts real time.
-
-        Returns (placed operation, call) if the call completed before that operation was invoked,
-        and None if there is no such pair.
-        """
+        """Return (placed operation, call) if one of ``calls`` ended before that operation began."""
         if self._last is None:
             return None
         at_ns = self._last.invoke_ns

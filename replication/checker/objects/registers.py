@@ -19,6 +19,7 @@ from replication.checker.objects.calls import (
     describe_process,
     ended_before,
     format_line_numbers,
+    lazy_witness,
 )
 from replication.checker.objects.values import format_value
 from replication.history import Outcome
@@ -45,41 +46,27 @@ def find_read_of_unwritten_value(calls: Sequence[Call], start: Hashable) -> Lazy
     possible, failed = {start}, dict[Hashable, Call]()
     for call in calls:
         if call.name in ("write", "cas"):
-            value = call.argument if call.name == "write" else call.argument[1]
             if call.outcome is Outcome.FAIL:
-                failed.setdefault(value, call)
+                failed.setdefault(call.written_value, call)
             else:
-                possible.add(value)
+                possible.add(call.written_value)
     for call in calls:
         if call.is_completed_read or (call.name == "cas" and call.outcome is Outcome.OK):
             value = call.result if call.is_completed_read else call.argument[0]
             if value not in possible:
-                return partial(_unwritten_read_witness, call, failed.get(value))
+                return _unwritten_read_violation(call, value, failed.get(value))
     return None
 
 
-def _unwritten_read_witness(call: Call, failed: Call | None) -> Witness:
+def _unwritten_read_violation(call: Call, value: Hashable, failed: Call | None) -> LazyWitness:
+    is_read, shown = call.name == "read", format_value(value)
     if failed is not None:
-        clause = (
-            "whose write"
-            if call.name == "read"
-            else f"although writing {format_value(call.argument[0])}"
-        )
-        text = f"{describe_call(call)}, {clause} had failed ({format_line_numbers(failed)})."
-        return build_witness(text, [call, failed])
-    if call.name == "read" and call.result is None:
-        return build_witness(
-            f"{describe_call(call)}, although the register was never empty.", [call]
-        )
-    if call.name == "read":
-        return build_witness(f"{describe_call(call)}, which was never written.", [call])
-    expected = call.argument[0]
-    reason = (
-        "the register was never empty"
-        if expected is None
-        else f"{format_value(expected)} was never written"
-    )
-    return build_witness(f"{describe_call(call)}, although {reason}.", [call])
+        write = "whose write" if is_read else f"although writing {shown}"
+        return lazy_witness(call, f", {write} had failed ({format_line_numbers(failed)})", failed)
+    if value is None:
+        return lazy_witness(call, ", although the register was never empty")
+    subject = "which" if is_read else f"although {shown}"
+    return lazy_witness(call, f", {subject} was never written")
 
 
 def check_registers(
@@ -135,14 +122,8 @@ def _observed_write(read: Call, rows: Sequence[Call]) -> Call | None:
     """
     if read.name == "write":
         return read
-    return next(
-        (
-            call
-            for call in rows
-            if call.name == "write" and call.key == read.key and call.argument == read.result
-        ),
-        None,
-    )
+    writes = (call for call in rows if call.name == "write" and call.key == read.key)
+    return next((write for write in writes if write.argument == read.result), None)
 
 
 def _future_read_witness(read: Call, rows: Sequence[Call]) -> Witness:

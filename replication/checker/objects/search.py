@@ -36,11 +36,7 @@ def check_by_search(
     models: dict[Hashable, Register | PartialUpdateModel],
     budget: Budget,
 ) -> tuple[dict[Hashable, LazyWitness], list[Hashable]]:
-    """Run the linearizability search on each key.
-
-    Returns the violation of each key that has one, and the keys for which the search budget ran
-    out.
-    """
+    """Return the violation of each key that has one, and the keys on which the search gave up."""
     ordered = {
         key: sorted(_prune_unobserved_calls(calls, models[key]), key=by_invocation)
         for key, calls in by_key.items()

@@ -70,14 +70,13 @@ def _incomparable_reads_witness(
     extra = next(element for element in read.result if element not in other.result)
     text = (
         f"{_describe_missing_element(read, lost)}, and {describe_element_read(other, lost)} "
-        f"without {format_value(extra)}: neither "
-        "read is a subset of the other."
+        f"without {format_value(extra)}: neither read is a subset of the other."
     )
     return build_witness(text, [read, other])
 
 
 def _describe_missing_element(read: Call, lost: Hashable) -> str:
-    present = next((element for element in read.result), None)
+    present = next(iter(read.result), None)
     if present is None:
-        return f"{describe_element_read(read, None)}"
+        return describe_element_read(read, None)
     return f"{describe_element_read(read, present)} without {format_value(lost)}"

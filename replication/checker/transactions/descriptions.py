@@ -87,14 +87,14 @@ class AnomalyDescriber:
     def __init__(self, history: TransactionHistory, keys: Sequence[Hashable]) -> None:
         self._transactions = history.all
         self._keys = keys
+        first_actions = (action for txn in history.all[:100] for action in txn.actions)
+        self._has_lists = any(name == APPEND for name, _, _ in first_actions)
 
     def describe(self, violation: Anomaly | Cycle) -> tuple[str, Witness]:
         """Return a one-line headline and a detailed witness for an isolation violation."""
-        return (
-            self._describe_anomaly(violation)
-            if isinstance(violation, Anomaly)
-            else self._describe_cycle(violation)
-        )
+        if isinstance(violation, Anomaly):
+            return self._describe_anomaly(violation)
+        return self._describe_cycle(violation)
 
     def _describe_anomaly(self, anomaly: Anomaly) -> tuple[str, Witness]:
         fractured = anomaly.name == "half-seen transaction"
@@ -116,9 +116,8 @@ class AnomalyDescriber:
 
     def _cycle_headline(self, name: str, steps: Sequence[CycleEdge]) -> str:
         """Return a one-line summary of the dependency cycle ``steps`` for the anomaly ``name``."""
-        names = join_names(
-            [_transaction_name(step.source) for step in sorted(steps, key=_edge_source)]
-        )
+        sources = sorted(step.source for step in steps)
+        names = join_names([*map(_transaction_name, sources)])
         other = "the other" if len(steps) == 2 else "the next one"
         # The most informative step: the first anti-dependency, starting after any real-time edge.
         at = next((at for at, step in enumerate(steps) if step.kind is None), -1)
@@ -204,11 +203,9 @@ class AnomalyDescriber:
         if step.kind is None:
             return f"{source} had ended before {target} began."
         key = self._keys[step.key]
-        where, wrote = self._describe_key(key), "appended" if self._is_list(key) else "wrote"
-        source_writes, target_writes = (
-            self._values_written(step.source, key),
-            self._values_written(step.target, key),
-        )
+        where, wrote = self._describe_key(key), "appended" if self._has_lists else "wrote"
+        source_writes = self._values_written(step.source, key)
+        target_writes = self._values_written(step.target, key)
         if step.kind is Dependency.WR:
             seen = self._values_read(step.target, key)
             observed = [value for value in source_writes if value in seen] or source_writes
@@ -234,13 +231,8 @@ class AnomalyDescriber:
                 values += value if isinstance(value, tuple) else [value]
         return values
 
-    def _is_list(self, key: Hashable) -> bool:
-        return any(
-            action[0] == APPEND for txn in self._transactions[:100] for action in txn.actions
-        )
-
     def _describe_key(self, key: Hashable) -> str:
-        return f"{'list' if self._is_list(key) else 'key'} {format_value(key)}"
+        return f"{'list' if self._has_lists else 'key'} {format_value(key)}"
 
     def _describe_transaction(self, number: int) -> str:
         """Name a transaction and its origin, as in "T72 (process 1, lines 138, 150)"."""
@@ -253,10 +245,6 @@ class AnomalyDescriber:
             lines = f"lines {txn.line}, {txn.end_line}"
         unknown = ", outcome unknown" if txn.outcome is Outcome.UNKNOWN else ""
         return f"{_transaction_name(number)} ({process}{lines}{unknown})"
-
-
-def _edge_source(step: CycleEdge) -> int:
-    return step.source
 
 
 def _transaction_name(number: int) -> str:

@@ -82,11 +82,7 @@ class SerializationPoints:
 
 
 def serialization_points(graph: DependencyGraph) -> SerializationPoints:
-    """Compute the earliest time at which each transaction can be serialized.
-
-    The result also marks the late edges: those whose source cannot be serialized until after their
-    target has ended, which violates real time.
-    """
+    """Compute the earliest time at which each transaction can be serialized, and the late edges."""
     source, target, end = graph.source, graph.target, graph.end
     place = graph.begin.copy()
     late = np.zeros(len(source), dtype=np.bool_)
@@ -185,8 +181,8 @@ def real_time_violation_mask(
 ) -> Mask:
     """Return a mask of the nodes that may be involved in a violation of real-time order.
 
-    These are the nodes whose serialization point lies between those of the two ends of a late edge
-    (an edge that contradicts real time). Edges that span more than ``span_max`` nodes are ignored.
+    These are the nodes whose serialization point lies between those of the two ends of a late edge.
+    Edges that span more than ``span_max`` nodes are ignored.
     """
     place = points.place
     low, high = place[graph.target[points.late]], place[graph.source[points.late]]

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
 from replication.checker.findings import Verdict
+from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.transactions.cycles import CycleEdge
 from replication.checker.transactions.graph import Dependency
 from replication.checker.transactions.isolation import Level
@@ -13,6 +14,24 @@ from replication.history import Outcome
 
 READ, WRITE, APPEND = "r", "w", "append"
 Action: TypeAlias = tuple[str, Hashable, Any]  # READ, WRITE or APPEND; the key; the value
+
+# By anomaly: the strongest level that can still hold despite it.
+_ALLOWED_LEVELS = {
+    "value from nowhere": Level.NONE,
+    "lost beginning": Level.NONE,
+    "duplicate element": Level.NONE,
+    "aborted read": Level.READ_UNCOMMITTED,
+    "intermediate read": Level.READ_UNCOMMITTED,
+    "incompatible order": Level.READ_UNCOMMITTED,
+    "future read": Level.READ_UNCOMMITTED,
+    "skipped append": Level.READ_UNCOMMITTED,
+    "internal": Level.READ_COMMITTED,
+    "half-seen transaction": Level.READ_COMMITTED,
+}
+
+
+def is_known_read(name: str, value: Any) -> bool:
+    return name == READ and value is not NO_RESULT
 
 
 @dataclass(slots=True)
@@ -45,10 +64,13 @@ class Anomaly:
     """A violation that a few transactions show directly, without a dependency cycle."""
 
     name: str  # a key of ``descriptions._ANOMALIES``
-    allowed_level: Level  # the strongest level that can still hold
     transactions: tuple[int, ...]  # their numbers; the first one observed the anomaly
     key: Hashable
     value: Any = None
+
+    @property
+    def allowed_level(self) -> Level:
+        return _ALLOWED_LEVELS[self.name]
 
 
 @dataclass(slots=True)
@@ -95,8 +117,5 @@ class IsolationResult:
     def verdict(self, level: Level) -> Verdict:
         if level <= self.strongest:
             return Verdict.VALID
-        return (
-            Verdict.VIOLATED
-            if self.violations and level > min(self.violations)
-            else Verdict.UNKNOWN
-        )
+        is_violated = bool(self.violations) and level > min(self.violations)
+        return Verdict.VIOLATED if is_violated else Verdict.UNKNOWN

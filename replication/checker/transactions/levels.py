@@ -15,6 +15,7 @@ et al. (RAMP, SIGMOD 2014), and snapshot isolation Cerone and Gotsman (PODC 2016
 
 from collections import Counter
 from collections.abc import Hashable, Mapping
+from operator import attrgetter
 from typing import Any
 
 from replication.checker.findings import Coverage, Verdict
@@ -25,10 +26,10 @@ from replication.checker.transactions.history import (
     APPEND,
     READ,
     WRITE,
-    Anomaly,
     Cycle,
     IsolationResult,
     TransactionHistory,
+    is_known_read,
 )
 from replication.checker.transactions.isolation import LEVELS, Level, TransactionFinding
 from replication.checker.transactions.list_levels import check_list_append
@@ -68,14 +69,10 @@ def check_transactions(
         finding.verdict = result.verdict(promised or Level.STRICT_SERIALIZABLE)
         _add_summary_and_witnesses(finding, result, history)
     has_reads = any(
-        _is_known_read(name, value) for txn in history.all for name, _, value in txn.actions
+        is_known_read(name, value) for txn in history.all for name, _, value in txn.actions
     )
     finalize_external_history_finding(finding, () if has_reads else ["no read completed"])
     return finding
-
-
-def _is_known_read(name: str, value: Any) -> bool:
-    return name == READ and value is not NO_RESULT
 
 
 def _require_lists(history: TransactionHistory, initial: Mapping[Hashable, Any]) -> None:
@@ -126,7 +123,7 @@ def _add_summary_and_witnesses(
     by_name = {anomaly.name: anomaly for anomaly in reversed(result.anomalies)}
     violations += [
         anomaly
-        for anomaly in sorted(by_name.values(), key=_allowed_level)
+        for anomaly in sorted(by_name.values(), key=attrgetter("allowed_level"))
         if anomaly is not violations[0]
     ]
     late = result.violations.get(Level.SERIALIZABLE)
@@ -139,7 +136,3 @@ def _add_summary_and_witnesses(
     finding.summary = f"{verdict}: {explanations[0][0]}"
     finding.witnesses = [witness for _, witness in explanations[:WITNESSES_MAX]]
     finding.violations = max(len(result.anomalies), len(explanations))
-
-
-def _allowed_level(anomaly: Anomaly) -> Level:
-    return anomaly.allowed_level

@@ -41,13 +41,7 @@ _NODES_MAX, _PAIRS_MAX = 5_000, 100_000
 def check_list_append(
     history: TransactionHistory, initial: Mapping[Hashable, Any]
 ) -> IsolationResult:
-    """Check a list-append history against all isolation levels.
-
-    The result has the violations by level, or a serial order if there is no violation. The check is
-    exact.
-
-    ``initial`` gives the initial elements of each list.
-    """
+    """Check a list-append history against all isolation levels. The check is exact."""
     broken: dict[Level, Anomaly | Cycle] = {}
     facts = infer_version_order(
         _strip_initial_elements(history, initial, broken) if initial else history
@@ -93,7 +87,7 @@ def _strip_initial_elements(
             prefix = initial.get(key) or ()
             if name == READ and value is not NO_RESULT and prefix:
                 if (value or ())[: len(prefix)] != prefix:
-                    anomaly = Anomaly("lost beginning", Level.NONE, (number,), key, prefix)
+                    anomaly = Anomaly("lost beginning", (number,), key, prefix)
                     broken.setdefault(anomaly.allowed_level, anomaly)
                 value = (value or ())[len(prefix) :]
             actions.append((name, key, value))
@@ -148,11 +142,8 @@ def _unobserved_append_cycle(versions: VersionOrder, cyclic: DependencyGraph) ->
     groups = {key: writers for key, writers in groups.items() if len(writers) > 1}
     # Usually any order works, so try the order of invocation first.
     pairs = [(key, *pair) for key, writers in groups.items() for pair in pairwise(writers)]
-    if not len(
-        strongly_connected_edges(
-            snapshot_isolation_graph(_with_write_order(cyclic, nodes, pairs))
-        ).source
-    ):
+    ordered = _with_write_order(cyclic, nodes, pairs)
+    if not len(strongly_connected_edges(snapshot_isolation_graph(ordered)).source):
         return Cycle([])
     if (
         len(nodes) > _NODES_MAX
@@ -207,10 +198,7 @@ def _acknowledged_write_graph(
 
 
 def _find_fractured_read(facts: InferredListVersions, cyclic: DependencyGraph) -> Anomaly | None:
-    """Return a fractured read, or None if there is none.
-
-    In a fractured read, a transaction sees one write of another transaction but misses a second.
-    """
+    """Find a transaction that saw one write of another transaction, but missed a second."""
     versions = facts.versions
     first = np.cumsum(versions.count) - versions.count
     reads: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
@@ -232,7 +220,6 @@ def _find_fractured_read(facts: InferredListVersions, cyclic: DependencyGraph) -
             missed = versions.writer[at + seen : at + versions.count[key]].tolist()
             for writer in [*missed, *versions.unobserved_writers.get(key, ())]:
                 if writer != reader and observed.get(writer, key) != key:
-                    involved = reader, writer
                     keys = facts.keys[key], facts.keys[observed[writer]]
-                    return Anomaly("half-seen transaction", Level.READ_COMMITTED, involved, *keys)
+                    return Anomaly("half-seen transaction", (reader, writer), *keys)
     return None

@@ -14,13 +14,7 @@ import numpy as np
 
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.values import format_value
-from replication.checker.transactions.history import (
-    APPEND,
-    Action,
-    Anomaly,
-    TransactionHistory,
-)
-from replication.checker.transactions.isolation import Level
+from replication.checker.transactions.history import APPEND, Action, Anomaly, TransactionHistory
 from replication.checker.transactions.versions import VersionOrder
 from replication.history import Outcome
 
@@ -93,11 +87,7 @@ class _ListAppendAnalyzer:
             if later:
                 versions.unobserved_writers[number] = later
         return InferredListVersions(
-            versions,
-            keys,
-            self._took_effect,
-            self._anomalies,
-            self._repeated,
+            versions, keys, self._took_effect, self._anomalies, self._repeated
         )
 
     def _record_append(self, number: int, key: Hashable, value: Any) -> None:
@@ -138,9 +128,9 @@ class _ListAppendAnalyzer:
             value = value or ()
             before = value[: len(value) - len(appended)]
             if not set(remaining[key]).isdisjoint(value):
-                self._record_anomaly("future read", Level.READ_UNCOMMITTED, (number,), key, value)
+                self._anomalies.append(Anomaly("future read", (number,), key, value))
             elif value != known.get(key, before) + appended:
-                self._record_anomaly("internal", Level.READ_COMMITTED, (number,), key, value)
+                self._anomalies.append(Anomaly("internal", (number,), key, value))
             else:
                 known[key] = before
                 self._reads[key].append((number, value, len(appended)))
@@ -149,17 +139,6 @@ class _ListAppendAnalyzer:
         for key, appended in own.items():
             if len(appended) > 1:
                 self._multi_appends[key].append(appended)
-
-    def _record_anomaly(
-        self, name: str, holds: Level, shown: tuple[int, ...], key: Hashable, value: Any
-    ) -> None:
-        """Record an anomaly of the type ``name`` that concerns ``value`` in the list ``key``.
-
-        ``holds`` is the strongest isolation level that can still hold despite the anomaly.
-        ``shown`` has the numbers of the transactions involved, beginning with the one that observed
-        it.
-        """
-        self._anomalies.append(Anomaly(name, holds, shown, key, value))
 
     def _record_version_order(self, key: Hashable) -> Iterable[Any]:
         """Record the version order of the list ``key``, and the version that each read saw.
@@ -195,10 +174,7 @@ class _ListAppendAnalyzer:
                 if self._intermediate and length > own:
                     self._check_intermediate_read(reader, key, value[length - own - 1])
             else:
-                involved = reader, witness
-                self._record_anomaly(
-                    "incompatible order", Level.READ_UNCOMMITTED, involved, key, value
-                )
+                self._anomalies.append(Anomaly("incompatible order", (reader, witness), key, value))
                 self._check_elements(reader, key, value)
                 compatible = False
         return unseen if compatible else ()
@@ -207,9 +183,7 @@ class _ListAppendAnalyzer:
         """Record an intermediate read if ``element`` is not its writer's last append to the key."""
         if (key, element) in self._intermediate and self._writers[key][element] != reader:
             involved = reader, self._writers[key][element]
-            self._record_anomaly(
-                "intermediate read", Level.READ_UNCOMMITTED, involved, key, element
-            )
+            self._anomalies.append(Anomaly("intermediate read", involved, key, element))
 
     def _check_skipped_appends(self, key: Hashable, longest: Elements) -> None:
         """Check that reads contain each transaction's appends in order, with none skipped."""
@@ -220,29 +194,18 @@ class _ListAppendAnalyzer:
                 if after < before:
                     reader = next(txn for txn, value, _ in self._reads[key] if len(value) > after)
                     involved = reader, self._writers[key][element]
-                    self._record_anomaly(
-                        "skipped append", Level.READ_UNCOMMITTED, involved, key, element
-                    )
+                    self._anomalies.append(Anomaly("skipped append", involved, key, element))
 
     def _check_elements(self, reader: int, key: Hashable, value: Elements) -> None:
-        """Record an anomaly for each bad element in the list that ``reader`` read.
-
-        An element is bad if it was never appended, appears twice, or comes from an aborted
-        transaction.
-        """
-        occurrences = Counter(value)
-        for element, count in occurrences.items():
+        """Record an anomaly for each element that was never appended, is repeated or aborted."""
+        for element, count in Counter(value).items():
             writer = self._writers[key].get(element)
             if writer is None:
-                self._record_anomaly("value from nowhere", Level.NONE, (reader,), key, element)
+                self._anomalies.append(Anomaly("value from nowhere", (reader,), key, element))
                 continue
             if count > 1:
-                self._record_anomaly(
-                    "duplicate element", Level.NONE, (reader, writer), key, element
-                )
+                self._anomalies.append(Anomaly("duplicate element", (reader, writer), key, element))
             if self._transactions[writer].outcome is Outcome.FAIL:
-                self._record_anomaly(
-                    "aborted read", Level.READ_UNCOMMITTED, (reader, writer), key, element
-                )
+                self._anomalies.append(Anomaly("aborted read", (reader, writer), key, element))
             else:
                 self._took_effect[writer] = True

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from replication.checker.bulk.arrays import concatenated_ranges
 from replication.checker.transactions.graph import Ints, Mask
 
 _ROUNDS_MAX = 5  # further rounds rarely improve the estimate
@@ -121,5 +122,4 @@ def _reads_of_versions(source: Ints, versions: Ints) -> tuple[Ints, Ints]:
     order = np.argsort(source, kind="stable")
     first = np.searchsorted(source[order], versions)
     count = np.searchsorted(source[order], versions, side="right") - first
-    row = np.repeat(np.arange(len(versions)), count)
-    return row, order[first[row] + np.arange(len(row)) - np.repeat(np.cumsum(count) - count, count)]
+    return np.repeat(np.arange(len(versions)), count), order[concatenated_ranges(first, count)]

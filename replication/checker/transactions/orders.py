@@ -61,9 +61,8 @@ class _VersionOrderConflicts:
 
     cycle: list[CycleEdge] = field(default_factory=list)
     nodes: Ints = field(default_factory=lambda: np.zeros(0, dtype=np.int64))
-    place: Ints = field(
-        default_factory=lambda: np.zeros(0, dtype=np.int64)
-    )  # see ``SerializationPoints``
+    # The earliest serialization point of each transaction.
+    place: Ints = field(default_factory=lambda: np.zeros(0, dtype=np.int64))
     order: Ints | None = None
 
 
@@ -180,12 +179,9 @@ class _VersionOrderSubproblem:
                 self._row[int(registers.key[row]), at] = row
             for row in reads.rows_of(node):
                 source = int(registers.source[row])
-                writer = INITIAL
-                if source != INITIAL:
-                    index = number.get(int(registers.writer[source]))
-                    if index is None:
-                        continue  # the writer is outside the subset
-                    writer = index
+                writer = INITIAL if source == INITIAL else number.get(int(registers.writer[source]))
+                if writer is None:
+                    continue  # the writer is outside the subset
                 self._source[int(registers.read_key[row]), at] = writer
 
     def solver_input(self, level: Level, begin: Ints, end: Ints) -> SolverInput:

@@ -120,9 +120,7 @@ def _find_fractured_read(registers: RegisterVersions, begin: Ints, end: Ints) ->
                 if other in (INITIAL, writer) or (key, other) not in wrote:
                     continue
                 keys = registers.keys[key], registers.keys[other_key]
-                anomaly = Anomaly(
-                    "half-seen transaction", Level.READ_COMMITTED, (reader, other), *keys
-                )
+                anomaly = Anomaly("half-seen transaction", (reader, other), *keys)
                 if writer == INITIAL:
                     return anomaly
                 derived.append((other, writer, anomaly))

@@ -11,15 +11,16 @@ from typing import Any
 
 import numpy as np
 
-from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.values import format_value
 from replication.checker.transactions.graph import Ints
-from replication.checker.transactions.history import READ, Action, Anomaly, TransactionHistory
-from replication.checker.transactions.isolation import Level
-from replication.checker.transactions.order_estimate import (
-    VersionsAndReads,
-    estimate_version_ranks,
+from replication.checker.transactions.history import (
+    READ,
+    Action,
+    Anomaly,
+    TransactionHistory,
+    is_known_read,
 )
+from replication.checker.transactions.order_estimate import VersionsAndReads, estimate_version_ranks
 from replication.checker.transactions.versions import VersionOrder
 from replication.history import Outcome
 
@@ -108,23 +109,21 @@ class RegisterVersions:
     def _external_reads(self, number: int, actions: Sequence[Action]) -> Iterator[tuple[Any, Any]]:
         """Yield (key, value) for each read that its transaction's own operations don't explain."""
         if len(actions) == 1:
-            yield from ((key, value) for name, key, value in actions if _is_known_read(name, value))
+            yield from ((key, value) for name, key, value in actions if is_known_read(name, value))
             return
         known: dict[Hashable, Any] = {}
         for at, (name, key, value) in enumerate(actions):
             if name != READ:
                 known[key] = value
-            elif _is_known_read(name, value) and (key not in known or known[key] != value):
+            elif is_known_read(name, value) and (key not in known or known[key] != value):
                 if any(
                     action != READ and (other_key, other_value) == (key, value)
                     for action, other_key, other_value in actions[at:]
                 ):
-                    self._record_anomaly(
-                        "future read", Level.READ_UNCOMMITTED, (number,), key, value
-                    )
+                    self.anomalies.append(Anomaly("future read", (number,), key, value))
                     continue
                 if key in known:
-                    self._record_anomaly("internal", Level.READ_COMMITTED, (number,), key, value)
+                    self.anomalies.append(Anomaly("internal", (number,), key, value))
                 known.setdefault(key, value)
                 yield key, value
 
@@ -140,28 +139,19 @@ class RegisterVersions:
             return INITIAL
         row = self._rows[key].get(value)
         if row is None and value is None:
-            self._record_anomaly("lost beginning", Level.NONE, (reader,), key, self._initial[key])
+            self.anomalies.append(Anomaly("lost beginning", (reader,), key, self._initial[key]))
             return None
         if row is None:
-            self._record_anomaly("value from nowhere", Level.NONE, (reader,), key, value)
+            self.anomalies.append(Anomaly("value from nowhere", (reader,), key, value))
             return None
         writer = written[row][1]
         if self._transactions[writer].outcome is Outcome.FAIL:
-            self._record_anomaly(
-                "aborted read", Level.READ_UNCOMMITTED, (reader, writer), key, value
-            )
+            self.anomalies.append(Anomaly("aborted read", (reader, writer), key, value))
             return None
         if (key, value) in self._intermediate and writer != reader:
-            self._record_anomaly(
-                "intermediate read", Level.READ_UNCOMMITTED, (reader, writer), key, value
-            )
+            self.anomalies.append(Anomaly("intermediate read", (reader, writer), key, value))
         self.took_effect[writer] = True
         return None if writer == reader else row
-
-    def _record_anomaly(
-        self, name: str, holds: Level, shown: tuple[int, ...], key: Hashable, value: Any
-    ) -> None:
-        self.anomalies.append(Anomaly(name, holds, shown, key, value))
 
     def estimate_ranks(self, begin: Ints, end: Ints) -> None:
         """Set ``rank`` to a version order estimated from the transactions' start and end times."""
@@ -181,8 +171,3 @@ class RegisterVersions:
         return VersionOrder(
             count, self.writer[rows], self.reader, self.read_key, position[self.source]
         )
-
-
-def _is_known_read(name: str, value: Any) -> bool:
-    """Return whether an action is a read with a known result."""
-    return name == READ and value is not NO_RESULT

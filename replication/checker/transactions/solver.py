@@ -147,7 +147,7 @@ class _VersionOrderSolver:
             pairs = found.pair, found.pair.swapped()
             cycle, pair = min(
                 ((self._contradicting_path(found.after, option), option) for option in pairs),
-                key=_path_length,
+                key=lambda option: len(option[0]),
             )
             known.append(pair)
         nodes = [CycleNode(bit // self._copies, bit % self._copies == 1) for bit in cycle]
@@ -332,10 +332,6 @@ def _shortest_path(after: list[int], start: int, goals: int) -> list[int]:
             return path[::-1]
         layer = next_layer
     return []
-
-
-def _path_length(found: tuple[list[int], OrderedWriterPair]) -> int:
-    return len(found[0])
 
 
 def _lowest_bit(bits: int) -> int:

@@ -35,11 +35,8 @@ class _DependencyGraphBuilder:
         self._nodes = len(begin)
         self._later = versions.unobserved_writers
         self._count, self._writer = versions.count, versions.writer
-        self._reader, self._read_key, self._seen = (
-            versions.reader,
-            versions.read_key,
-            versions.seen,
-        )
+        self._reader, self._read_key = versions.reader, versions.read_key
+        self._seen = versions.seen
         self._first = np.cumsum(self._count) - self._count
         self._parts: list[tuple[Ints, Ints, Ints, Ints]] = []
         self._single_edges: list[tuple[int, int, int, int]] = []
@@ -58,18 +55,9 @@ class _DependencyGraphBuilder:
         )
         replaced = np.flatnonzero(self._seen < self._count[self._read_key])
         reader, key = self._reader[replaced], self._read_key[replaced]
-        wrote = _is_in(
-            key * self._nodes + reader,
-            np.concatenate(
-                [
-                    written * self._nodes + self._writer,
-                    *(
-                        key * self._nodes + np.array(writers)
-                        for key, writers in self._later.items()
-                    ),
-                ]
-            ),
-        )
+        unobserved = (key * self._nodes + np.array(writers) for key, writers in self._later.items())
+        writes = np.concatenate([written * self._nodes + self._writer, *unobserved])
+        wrote = _is_in(key * self._nodes + reader, writes)
         kind = np.where(wrote, Dependency.OVER, Dependency.RW)
         self._add_edges(reader, self._writer[at[replaced]], kind, key)
         self._add_unobserved_writes()
@@ -79,10 +67,8 @@ class _DependencyGraphBuilder:
         helpers = np.ones(self._helpers, dtype=np.int64)
         begin = np.concatenate([self._begin, -helpers])
         end = np.concatenate([self._end, NEVER * helpers])
-        rows = np.flatnonzero(source != target)
-        return DependencyGraph(source, target, kinds, keys, begin, end, self._nodes).select_edges(
-            rows
-        )
+        graph = DependencyGraph(source, target, kinds, keys, begin, end, self._nodes)
+        return graph.select_edges(np.flatnonzero(source != target))
 
     def _add_edges(self, source: Ints, target: Ints, kind: Dependency | Ints, key: Ints) -> None:
         kinds = np.broadcast_to(np.asarray(kind, dtype=np.int64), source.shape)

@@ -18,12 +18,12 @@ from replication.checker.formats.json_lines import check_json_lines
 from replication.checker.formats.loader import check_file, parse_history
 from replication.checker.linearizability import keys as linearizability
 from replication.checker.linearizability.search import Budget
-from replication.checker.objects.checker import check_calls
 from replication.checker.view import View
 from replication.cli import main
 from replication.errors import ConfigError
 from replication.history import History
 from replication.history.files import write_history
+from tests.support.call_checks import check_calls
 from tests.support.histories import (
     DELETE,
     FAIL,

@@ -17,10 +17,10 @@ from replication.checker.linearizability.zones import (
     find_zone_violations,
 )
 from replication.checker.objects.calls import Call, CallHistory
-from replication.checker.objects.checker import check_calls
 from replication.checker.objects.model_inference import matching_models
 from replication.checker.view import NEVER
 from replication.history import History, Outcome
+from tests.support.call_checks import check_calls
 from tests.support.histories import (
     FAIL,
     GET,

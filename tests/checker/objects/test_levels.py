@@ -10,7 +10,6 @@ from click.testing import CliRunner
 from replication.checker.findings import Verdict
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.calls import Call, CallHistory
-from replication.checker.objects.checker import check_calls
 from replication.checker.objects.levels import (
     CAUSAL,
     CONVERGENCE,
@@ -20,6 +19,7 @@ from replication.checker.objects.levels import (
 )
 from replication.cli import main
 from replication.history import Outcome
+from tests.support.call_checks import check_calls
 from tests.support.oracles.consistency_levels import (
     has_valid_order,
     precedes_in_real_time,

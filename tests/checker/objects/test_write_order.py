@@ -6,8 +6,8 @@ import pytest
 
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.calls import Call, CallHistory
-from replication.checker.objects.checker import check_calls
 from replication.history import Outcome
+from tests.support.call_checks import check_calls
 
 
 def verdicts(write: str, *steps: tuple[str, str, Any]) -> list[str]:

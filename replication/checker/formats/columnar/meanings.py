@@ -9,19 +9,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from replication.checker.bulk.arrays import Ints, sort_with_order
-from replication.checker.bulk.operations import (
-    CAS,
-    READ,
-    REFUSED,
-    UPDATE,
-    Operations,
-    times_by_key,
-)
+from replication.checker.bulk.operations import CAS, READ, REFUSED, UPDATE, Operations, times_by_key
 from replication.checker.formats.columnar.rows import Rows
 from replication.checker.formats.columnar.spans import UnsupportedInputError
 from replication.checker.formats.columnar.values import EMPTY, IDENTIFIER, LIST, LITERAL, NIL
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.calls import Call
+from replication.checker.objects.graph import COLLECTION_MODELS
 from replication.checker.view import NEVER, Mask
 from replication.history import Outcome
 
@@ -29,7 +23,6 @@ from replication.history import Outcome
 NO_EFFECT, FAILED_UPDATE, UNSUPPORTED = range(REFUSED + 1, REFUSED + 4)
 _BATCH_ROWS = 32_768
 _WORDS = re.compile(r"[A-Za-z<(][A-Za-z<>() _-]*")
-COLLECTION_MODELS = ("append", "set")
 _UPDATE_NAMES = {
     "register": "write",
     "cas-register": "write",
@@ -156,9 +149,8 @@ def _find_pair(
 ) -> tuple[_Source | None, _Source | None]:
     """Return the sources of the expected and the new value of a compare-and-set."""
     if "expected" in rows.columns:
-        return _find_scalar(rows, "expected", row, pair[0]), _find_scalar(
-            rows, "value", row, pair[1]
-        )
+        expected = _find_scalar(rows, "expected", row, pair[0])
+        return expected, _find_scalar(rows, "value", row, pair[1])
     if _form(rows, "value", row) == LIST + 2 and rows.values.cell("value", row) == pair:
         return _Source("value", 0), _Source("value", 1)
     return None, None

@@ -1,6 +1,6 @@
 """The fast path for tables of operations on registers, lists, sets and counters.
 
-    bytes ──table──▶ cells ──rows──▶ columns ──meanings──▶ operations ──analysis.bulk──▶ proven keys
+    bytes ──table──▶ cells ──rows──▶ columns ──meanings──▶ operations ──checker.bulk──▶ proven keys
 
 The general reader and checker then get an excerpt of the file: all rows of the keys that were not
 proven, and just enough other rows to reach the same conclusions as from the whole file. They write
@@ -23,7 +23,6 @@ from replication.checker.formats.columnar.excerpts import (
     opening_rows,
 )
 from replication.checker.formats.columnar.meanings import (
-    COLLECTION_MODELS,
     FAILED_UPDATE,
     UNSUPPORTED,
     build_calls,
@@ -40,6 +39,7 @@ from replication.checker.formats.mapping import OUTCOME, NameMapping
 from replication.checker.formats.sources import HistorySource
 from replication.checker.objects.calls import CallHistory, IncompleteHistoryError
 from replication.checker.objects.checker import choose_model
+from replication.checker.objects.graph import COLLECTION_MODELS
 from replication.checker.view import Mask
 from replication.errors import ConfigError
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
@@ -138,18 +138,27 @@ def parse_digits(spans: Spans) -> tuple[Ints, Mask]:
             word ^= ord("0") * _EVERY_BYTE
             word &= _LAST_BYTES.take(size - skipped, mode="clip")
             errors |= word | (word + (0x80 - 10) * _EVERY_BYTE)  # sets the top bit of a non-digit
-            total += _combine_digits(word) * 10**skipped
+            total += combine_digits(word) * 10**skipped
         numbers[rows] = total.view(np.int64)
         fits = (size > 0) & (size <= _DIGITS_MAX) & (total < 2**63 - 1)
         valid[rows] = fits & (errors & 0x80 * _EVERY_BYTE == 0)
     return numbers, valid
 
 
-def _combine_digits(word: NDArray[Any]) -> NDArray[Any]:
-    """Return the numbers whose eight digits are the bytes of ``word``, by merging neighbours."""
-    word = (word * (1 + (10 << 8)) >> 8) & 0x00FF00FF00FF00FF
-    word = (word * (1 + (100 << 16)) >> 16) & 0x0000FFFF0000FFFF
-    return np.asarray(word * (1 + (10_000 << 32)) >> 32)
+def combine_digits(words: Words) -> Words:
+    """Convert each word, whose bytes are the values of eight digits, to a number in place.
+
+    Each step adds neighbouring fields: digits become pairs, then groups of four, then of eight.
+    """
+    for bits, scale, mask in (
+        (8, 10, 0x00FF00FF00FF00FF),
+        (16, 100, 0x0000FFFF0000FFFF),
+        (32, 10_000, 0x00000000FFFFFFFF),
+    ):
+        words *= np.uint64(scale << bits | 1)
+        words >>= np.uint64(bits)
+        words &= np.uint64(mask)
+    return words
 
 
 def parse_integers(spans: Spans) -> tuple[Ints, Mask]:

@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 
 from replication.checker.bulk.arrays import concatenated_ranges, offsets_of
 from replication.checker.formats.columnar import transaction_shapes as shapes
+from replication.checker.formats.columnar.spans import UnsupportedInputError
 from replication.checker.formats.edn import EdnReader
 from replication.checker.transactions.graph import Ints, Mask
 from replication.errors import ConfigError
@@ -20,10 +21,6 @@ from replication.nesting import parse_json
 
 _KEY = re.compile(r"(.*?)(0|[1-9][0-9]{0,18})?", re.DOTALL)
 _INTEGERS = range(-(1 << 63), 1 << 63)
-
-
-class UnusualInputError(Exception):
-    """Raised for input that only the general readers handle, or that they report as an error."""
 
 
 @dataclass(slots=True)
@@ -44,7 +41,7 @@ class EventColumns:
 
 
 class EventParser:
-    """Parses the blocks of one file in order. Raises UnusualInputError for unusual input."""
+    """Parses the blocks of one file in order. Raises UnsupportedInputError for unusual input."""
 
     def __init__(self, syntax: shapes.Syntax) -> None:
         self.nemesis_events = 0
@@ -147,7 +144,7 @@ class EventParser:
                 require(not text or text.startswith(("{", "#jepsen.history.Op{", ";")))
                 records = [record for _, record in EdnReader(text, "").records()]
         except (ConfigError, ValueError):
-            raise UnusualInputError from None
+            raise UnsupportedInputError from None
         require(len(records) <= 1 and all(isinstance(record, dict) for record in records))
         return records[0] if records else None
 
@@ -177,9 +174,9 @@ class EventParser:
 
 
 def require(condition: Any) -> None:
-    """Raise UnusualInputError unless ``condition`` is true."""
+    """Raise UnsupportedInputError unless ``condition`` is true."""
     if not condition:
-        raise UnusualInputError
+        raise UnsupportedInputError
 
 
 def _integer(value: Any) -> int:

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
+from replication.checker.formats.columnar.spans import combine_digits
 from replication.checker.transactions.graph import Ints
 
 # A token is an integer: its role, the length of its run, and the number of its key's name.
@@ -127,20 +128,9 @@ def _parse_numbers(text: bytes, last: Ints, digits: Ints) -> Ints:
 
 
 def _parse_words(words: NDArray[np.uint64], digits: Ints) -> NDArray[np.uint64]:
-    """Convert the last ``digits`` bytes of each word, at most 8, to a number in place.
-
-    Each step adds neighbouring fields: digits become pairs, then groups of four, then of eight.
-    """
+    """Convert the last ``digits`` bytes of each word, at most 8, to a number in place."""
     words &= _DIGIT_MASKS.take(digits, mode="clip")
-    for bits, scale, mask in (
-        (8, 10, 0x00FF00FF00FF00FF),
-        (16, 100, 0x0000FFFF0000FFFF),
-        (32, 10_000, 0x00000000FFFFFFFF),
-    ):
-        words *= np.uint64(scale << bits | 1)
-        words >>= np.uint64(bits)
-        words &= np.uint64(mask)
-    return words
+    return combine_digits(words)
 
 
 class KeyNames(dict[tuple[str | None, bool], int]):
@@ -240,9 +230,8 @@ class ShapeTokens(dict[bytes, bytes]):
         if function == b"r":
             if value in (b"", b"0"):
                 return None
-            return _token(READ_KEY, has_integer, name) + _token(
-                VALUE, ANY_LENGTH if value == b"[0]" else NO_RUN
-            )
+            length = ANY_LENGTH if value == b"[0]" else NO_RUN
+            return _token(READ_KEY, has_integer, name) + _token(VALUE, length)
         if value == b"" and key.endswith(b"0"):  # the key's integer and the element are one run
             return _token(APPEND_KEY, 2, name) + _token(VALUE)
         if value == b"0":

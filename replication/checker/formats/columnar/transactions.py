@@ -10,15 +10,14 @@ from replication.checker.bulk import list_append
 from replication.checker.bulk.arrays import concatenated_ranges, number_pairs, offsets_of
 from replication.checker.bulk.list_append import ListAppendColumns
 from replication.checker.formats.columnar import transaction_shapes as shapes
+from replication.checker.formats.columnar.spans import UnsupportedInputError
 from replication.checker.formats.columnar.transaction_events import (
     EventColumns,
     EventParser,
-    UnusualInputError,
     require,
 )
-from replication.checker.formats.events import ignored_fields_notes
+from replication.checker.formats.events import ignored_event_notes
 from replication.checker.formats.sources import HistorySource
-from replication.checker.phrases import pluralize
 from replication.checker.transactions.isolation import TransactionFinding
 
 _BLOCK_BYTES = 1 << 18  # keeps the temporary arrays in the CPU cache
@@ -49,8 +48,11 @@ def read_list_append(stream: BinaryIO) -> ListAppendColumns | None:
         for block in _read_blocks(stream):
             parser = parser or EventParser(_detect_syntax(block))
             parser.add_block(block)
-        return None if parser is None else _pair_events(parser.finish(), _notes(parser))
-    except UnusualInputError:
+        if parser is None:
+            return None
+        notes = ignored_event_notes(parser.nemesis_events, parser.field_names)
+        return _pair_events(parser.finish(), notes)
+    except UnsupportedInputError:
         return None
 
 
@@ -77,13 +79,6 @@ def _read_blocks(stream: BinaryIO) -> Iterator[bytes]:
         require(len(rest) < _LINE_BYTES_MAX)
         block += rest
         yield block if block.endswith(b"\n") else block + b"\n"
-
-
-def _notes(parser: EventParser) -> list[str]:
-    """Return the notes about the events and fields that the check ignores."""
-    count = parser.nemesis_events
-    notes = [f"{pluralize(count, 'nemesis event')} ignored"] if count else []
-    return notes + ignored_fields_notes(parser.field_names)
 
 
 def _pair_events(events: EventColumns, notes: list[str]) -> ListAppendColumns:

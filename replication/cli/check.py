@@ -375,7 +375,7 @@ def _severity_rank(finding: Finding) -> int:
 def _explain_run_violation(
     name: str, side: SideFindings, finding: Finding, witness: Witness
 ) -> Iterator[str]:
-    from replication.report import formats, witness_chart
+    from replication.report import formats
 
     places = [f"{name}: {side.title}", finding.title]
     if witness.key is not None:
@@ -383,27 +383,24 @@ def _explain_run_violation(
     if witness.at_ns is not None:
         places.append(f"at {formats.format_time(witness.at_ns, side.load_start_ns)}")
     yield ", ".join(places) + ("" if finding.promised else " (not guaranteed by this side)")
-    yield from _format_witness_lines(witness)
-    if witness.picture is not None:
-        yield ""
-        yield from witness_chart.draw_witness_as_text(side, witness.picture)
+    yield from _format_witness_lines(side, witness)
 
 
 def _explain_file_violation(finding: Finding, witness: Witness) -> Iterator[str]:
-    from replication.report import witness_chart
-
     key = "" if witness.key is None else f", key {witness.key}"
     yield finding.title + key
-    yield from _format_witness_lines(witness)
-    if witness.picture is not None:
-        yield ""
-        yield from witness_chart.draw_witness_as_text(None, witness.picture)
+    yield from _format_witness_lines(None, witness)
 
 
-def _format_witness_lines(witness: Witness) -> Iterator[str]:
+def _format_witness_lines(side: SideFindings | None, witness: Witness) -> Iterator[str]:
+    from replication.report import witness_chart
+
     yield ""
     yield click.wrap_text(witness.words, _WIDTH, "  ", "  ")
     if witness.causes:
         yield ""
         for cause in witness.causes:
             yield click.wrap_text(cause, _WIDTH, "  - ", "    ")
+    if witness.picture is not None:
+        yield ""
+        yield from witness_chart.draw_witness_as_text(side, witness.picture)

@@ -60,6 +60,7 @@ class FaultSpec:
     is_graceful: bool = False  # its nodes shut down by themselves, so they have to run
     pauses: bool = False  # its nodes are suspended until it ends
     partitions: bool = False
+    skews_clock: bool = False
     loses_data: bool = False  # even synced writes of its nodes
     adds_member: bool = False
     removes_member: bool = False
@@ -288,6 +289,7 @@ class FaultKind(StrEnum):
         optional_keys=("offset", "drift_ppm", "strobe"),
         lifecycle_template="{action}; correct the clock {end}",
         status_template="the clock of {} is skewed",
+        skews_clock=True,
         fuzzed_at_times=False,
     )
     DISK = "disk", FaultSpec(

@@ -17,6 +17,7 @@ from replication.checker.objects.calls import first_sentence
 from replication.checker.view import View
 from replication.errors import Indefinite, NotLeader, QuorumTimeout
 from replication.history import History, NodeEvent, Operation, Outcome, Phase
+from replication.plan.fault_kinds import fault_spec
 from replication.trace.selection import Conflict, ContextEvent, TraceFocus
 
 CONTEXT_EVENTS_MAX = 6
@@ -416,7 +417,7 @@ def _context_events(history: History, focus: TraceFocus) -> Iterator[ContextEven
     start_ns = min((op.invoke_ns for op in focus.operations), default=0)
     items = []
     for fault in history.faults:
-        if fault.injected_ns is None or not (fault.takes_down or fault.kind == "partition"):
+        if fault.injected_ns is None or not (fault.takes_down or fault_spec(fault.kind).partitions):
             continue
         down = fault.takes_down
         for node in fault.nodes:

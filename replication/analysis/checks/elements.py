@@ -31,6 +31,7 @@ from replication.checker.verdicts import (
 )
 from replication.checker.view import View
 from replication.history import Operation, OperationKind, Outcome, Phase
+from replication.plan.fault_kinds import fault_spec
 
 
 @dataclass(frozen=True, slots=True)
@@ -256,7 +257,7 @@ def _may_lose_unacknowledged_writes(view: View) -> bool:
     Without a total order, a read can return a write that only one replica has.
     """
     return not view.history.promises.one_order and any(
-        fault.kind in ("wipe", "replace") and fault.effective for fault in view.history.faults
+        fault_spec(fault.kind).loses_data and fault.effective for fault in view.history.faults
     )
 
 

@@ -35,6 +35,7 @@ from replication.analysis.records.service import (
 )
 from replication.checker.view import NEVER, FaultWindow, View
 from replication.history import NodeEvent
+from replication.plan.fault_kinds import fault_spec
 
 # The reported counters in order, by the backends' names.
 _COUNTERS = (
@@ -90,8 +91,8 @@ def handoffs(view: View) -> list[Handoff]:
     result = [
         handoff
         for window in view.faults
-        if (window.fault.takes_down and window.fault.kind != "replace")
-        or window.fault.kind == "pause"
+        if (window.fault.takes_down and not fault_spec(window.fault.kind).removes_member)
+        or fault_spec(window.fault.kind).pauses
         for node in window.fault.nodes
         for handoff in _node_handoffs(view, window, node)
     ]

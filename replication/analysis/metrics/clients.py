@@ -12,6 +12,7 @@ from replication.plan.client_policy import (
     TRANSFER_CLIENT,
     describe_transfer_client,
 )
+from replication.plan.fault_kinds import FaultKind
 from replication.protocol import MILLISECOND_NS, Family
 
 # A request is slow if it takes longer than SLOW_FACTOR times the median before the fault plus
@@ -46,7 +47,11 @@ def explain_unmasked_faults(view: View) -> list[str]:
     """Explain why faults slowed or failed requests, although a quorum should hide them."""
     if not any(operation.replicas for operation in view.operations):
         return []
-    explainers = {"disk": _slow_disk_cause, "loss": _forwarding_cause, "delay": _forwarding_cause}
+    explainers = {
+        FaultKind.DISK.value: _slow_disk_cause,
+        FaultKind.LOSS.value: _forwarding_cause,
+        FaultKind.DELAY.value: _forwarding_cause,
+    }
     sentences = (
         explainers[fault.kind](view, fault)
         for fault in view.history.faults

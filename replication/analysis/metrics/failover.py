@@ -68,6 +68,7 @@ from replication.checker.view import (
     end_ns,
 )
 from replication.history import NodeEvent, Operation, Outcome
+from replication.plan.fault_kinds import fault_spec
 
 RATE_WINDOW_NS = 2_000_000_000  # interval before the fault over which the write rate is measured
 DIAGRAMS_MAX = 6  # only the first faults get a diagram; each adds 100 kB to the HTML report
@@ -397,7 +398,7 @@ def _old_leader_restart_ns(view: View, case: _FaultContext) -> int:
     started = [
         event.time_ns for event in view.events_named("node_started") if event.node == case.leader
     ]
-    if not fault.takes_down and fault.kind != "restart":
+    if not fault.takes_down and not fault_spec(fault.kind).restarts:
         return case.at_ns
     return min((at_ns for at_ns in started if at_ns > case.at_ns), default=case.at_ns)
 

@@ -22,6 +22,7 @@ from replication.analysis.metrics.outages import (
 from replication.analysis.records.service import Availability, LatencyPoint, Percentiles, Region
 from replication.checker.view import FAIL, NEVER, OK, UNKNOWN, Mask, OperationColumns, Times, View
 from replication.history import FaultRecord
+from replication.plan.fault_kinds import fault_spec
 
 POINTS_MAX = 4_000
 _FAILURES_MAX = 1_000  # points reserved for failed operations
@@ -202,7 +203,7 @@ def availability(view: View) -> dict[str, Availability]:
     groups = [("", columns.measured, history.measure_start_ns, history.load_end_ns)]
     for window in view.faults:
         fault = window.fault
-        if fault.kind != "partition":
+        if not fault_spec(fault.kind).partitions:
             continue
         start_ns = max(window.start_ns, history.measure_start_ns)
         end_ns = min(window.end_ns, history.load_end_ns)

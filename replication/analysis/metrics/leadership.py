@@ -32,11 +32,10 @@ from replication.analysis.records.service import (
 from replication.checker import phrases
 from replication.checker.view import FaultWindow, View, by_completion, end_ns
 from replication.history import FaultRecord, NodeEvent, Operation, Outcome
+from replication.plan.fault_kinds import fault_spec
 
 DOWN = "down"
 PAUSED = "paused"
-DISABLING_FAULTS = ("restart", "pause", "partition")  # besides faults that take nodes down
-HANDOVER_FAULTS = ("transfer", "leave")  # operator requests that make a leader hand over
 LOST_MAX = 1_000
 _DISPLAYED_ROLES = {"pre_candidate": "candidate", "learner": "follower", "unspecified": "follower"}
 
@@ -105,7 +104,7 @@ def role_history(view: View) -> RoleHistory:
             case "node_stopping":
                 turns[event.node].append(RoleChange(event.node, event.time_ns, DOWN, 0))
     for window in view.faults:
-        if window.fault.takes_down or window.fault.kind == "restart":
+        if window.fault.takes_down or fault_spec(window.fault.kind).restarts:
             for node in window.fault.nodes:
                 turns[node].append(RoleChange(node, window.start_ns, DOWN, 0))
     for node_turns in turns.values():
@@ -127,7 +126,7 @@ def role_periods(view: View) -> list[RolePeriod]:
     """
     history = view.history
     start_ns, end_ns = history.load_start_ns, max(history.settle_end_ns, history.load_end_ns)
-    joins = [window.start_ns for window in view.faults if window.fault.kind in ("join", "replace")]
+    joins = [window.start_ns for window in view.faults if fault_spec(window.fault.kind).adds_member]
     periods: list[RolePeriod] = []
     for node in history.nodes:
         turns = view.cached(role_history).changes.get(node, [])
@@ -137,7 +136,7 @@ def role_periods(view: View) -> list[RolePeriod]:
         pauses = [
             window
             for window in view.faults
-            if window.fault.kind == "pause" and node in window.fault.nodes
+            if fault_spec(window.fault.kind).pauses and node in window.fault.nodes
         ]
         edges_ns = {start_ns, end_ns, *(turn.at_ns for turn in turns)}
         edges_ns.update(at_ns for pause in pauses for at_ns in (pause.start_ns, pause.end_ns))
@@ -163,7 +162,7 @@ def nodes_in_partition(view: View, fault: FaultRecord) -> set[str]:
 
 def disables_nodes(fault: FaultRecord) -> bool:
     """Return whether the fault stops, restarts, pauses or partitions its nodes."""
-    return fault.takes_down or fault.kind in DISABLING_FAULTS
+    return fault.takes_down or fault_spec(fault.kind).disables_nodes
 
 
 def affected_nodes(view: View, window: FaultWindow) -> list[str]:
@@ -248,13 +247,19 @@ def _is_unnecessary_election(view: View, event: NodeEvent) -> bool:
     leaders = [turn for turn in view.cached(role_history).elections() if turn.at_ns < event.time_ns]
     if event.fields.get("pre_vote") or not leaders:
         return False
-    # A transfer names no node: it applies to the current leader.
     return not any(
-        (window.fault.kind == "transfer" or leaders[-1].node in affected_nodes(view, window))
+        _ends_leadership(view, window, leaders[-1].node)
         for window in view.faults
-        if (disables_nodes(window.fault) or window.fault.kind in HANDOVER_FAULTS)
-        and window.overlaps(leaders[-1].at_ns, event.time_ns)
+        if window.overlaps(leaders[-1].at_ns, event.time_ns)
     )
+
+
+def _ends_leadership(view: View, window: FaultWindow, leader: str) -> bool:
+    spec = fault_spec(window.fault.kind)
+    if spec.hands_over and not spec.removes_member:
+        return True  # a transfer applies to the current leader, whichever node it names
+    is_affected = leader in affected_nodes(view, window)
+    return is_affected and (spec.hands_over or disables_nodes(window.fault))
 
 
 def lease_periods(view: View) -> list[LeasePeriod]:

@@ -19,6 +19,7 @@ from replication.analysis.checks.lineage import ancestor_writes
 from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import View, by_completion, end_ns
 from replication.history import Operation, Outcome
+from replication.plan.fault_kinds import fault_spec
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +84,8 @@ def _lost_to_higher_timestamp(view: View, write: Operation) -> bool:
         return own_ns <= winner_ns
     # The write was never observed: its timestamp is the wall time, unless a clock was wrong.
     skewed = any(
-        window.fault.kind == "clock" and window.overlaps(write.invoke_ns, end_ns(write))
+        fault_spec(window.fault.kind).skews_clock
+        and window.overlaps(write.invoke_ns, end_ns(write))
         for window in view.faults
     )
     wall_start_ns = view.history.wall_start_ns

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterable, Sequence
 
-from replication.checker.phrases import join_names
 from replication.errors import OperationError
 from replication.history.steps import Arrow, Message, Row, Step, Trace
 from replication.protocol import StorageRequest, is_read, request_keys
@@ -16,6 +15,7 @@ from replication.trace.selection import (
     select_steps,
 )
 from replication.v1 import storage_pb2
+from replication.wording.phrases import join_names
 
 RecordedRun = Callable[[Recorder], bool]
 

@@ -9,13 +9,13 @@ from collections.abc import Callable, Sequence
 from replication.analysis.checks.transactions import group_transactions, guarantees_level
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
-from replication.checker.phrases import pluralize
 from replication.checker.transactions.isolation import Level
 from replication.checker.verdicts import Check, build_finding, coverage
 from replication.checker.view import View
 from replication.history import Operation, Outcome, SeenVersion
 from replication.plan.pairs import is_on_call
 from replication.plan.transfers import OPENING_BALANCE, account_balance
+from replication.wording.phrases import pluralize
 
 
 def transaction_read_groups(view: View, key_count: int) -> list[list[Operation]]:

@@ -38,7 +38,6 @@ from replication.analysis.checks.lineage import (
 from replication.analysis.records.data import LostConflictWrite
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
-from replication.checker.phrases import pluralize
 from replication.checker.verdicts import (
     Check,
     build_finding,
@@ -48,6 +47,7 @@ from replication.checker.verdicts import (
 )
 from replication.checker.view import View, by_completion, end_ns
 from replication.history import Operation, OperationKind, Outcome, SeenVersion
+from replication.wording.phrases import pluralize
 
 OVERWRITTEN_UNREAD = "overwritten unread"  # the winner began later and had not read it
 

@@ -3,10 +3,10 @@
 from replication.analysis.records.data import ConvergenceReport
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
-from replication.checker.phrases import pluralize
 from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
 from replication.checker.view import View
 from replication.history import ContentsSample
+from replication.wording.phrases import pluralize
 
 ENTRY_BYTES = 200  # overhead per value: key, ids and causal context
 

@@ -39,7 +39,6 @@ from replication.analysis.metrics.rollbacks import rolled_back_writes
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.linearizability.models import impossible_read_witness
-from replication.checker.phrases import pluralize
 from replication.checker.verdicts import (
     WITNESSES_MAX,
     Check,
@@ -49,6 +48,7 @@ from replication.checker.verdicts import (
 )
 from replication.checker.view import View, by_completion
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
+from replication.wording.phrases import pluralize
 
 _ROLLBACK_EXPLANATION = " A later leader lacked this write, or an earlier one from the same leader."
 

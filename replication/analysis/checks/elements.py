@@ -20,7 +20,6 @@ from itertools import pairwise
 from replication.analysis.checks import convergence
 from replication.checker import phrases
 from replication.checker.findings import Finding, Witness
-from replication.checker.phrases import pluralize
 from replication.checker.verdicts import (
     WITNESSES_MAX,
     Check,
@@ -32,6 +31,7 @@ from replication.checker.verdicts import (
 from replication.checker.view import View
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.fault_kinds import fault_spec
+from replication.wording.phrases import pluralize
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,11 +16,11 @@ from replication.analysis.checks.accounts import transaction_read_groups
 from replication.analysis.checks.transactions import guarantees_level
 from replication.checker import phrases
 from replication.checker.findings import Finding, Witness
-from replication.checker.phrases import pluralize
 from replication.checker.transactions.isolation import Level
 from replication.checker.verdicts import Check, build_finding, coverage
 from replication.checker.view import NEVER, View, by_invocation
 from replication.history import Operation
+from replication.wording.phrases import pluralize
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,9 +8,9 @@ from replication.checker.etcd.replay import Mismatch, Replay
 from replication.checker.etcd.store import FIRST_REVISION, Range, Report, Request, describe_request
 from replication.checker.findings import Coverage, Finding, Verdict, Witness
 from replication.checker.linearizability.search import Budget
-from replication.checker.phrases import pluralize
 from replication.checker.verdicts import finalize_external_history_finding
 from replication.history import Outcome
+from replication.wording.phrases import pluralize
 
 _KINDS = {
     "range": "range",

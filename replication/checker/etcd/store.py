@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias
 
 from replication.checker.objects.values import format_value
-from replication.checker.phrases import join_names
+from replication.wording.phrases import join_names
 
 FIRST_REVISION = 1
 

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from replication.checker.formats.columns import infer_column_roles
 from replication.checker.formats.mapping import OPERATION, NameMapping
 from replication.checker.formats.names import canonical_operation
-from replication.checker.phrases import pluralize
+from replication.wording.phrases import pluralize
 
 OPERATION_CELLS_MIN = 3  # the cell with the #, the operation, and a time or an event type
 _FREE_TEXT_ROLES = ("client", "key", "value", "expected", "result", "error")

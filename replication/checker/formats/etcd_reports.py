@@ -26,8 +26,8 @@ from replication.checker.etcd.store import (
 from replication.checker.formats.json_text import parse_json_records
 from replication.checker.formats.sources import ETCD_OPERATIONS, find_source
 from replication.checker.objects.values import format_value
-from replication.checker.phrases import join_names, pluralize
 from replication.errors import ConfigError
+from replication.wording.phrases import join_names, pluralize
 
 T = TypeVar("T")
 

@@ -21,9 +21,9 @@ from replication.checker.formats.times import TimestampParser, timestamp_ranks
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.calls import Call, CallHistory
 from replication.checker.objects.values import format_value, to_comparable
-from replication.checker.phrases import join_names, pluralize
 from replication.errors import ConfigError
 from replication.history import Outcome
+from replication.wording.phrases import join_names, pluralize
 
 # Yields (line, record), from the start on each call.
 Records: TypeAlias = Callable[[], Iterable[tuple[int, Any]]]

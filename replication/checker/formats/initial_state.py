@@ -29,7 +29,6 @@ from replication.checker.objects.initial_values import (
 )
 from replication.checker.objects.model_inference import initial_values, key_name
 from replication.checker.objects.values import StrictBool, format_value, is_number, to_comparable
-from replication.checker.phrases import join_names, pluralize
 from replication.checker.transactions.bank import BankHistory, check_transfers
 from replication.checker.transactions.history import TransactionHistory
 from replication.checker.transactions.initial_values import deleted_keys, unwritten_initial_values
@@ -39,6 +38,7 @@ from replication.checker.transactions.serial_search import check_isolation, sear
 from replication.errors import ConfigError
 from replication.nesting import NestingError, parse_json
 from replication.portability import shell_quote
+from replication.wording.phrases import join_names, pluralize
 
 UNKNOWN_INITIAL = "unknown"  # the value of --initial that allows any initial state
 _OPTION_CHARACTERS_MAX = 60

@@ -45,12 +45,12 @@ from replication.checker.linearizability.models import MODELS
 from replication.checker.linearizability.search import Budget
 from replication.checker.objects.calls import CallHistory
 from replication.checker.objects.levels import LEVEL_ALIASES, LEVELS, LINEARIZABLE
-from replication.checker.phrases import join_names
 from replication.checker.transactions.bank import BankHistory
 from replication.checker.transactions.history import TransactionHistory
 from replication.checker.transactions.isolation import LEVELS as ISOLATION_LEVELS
 from replication.checker.transactions.isolation import Level
 from replication.errors import ConfigError
+from replication.wording.phrases import join_names
 
 EXPECTED_FORMATS = (
     "expected a history: this tool's JSON Lines, EDN, a Jepsen log, JSON events, a table with "

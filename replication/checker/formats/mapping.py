@@ -10,8 +10,8 @@ from replication.checker.formats.columns import IGNORE, ROLES
 from replication.checker.formats.names import NAMES, canonical_operation, normalize_name
 from replication.checker.formats.outcomes import Status
 from replication.checker.objects.values import format_value
-from replication.checker.phrases import join_names, pluralize
 from replication.errors import ConfigError
+from replication.wording.phrases import join_names, pluralize
 
 OPERATION, COLUMN, OUTCOME = "--operation", "--column", "--outcome"
 _MEANINGS = {

@@ -19,10 +19,10 @@ from replication.checker.formats.times import TimestampReader, parse_timestamp, 
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.calls import Call, CallHistory
 from replication.checker.objects.values import FALSE, TRUE, is_number, to_comparable
-from replication.checker.phrases import pluralize
 from replication.checker.view import NEVER
 from replication.errors import ConfigError
 from replication.history import Outcome
+from replication.wording.phrases import pluralize
 
 _READS = ("read", "dequeue")
 _WITHOUT_VALUE = (*COUNTER_UPDATES, "delete", "acquire", "release")

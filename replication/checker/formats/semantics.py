@@ -8,9 +8,9 @@ from replication.checker.formats.names import COUNTER_UPDATES
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.calls import DRAIN, Call, CallHistory
 from replication.checker.objects.values import format_value, is_collection, is_number, to_comparable
-from replication.checker.phrases import pluralize
 from replication.errors import ConfigError
 from replication.history import Outcome
+from replication.wording.phrases import pluralize
 
 _WITHOUT_ARGUMENT = ("read", "dequeue", "drain", "acquire", "release")
 _READS = {"r": "r", "read": "r", "get": "r"}

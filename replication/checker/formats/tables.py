@@ -21,9 +21,9 @@ from replication.checker.formats.mapping import NameMapping
 from replication.checker.formats.rows import RowParser
 from replication.checker.formats.sources import RECORD_BYTES_MAX
 from replication.checker.objects.calls import CallHistory
-from replication.checker.phrases import join_names
 from replication.errors import ConfigError
 from replication.nesting import parse_json
+from replication.wording.phrases import join_names
 
 _SEPARATORS = ",;\t|"
 _HEADER_WITHIN = 20  # lines; titles may precede the header

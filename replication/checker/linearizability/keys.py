@@ -35,7 +35,6 @@ from replication.checker.linearizability.zones import (
     explain_stale_read,
     find_zone_violations,
 )
-from replication.checker.phrases import pluralize
 from replication.checker.verdicts import (
     WITNESSES_MAX,
     Check,
@@ -45,6 +44,7 @@ from replication.checker.verdicts import (
 )
 from replication.checker.view import NEVER, View, end_ns
 from replication.history import Operation, OperationKind, Outcome
+from replication.wording.phrases import pluralize
 
 # A violation: time, key and a lazy witness, so that only the reported ones are formatted.
 _Violation: TypeAlias = tuple[int, str, Callable[[], Witness]]

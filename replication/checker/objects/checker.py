@@ -34,9 +34,9 @@ from replication.checker.objects.model_inference import (
     to_exact_decimals,
 )
 from replication.checker.objects.values import format_value
-from replication.checker.phrases import join_names, pluralize
 from replication.checker.verdicts import WITNESSES_MAX, finalize_external_history_finding
 from replication.history import Outcome
+from replication.wording.phrases import join_names, pluralize
 
 _NO_EVIDENCE = "no read completed, so the effects of the writes cannot be checked"
 _LEVEL_SUMMARIES = {

@@ -10,8 +10,8 @@ from typing import Any
 
 from replication.checker.objects.calls import Call, describe_call
 from replication.checker.objects.values import format_value, is_collection, is_number, to_comparable
-from replication.checker.phrases import join_names
 from replication.errors import ConfigError
+from replication.wording.phrases import join_names
 
 _MODELS_BY_OPERATIONS = {  # the operations of each data type, and its models, simplest first
     ("read", "write"): ("register", "cas-register"),

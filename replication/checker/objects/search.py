@@ -28,7 +28,7 @@ from replication.checker.objects.calls import (
     ended_before,
 )
 from replication.checker.objects.values import format_value
-from replication.checker.phrases import join_names
+from replication.wording.phrases import join_names
 
 
 def check_by_search(

@@ -16,10 +16,10 @@ from replication.checker.objects.calls import (
     format_line_numbers,
 )
 from replication.checker.objects.values import format_value, is_number
-from replication.checker.phrases import pluralize
 from replication.checker.transactions.isolation import LEVELS, Level, TransactionFinding
 from replication.checker.verdicts import WITNESSES_MAX, finalize_external_history_finding
 from replication.history import Outcome
+from replication.wording.phrases import pluralize
 
 
 class BankHistory(CallHistory):

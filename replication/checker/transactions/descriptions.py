@@ -6,7 +6,6 @@ from typing import Any
 from replication.checker.findings import Witness, WitnessBar, WitnessDiagram
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.values import format_value
-from replication.checker.phrases import join_names, pluralize
 from replication.checker.transactions.cycles import CycleEdge
 from replication.checker.transactions.graph import Dependency
 from replication.checker.transactions.history import (
@@ -18,7 +17,7 @@ from replication.checker.transactions.history import (
     TransactionHistory,
 )
 from replication.history import Outcome
-from replication.wording.phrases import upper_first
+from replication.wording.phrases import join_names, pluralize, upper_first
 
 _VERBS = {READ: "read", WRITE: "write", APPEND: "append"}
 # {0} and {1} are transactions; {key} and {value} are the data involved.

@@ -24,6 +24,7 @@ from replication.errors import ConfigError, CorruptStore
 from replication.host.store import MAGIC, recover_log
 from replication.lab.answers import check_answer
 from replication.lab.catalogue import Task, find_lab, read_task
+from replication.lab.grader import Grade, write_grades
 from replication.report.results_db import import_run
 from replication.report.run_directory import read_findings
 from replication.v1 import storage_pb2
@@ -146,6 +147,18 @@ def test_database_records_the_metric_definitions_of_each_run(
             assert set(rows) == {(False, METRIC_DEFINITIONS.get(release.name, 1)), (True, 2)}, table
 
 
+def test_new_csv_columns_go_at_the_end(tmp_path: Path) -> None:
+    """Scripts may select columns by position."""
+    released = tomllib.loads((UNFITTED / "csv_columns.toml").read_text(encoding="utf-8"))
+    folders = {"run": copytree(UNFITTED / "run", tmp_path / "run"), "suite": copy_suite(tmp_path)}
+    for kind, folder in folders.items():
+        output = run_command("report", folder, "--format", "csv")
+        columns = [*released[kind], *released["metrics"]]
+        assert next(csv.reader(output.splitlines()))[: len(columns)] == columns, kind
+    grades = write_grades(tmp_path, [Grade("ada", points=(1, 2))]).read_text(encoding="utf-8-sig")
+    assert next(csv.reader(grades.splitlines()))[: len(released["grades"])] == released["grades"]
+
+
 def test_backend_and_metrics_of_the_first_release_still_work(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -260,13 +273,19 @@ def test_answers_of_format_3_get_no_tolerance() -> None:
         assert check_answer(questions[name], wrong, lab.folder, task.experiment_seed, 3)
 
 
-def test_report_opens_a_suite_of_format_1(tmp_path: Path) -> None:
+def copy_suite(tmp_path: Path) -> Path:
     folder = copytree(UNFITTED / "suite", tmp_path / "20261226T190703Z-tiny-1")
     stored = json.loads((folder / "suite.json").read_text(encoding="utf-8"))
-    assert stored["format"] == 1
     [run] = stored["cases"]["crash.leader"]["runs"]["simulated"]
     # The sample's run is stored under another name, because Git ignores folders named "runs".
     copytree(folder / "run", folder / "runs" / run)
+    return folder
+
+
+def test_report_opens_a_suite_of_format_1(tmp_path: Path) -> None:
+    folder = copy_suite(tmp_path)
+    stored = json.loads((folder / "suite.json").read_text(encoding="utf-8"))
+    assert stored["format"] == 1
     assert stored["suite"]["section"][0]["claim"][0]["text"] in run_command("report", folder)
     assert stored["suite"]["title"] in run_command("report", folder, "--format", "md")
     [row] = csv.DictReader(run_command("report", folder, "--format", "csv").splitlines())

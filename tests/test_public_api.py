@@ -10,6 +10,7 @@ import tomllib
 from collections.abc import Iterator
 from contextlib import closing
 from inspect import ismodule, isroutine
+from itertools import combinations
 from typing import Any
 
 import pytest
@@ -22,6 +23,8 @@ from tests.support.paths import TESTS
 
 EARLIER = TESTS / "earlier"
 RELEASES = sorted(path.parent.name for path in EARLIER.glob("*/api.txt"))
+# 3f521462 restored the columns of the first release, which made some of their joins ambiguous.
+BEFORE_RESTORED_COLUMNS = {"4dae28d", "daea6dd", "9aa0de6"}
 Items = dict[tuple[str, str], list[str]]
 
 
@@ -126,6 +129,33 @@ def test_api_of_a_release_is_intact_but_for_the_listed_exceptions(
     release: str, current: Items
 ) -> None:
     assert find_breaks(load(release), current) == exceptions(release)
+
+
+def shared_columns(items: Items) -> dict[tuple[str, str], set[str]]:
+    """Return the column names that each pair of tables or views has in common."""
+    tables = {name: {*columns} for (kind, name), columns in items.items() if kind == "sql"}
+    return {(a, b): tables[a] & tables[b] for a, b in combinations(sorted(tables), 2)}
+
+
+def new_ambiguities(release: Items, current: Items) -> set[str]:
+    """Return the released columns that a join of two released tables now has twice."""
+    now = shared_columns(current)
+    return {
+        f"{a}, {b}: {column}"
+        for (a, b), before in shared_columns(release).items()
+        for column in now[a, b] - before
+        if column in release["sql", a] or column in release["sql", b]
+    }
+
+
+@pytest.mark.parametrize("release", sorted({*RELEASES} - BEFORE_RESTORED_COLUMNS))
+def test_no_new_column_makes_a_join_ambiguous(release: str, current: Items) -> None:
+    """Rename the new column. A query for the release names the old one without its table."""
+    assert new_ambiguities(load(release), current) == set()
+
+
+def test_an_ambiguous_column_is_detected(current: Items) -> None:
+    assert "availability, sides: ok" in new_ambiguities(load("9aa0de6"), current)
 
 
 def test_every_release_has_a_snapshot() -> None:

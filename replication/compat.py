@@ -5,17 +5,19 @@ An alias is the same object as its target, and is resolved on first use.
 
 import sys
 from collections.abc import Callable
-from functools import reduce, wraps
+from functools import partialmethod, reduce, wraps
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
-from inspect import getattr_static, isroutine
+from inspect import getattr_static, iscoroutinefunction, isfunction, ismethod, isroutine, signature
 from types import ModuleType
 from typing import Any, Final, TypeVar, cast
+from weakref import WeakKeyDictionary
 
 C = TypeVar("C", bound=type)
 F = TypeVar("F", bound=Callable[..., Any])
+T = TypeVar("T")
 
 _LEADER_ADAPTERS: Final = (
     *("etcd", "galera", "galera_reset", "patroni", "postgresql", "postgresql_monitor"),
@@ -153,13 +155,13 @@ NAMES: Final = {
         "decide": "replication.addons.decide.measure:decide",
     },
     "replication.engines.engine": {
-        "Connections": "replication.addons.engines.engine:ConnectionPool",
+        "Connections": "replication.addons.engines.connections:ConnectionPool",
         "Held": "replication.addons.engines.engine:StoredValue",
-        "LOGBACK": "replication.addons.engines.engine:LOGBACK_CONFIG",
-        "Synced": "replication.addons.engines.engine:SyncPolicy",
-        "called_back": "replication.addons.engines.engine:await_callback",
-        "not_root": "replication.addons.engines.engine:non_root_prefix",
-        "seconds": "replication.addons.engines.engine:format_seconds",
+        "LOGBACK": "replication.addons.engines.configuration:LOGBACK_CONFIG",
+        "Synced": "replication.addons.engines.roles.report:SyncPolicy",
+        "called_back": "replication.addons.engines.connections:await_callback",
+        "not_root": "replication.addons.engines.host:non_root_prefix",
+        "seconds": "replication.addons.engines.roles.report:format_seconds",
     },
     "replication.addons.engines.open_transactions": {
         "Decide": "replication.addons.engines.open_transactions:ComputeWrites",
@@ -295,7 +297,7 @@ MEMBERS: Final = {
         "told": "events_named",
     },
     "replication.addons.decide.trials:Trial": {"kept_up": "sustained_planned_rate"},
-    "replication.addons.engines.engine:ConnectionPool": {"idle": "wait_until_idle"},
+    "replication.addons.engines.connections:ConnectionPool": {"idle": "wait_until_idle"},
     "replication.addons.engines.engine:Engine": {
         "copies_first": "starts_first_node_alone",
         "doors": "client_ports",
@@ -310,7 +312,7 @@ MEMBERS: Final = {
         "replaced_ns": "failover_time_ns",
         "together": "starts_in_parallel",
     },
-    "replication.addons.engines.engine:SyncPolicy": {"words": "description"},
+    "replication.addons.engines.roles.report:SyncPolicy": {"words": "description"},
     "replication.addons.engines.transaction:Isolation": {"told": "describe", "words": "sql_name"},
     "replication.addons.engines.transaction:Transaction": {"local": "allows_stale_reads"},
     "replication.fuzz.shrinking:ShrunkFailure": {"story": "timeline"},
@@ -341,8 +343,8 @@ MEMBERS: Final = {
 KEYWORDS: Final = {
     "replication.checker.verdicts:Check.__init__": {"judge": "look"},
     "replication.addons.decide.measure:decide": {"tell": "on_progress"},
-    "replication.addons.engines.engine:ConnectionPool.__init__": {"most": "max_per_node"},
-    "replication.addons.engines.engine:await_callback": {"begin": "send_request"},
+    "replication.addons.engines.connections:ConnectionPool.__init__": {"most": "max_per_node"},
+    "replication.addons.engines.connections:await_callback": {"begin": "send_request"},
     "replication.addons.engines.transaction:Isolation.describe": {"shipped": "default_level"},
     "replication.lab.elections:one_vote_in_each_term": {
         "ask": "request_vote",
@@ -351,6 +353,17 @@ KEYWORDS: Final = {
     "replication.lab.scripted:ScriptedNode.run_sequences": {"stories": "sequences"},
     "replication.plan.plan:Plan.sides": {"asked": "requested"},
 }
+
+# The members of ``Engine`` in its first release. Any other name may mean something else in an
+# adapter that is older than the member.
+_FIRST_ENGINE_MEMBERS: Final = frozenset(
+    {
+        *("cannot", "close", "commands", "connect", "contents", "form", "hosts", "operate"),
+        *("owners", "package", "ports", "prepare", "read", "schema", "settings", "site"),
+        *("status", "swap", "write"),
+    }
+)
+_ALIAS_NAMES: WeakKeyDictionary[type, set[str]] = WeakKeyDictionary()
 
 
 def old_names(module: str) -> Callable[[str], Any]:
@@ -401,51 +414,130 @@ def with_old_members(cls: C) -> C:
     """
     renames = MEMBERS[f"{cls.__module__}:{cls.__qualname__}"]
     for old, new in renames.items():
-        member = getattr_static(cls, new, None)
-        setattr(cls, old, member if _is_method(member) else _AttributeAlias(new))
-    own_hook = vars(cls).get("__init_subclass__")
+        _add_alias(cls, old, new, getattr_static(cls, new, None))
 
     def init_subclass(subclass: type, /, **options: Any) -> None:
-        if own_hook is None:
-            super(cls, subclass).__init_subclass__(**options)  # type: ignore[arg-type]
-        else:
-            own_hook.__func__(subclass, **options)
+        super(cls, subclass).__init_subclass__(**options)  # type: ignore[arg-type]
         for old, new in renames.items():
-            _mirror_override(subclass, old, new)
+            _mirror_override(subclass, old, new, getattr_static(cls, new, None))
 
+    assert "__init_subclass__" not in vars(cls), "it would be replaced"
     cls.__init_subclass__ = classmethod(init_subclass)  # type: ignore[assignment]
     return cls
 
 
-def find_override(instance: object, name: str) -> Any:
-    """Return the method ``name`` of ``instance``, even if it is overridden under its old name.
+def find_override(target: object, name: str) -> Any:
+    """Like ``getattr``, but skip what a subclass happens to call ``name`` for its own purposes.
 
-    A subclass written for an earlier release may have an unrelated member that happens to be called
-    ``name``. Unlike ``getattr``, this function ignores such a member: if a class defines both the
-    old and the current name, the method with the old name is returned.
+    The result is the nearest member, under the old or the current name, that fits the base class's
+    declaration. If a class defines both, the parameter names decide, and then the old name wins.
+    ``target`` is an instance or a class.
     """
-    cls = type(instance)
-    for base in cls.__mro__:
-        for old, new in MEMBERS.get(f"{base.__module__}:{base.__qualname__}", {}).items():
-            if new == name:
-                return getattr_static(cls, old).__get__(instance, cls)
-    return getattr(instance, name)
+    instance, cls = (None, target) if isinstance(target, type) else (target, type(target))
+    namespaces = [_own_members(base) for base in cls.__mro__]
+    declarations = [members[name] for members in namespaces if name in members]
+    if not declarations:
+        return getattr(target, name)
+    declared = declarations[-1]
+    renames = (MEMBERS.get(f"{base.__module__}:{base.__qualname__}", {}) for base in cls.__mro__)
+    names = [*(old for table in renames for old, new in table.items() if new == name), name]
+    if instance is not None:
+        # Python does not bind the attributes of an instance.
+        own = vars(instance)
+        namespaces.insert(0, {key: staticmethod(own[key]) for key in names if key in own})
+    for members in namespaces:
+        found = [members[key] for key in names if key in members and _fits(members[key], declared)]
+        if len(found) > 1:
+            found.sort(key=lambda member: _parameters(member) != _parameters(declared))
+        for member in found:
+            return member.__get__(instance, cls) if hasattr(type(member), "__get__") else member
+    return getattr(target, name)
 
 
-def _mirror_override(subclass: type, old: str, new: str) -> None:
+def engine_interface(engine: T) -> T:
+    """Return a view of a database adapter, or of its class, that has only its real overrides.
+
+    Use an adapter through this view, because it may be older than a member of ``Engine`` and have
+    its own member of that name.
+    """
+    return cast(T, _EngineInterface(engine))
+
+
+class _EngineInterface:
+    def __init__(self, engine: object) -> None:
+        object.__setattr__(self, "_engine", engine)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        vars(self).pop(name, None)
+        setattr(self._engine, name, value)
+
+    def __getattr__(self, name: str) -> Any:
+        member = (getattr if name in _FIRST_ENGINE_MEMBERS else find_override)(self._engine, name)
+        if ismethod(member) or isfunction(member):
+            # Comparing signatures is too slow to repeat for each request.
+            vars(self)[name] = member
+        return member
+
+
+def _mirror_override(subclass: type, old: str, new: str, declared: object) -> None:
     """If ``subclass`` overrides only the name ``old`` or only ``new``, alias the other to it.
 
-    An override that ``subclass`` inherits from a mixin counts too.
+    An override that ``subclass`` inherits from a mixin counts too. A member that does not fit
+    ``declared`` is the subclass's own, and is neither aliased nor hidden.
     """
+    visible = (getattr_static(subclass, name, declared) for name in (old, new))
+    if not all(isinstance(one, _AttributeAlias) or _fits(one, declared) for one in visible):
+        return
     members = next(vars(base) for base in subclass.__mro__ if {old, new} & vars(base).keys())
     if new not in members and not isinstance(members[old], _AttributeAlias):
         setattr(subclass, new, members[old])
+        _ALIAS_NAMES.setdefault(subclass, set()).add(new)
     elif old not in members:
-        setattr(subclass, old, members[new] if _is_method(members[new]) else _AttributeAlias(new))
+        _add_alias(subclass, old, new, members[new])
 
 
-def _is_method(member: object) -> bool:
-    return isroutine(member) or isinstance(member, property)
+def _fits(member: object, declared: object) -> bool:
+    """Return whether ``member`` can override ``declared``.
+
+    Data overrides data. A method must accept the declared method's required arguments, and may be
+    a coroutine function only if that is one.
+    """
+    if member is declared:
+        return True
+    method, model = _as_method(member), _as_method(declared)
+    if method is None or model is None:
+        return method is model
+    required = [one for one in signature(model).parameters.values() if one.default is one.empty]
+    try:
+        signature(method).bind(*required)
+    except (TypeError, ValueError):
+        return False
+    return iscoroutinefunction(model) or not iscoroutinefunction(method)
+
+
+def _as_method(member: Any) -> Any:
+    """Return a member of a class as an instance would call it, or None if it is data."""
+    is_function = callable(member) or isinstance(member, (classmethod, partialmethod))
+    if is_function and hasattr(type(member), "__get__"):
+        member = member.__get__(object(), object)
+    return member if callable(member) else None
+
+
+def _parameters(member: object) -> list[str]:
+    method = _as_method(member)
+    return [] if method is None else [*signature(method).parameters]
+
+
+def _add_alias(cls: type, old: str, new: str, member: object) -> None:
+    is_method = isroutine(member) or isinstance(member, property)
+    setattr(cls, old, member if is_method else _AttributeAlias(new))
+    _ALIAS_NAMES.setdefault(cls, set()).add(old)
+
+
+def _own_members(cls: type) -> dict[str, Any]:
+    """Return the members of ``cls`` without aliases, which miss a later patch of their target."""
+    aliases = _ALIAS_NAMES.get(cls, ())
+    return {name: member for name, member in vars(cls).items() if name not in aliases}
 
 
 class _AttributeAlias:

@@ -10,7 +10,7 @@ the same run, and every failure is reproducible.
 
 import sys
 from collections.abc import Callable, Iterable, Iterator, MutableMapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial, reduce
 from operator import itemgetter, or_
 from random import Random
@@ -110,6 +110,22 @@ class Disk(MutableMapping[str, Any]):
         return plain
 
 
+@dataclass(slots=True)
+class _Runtime:
+    """The state that a ``Replica`` shares with its ``ReplicaCore``."""
+
+    timers: dict[str, int] = field(default_factory=dict)  # name -> when it expires
+    pending: dict[int, tuple[seam.RequestId, Request]] = field(default_factory=dict)
+    effects: list[seam.Effect] = field(default_factory=list)
+    firing_timer: str = ""  # the timer whose ``on_timer`` call is in progress
+    short_timer_count: int = 0  # consecutive times that a timer was reset to under SHORT_TIMER_NS
+
+    def reply(self, request: Request, result: seam.Response | OperationError) -> None:
+        pending = self.pending.pop(request.id, None)
+        if pending is not None:
+            self.effects.append(seam.Reply(pending[0], result))
+
+
 @with_old_members
 class Replica:
     """Base class for one node of a replication protocol.
@@ -131,8 +147,6 @@ class Replica:
     role: str
     term: int
     leader: str  # "" if this node knows no leader
-    _firing_timer = ""  # the timer whose ``on_timer`` call is in progress
-    _short_timer_count = 0  # consecutive times that a timer was reset to under SHORT_TIMER_NS
 
     def start(self) -> None:
         """Handle a start or restart. Only the contents of ``disk`` survive a restart."""
@@ -162,7 +176,7 @@ class Replica:
                 f"{self.me} cannot send to {to!r}, expected one of {', '.join(self.peers)}"
             )
         packed = BytesValue(value=msgspec.msgpack.encode(message))
-        self._effects.append(seam.Send(to, packed))
+        self.__runtime.effects.append(seam.Send(to, packed))
 
     def answer(
         self,
@@ -191,26 +205,27 @@ class Replica:
             response = storage_pb2.DeleteResponse(served=served, context=encoded_context)
         else:
             response = storage_pb2.PutResponse(served=served, context=encoded_context)
-        self._reply(request, response)
+        self.__runtime.reply(request, response)
 
     def refuse(self, request: Request) -> None:
         """Reject the request without effect, and redirect the client to the leader."""
-        self._reply(request, NotLeader(self.leader, self.term))
+        self.__runtime.reply(request, NotLeader(self.leader, self.term))
 
     def set_timer(self, name: str, after_ns: int) -> None:
         """Schedule ``on_timer(name)`` after ``after_ns``, replacing any timer of the same name."""
-        is_short = name == self._firing_timer and after_ns < SHORT_TIMER_NS
-        self._short_timer_count = self._short_timer_count + 1 if is_short else 0
-        if self._short_timer_count == SHORT_TIMERS_MAX:
+        runtime = self.__runtime
+        is_short = name == runtime.firing_timer and after_ns < SHORT_TIMER_NS
+        runtime.short_timer_count = runtime.short_timer_count + 1 if is_short else 0
+        if runtime.short_timer_count == SHORT_TIMERS_MAX:
             raise ValueError(
                 f"the timer {name!r} fires repeatedly after only {after_ns} ns; times are in "
                 "nanoseconds: write 50 * MS for 50 ms"
             )
-        self._timers[name] = self.now_ns + after_ns
+        runtime.timers[name] = self.now_ns + after_ns
 
     def stop_timer(self, name: str) -> None:
         """Cancel the timer, if it is set."""
-        self._timers.pop(name, None)
+        self.__runtime.timers.pop(name, None)
 
     def become(self, role: str, term: int = 0, leader: str = "") -> None:
         """Set this node's role, one of ``ROLES``, and record the change in the history."""
@@ -220,21 +235,15 @@ class Replica:
             return
         self.role, self.term, self.leader = role, term, leader
         change = event_pb2.RoleChanged(role=_role_enum(role), term=term, leader=leader)
-        self._effects.append(seam.Observe(event_pb2.Event(role_changed=change)))
+        self.__runtime.effects.append(seam.Observe(event_pb2.Event(role_changed=change)))
 
     def __init__(self, membership: seam.Membership, random: Random) -> None:
         self.me, self.members, self.random = membership.node, membership.members, random
         self.peers = tuple(node for node in self.members if node != self.me)
         self.values = {}
         self.role, self.term, self.leader = "", 0, ""
-        self._timers: dict[str, int] = {}
-        self._pending: dict[int, tuple[seam.RequestId, Request]] = {}
-        self._effects: list[seam.Effect] = []
-
-    def _reply(self, request: Request, result: seam.Response | OperationError) -> None:
-        pending = self._pending.pop(request.id, None)
-        if pending is not None:
-            self._effects.append(seam.Reply(pending[0], result))
+        # The name is mangled, so that every private name is free for subclasses.
+        self.__runtime = _Runtime()
 
 
 _UNSUPPORTED_REQUESTS = (
@@ -251,6 +260,7 @@ class ReplicaCore:
 
     def __init__(self, replica: Replica) -> None:
         self.replica = replica
+        self.runtime: _Runtime = vars(replica)["_Replica__runtime"]
         self._on_timer = find_override(replica, "on_timer")
         self._preference_list = find_override(replica, "preference_list")
         self._record_types = _find_record_types(type(replica))
@@ -262,16 +272,16 @@ class ReplicaCore:
         return self.replica
 
     def _take_effects(self) -> list[seam.Effect]:
-        effects = self.replica._effects.copy()
-        self.replica._effects.clear()
+        effects = self.runtime.effects.copy()
+        self.runtime.effects.clear()
         return effects
 
     def start(self, now: seam.Instant, saved: seam.Saved) -> list[seam.Effect]:
         replica = self._begin_step(now)
         boot = seam.begin_lifetime(saved, now.wall_ns)
         self.boot_number, self._request_ids = boot.number, boot.numbers
-        replica._effects.append(seam.Persist([boot.record]))
-        replica.disk = Disk(replica._effects, saved, self._record_types)
+        self.runtime.effects.append(seam.Persist([boot.record]))
+        replica.disk = Disk(self.runtime.effects, saved, self._record_types)
         replica.start()
         if not replica.role:
             replica.become("replica")
@@ -305,27 +315,27 @@ class ReplicaCore:
         client_request = Request(
             next(self._request_ids), body.key, value, context, request.deadline_ns
         )
-        replica._pending[client_request.id] = request_id, client_request
+        self.runtime.pending[client_request.id] = request_id, client_request
         (replica.read if value is None else replica.write)(client_request)
         return self._take_effects()
 
     def wake(self, now: seam.Instant) -> list[seam.Effect]:
-        replica = self._begin_step(now)
-        for name, at in sorted(replica._timers.items(), key=itemgetter(1)):
+        self._begin_step(now)
+        for name, at in sorted(self.runtime.timers.items(), key=itemgetter(1)):
             # An earlier timer's handler may have cancelled or reset this one.
-            if at <= now.monotonic_ns and replica._timers.get(name) == at:
-                del replica._timers[name]
-                replica._firing_timer = name
+            if at <= now.monotonic_ns and self.runtime.timers.get(name) == at:
+                del self.runtime.timers[name]
+                self.runtime.firing_timer = name
                 self._on_timer(name)
-                replica._firing_timer = ""
-        for _, request in [*replica._pending.values()]:
+                self.runtime.firing_timer = ""
+        for _, request in [*self.runtime.pending.values()]:
             if request.deadline_ns <= now.monotonic_ns:
-                replica._reply(request, Indefinite("TIMEOUT", "not answered in time"))
+                self.runtime.reply(request, Indefinite("TIMEOUT", "not answered in time"))
         return self._take_effects()
 
     def wake_at(self) -> int | None:
-        deadlines = [request.deadline_ns for _, request in self.replica._pending.values()]
-        return min([*self.replica._timers.values(), *deadlines], default=None)
+        deadlines = [request.deadline_ns for _, request in self.runtime.pending.values()]
+        return min([*self.runtime.timers.values(), *deadlines], default=None)
 
     def flush(self, now: seam.Instant) -> list[seam.Effect]:
         return []

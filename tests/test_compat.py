@@ -7,16 +7,20 @@ import subprocess
 import sys
 from importlib import import_module
 from importlib.util import find_spec
-from inspect import signature
+from inspect import getsource, signature
 from pkgutil import resolve_name
+from random import Random
 from typing import Any
 
 import pytest
 
 import replication
 from replication import api, compat
-from replication.addons.engines.engine import Engine, Host, StoredValue
-from tests.support.api_snapshot import import_name
+from replication.addons.engines.engine import Engine, StoredValue
+from replication.addons.engines.host import Host
+from replication.protocol import Core, Membership
+from replication.replica import Record, Replica, make
+from tests.support.api_snapshot import import_name, members
 from tests.support.paths import ROOT
 
 EARLIER = ROOT / "tests/earlier"
@@ -114,3 +118,48 @@ def test_the_released_adapter_template_works() -> None:
     vars(engine)["_ask"] = ask
     [level] = backend.consistencies
     assert asyncio.run(engine.read(host, "color", level)) == StoredValue("green")
+
+
+def adapter_class(**own: object) -> Any:
+    required = dict.fromkeys(Engine.__abstractmethods__)
+    return type("Adapter", (Engine,), {**required, **own})
+
+
+def test_base_classes_leave_every_private_name_to_their_subclasses() -> None:
+    replica = make(Replica).create(Membership("n1", ("n1",)), None, Random(1))
+    instances = [vars(replica)["replica"], adapter_class()(None, {})]
+    names = {name for one in (*instances, Record, Core) for name in dir(one)}
+    for base in (Replica, Record, Core, *Engine.__mro__[:-2]):
+        names |= set(re.findall(r"(?:self|cls)\.(\w+)", getsource(base)))
+    of_python = {"_abc_impl", "_is_protocol", "_is_runtime_protocol"}
+    assert {name for name in names if re.match("_[a-z]", name)} <= of_python
+
+
+@pytest.mark.parametrize("name", sorted({*members(Engine)} - compat._FIRST_ENGINE_MEMBERS))
+def test_an_adapter_may_have_its_own_member_under_a_later_name(name: str) -> None:
+    def helper(self: object, a: int, b: int, c: int, d: int, e: int) -> None: ...
+
+    adapter = adapter_class(**{name: helper})(None, {"n1": "host"})
+    plain = compat.engine_interface(adapter_class()(None, adapter.hosts))
+    assert getattr(adapter, name).__func__ is helper
+    seen = compat.engine_interface(adapter)
+    renames = compat.MEMBERS[f"{Engine.__module__}:Engine"]
+    current = renames.get(name, name)
+    found, default = getattr(seen, current), getattr(plain, current)
+    assert getattr(found, "__func__", found) == getattr(default, "__func__", default)
+
+
+def test_attributes_of_an_adapter_hide_no_later_method() -> None:
+    async def renew(self: object, host: Host, script: str) -> str:
+        return "fresh"
+
+    async def failover(self: object) -> None: ...
+
+    adapter = adapter_class(renew=renew, failover=failover, together=False)(None, {})
+    adapter.needs_restart = adapter.reset_database = adapter.first_host = True
+    seen = compat.engine_interface(adapter)
+    assert asyncio.run(seen.needs_restart(None)) is False
+    assert asyncio.run(seen.reset_database(None, "")) == "fresh"
+    assert (seen.starts_in_parallel, seen.conditions("Old")) == (False, "")
+    seen.hosts = {"n1": "moved"}
+    assert (adapter.hosts, adapter.first_host) == ({"n1": "moved"}, True)

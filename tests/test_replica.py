@@ -230,6 +230,59 @@ def test_old_hook_names_work_as_overrides_and_calls(
     assert [entry.owners for entry in core.contents()] == [["n1"]]
 
 
+class OwnPrivateNames(RecordingReplica):
+    def start(self) -> None:
+        super().start()
+        self._pending = self._timers = self._effects = self._reply = self._runtime = {"own": 1}
+
+
+def test_a_replica_may_use_any_private_name() -> None:
+    core, replica = start_core(FakeDisk(), OwnPrivateNames)
+    replica.set_timer("t", 5 * MS)
+    assert core.submit(at(2), 1, get(10)) == []
+    [reply] = core.wake(at(20))
+    assert isinstance(reply.result, Indefinite)
+    assert (replica.fired_timers, replica._pending) == (["t"], {"own": 1})
+
+
+@pytest.mark.parametrize("name", ["preference_list", "homes"])
+@pytest.mark.parametrize("member", [lambda self, key, count: (), lambda self: (), {"k": "n2"}])
+def test_a_member_that_does_not_fit_a_hook_is_no_override(name: str, member: object) -> None:
+    replica_type = type("Own", (RecordingReplica,), {name: member, "__module__": __name__})
+    core, replica = start_core(FakeDisk(), replica_type)
+    replica.values["k"] = Value(b"v", "c1", 1)
+    assert [entry.owners for entry in core.contents()] == [["n1", "n2", "n3"]]
+    assert getattr(replica_type, name) is member
+
+
+def test_an_override_does_not_hide_the_helper_of_a_base_class() -> None:
+    class WithHelper(RecordingReplica):
+        def preference_list(self, key: str, count: int) -> tuple[str, ...]:  # type: ignore[override]
+            return self.members[:count]
+
+    class Old(WithHelper):
+        def homes(self, key: str) -> tuple[str, ...]:
+            return self.preference_list(key, 2)
+
+    core, replica = start_core(FakeDisk(), Old)
+    replica.values["k"] = Value(b"v", "c1", 1)
+    assert [entry.owners for entry in core.contents()] == [["n1", "n2"]]
+
+
+def test_a_helper_under_an_old_name_does_not_replace_the_current_hook() -> None:
+    class WithRing(RecordingReplica):
+        def ring(self, key: str) -> tuple[str, ...]:
+            return self.members
+
+        def on_timer(self, timer: str) -> None:
+            self.fired_timers.append(timer)
+
+    core, replica = start_core(FakeDisk(), WithRing)
+    replica.set_timer("t", 5 * MS)
+    core.wake(at(20))
+    assert replica.fired_timers == ["t"]
+
+
 def test_old_names_of_data_members_forward_to_the_new_ones(monkeypatch: pytest.MonkeyPatch) -> None:
     class Counter:
         count = 0

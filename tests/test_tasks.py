@@ -12,7 +12,7 @@ import pytest
 
 from replication.addons.engines import system as databases
 from replication.addons.engines import template
-from replication.addons.engines.engine import CommandFailed, Host
+from replication.addons.engines.host import CommandFailed, Host
 from replication.addons.engines.sandbox import processes
 from replication.addons.engines.sandbox.namespaces import AttachedNetwork
 from replication.addons.engines.sandbox.processes import DatabaseNode

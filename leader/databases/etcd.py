@@ -17,14 +17,8 @@ from google.protobuf.message import Message
 
 from leader.v1 import etcd_pb2
 from replication.addons.engines.configuration import with_defaults
-from replication.addons.engines.engine import (
-    Engine,
-    Host,
-    Package,
-    StoredValue,
-    SyncPolicy,
-)
 from replication.addons.engines.transaction import Transaction
+from replication.engines.engine import Engine, Host, Package, StoredValue, SyncPolicy
 from replication.errors import Conflict, InvalidRequest, Unreachable
 from replication.promises import Election, Promises
 from replication.protocol import MILLISECOND_NS, Backend, Family, setting

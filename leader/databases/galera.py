@@ -13,7 +13,13 @@ from typing import Any, TypeVar
 
 from leader.databases import galera_reset
 from replication.addons.engines.configuration import with_defaults
-from replication.addons.engines.engine import (
+from replication.addons.engines.open_transactions import (
+    ComputeWrites,
+    OpenTransactions,
+    ReadResults,
+)
+from replication.addons.engines.transaction import ISOLATION_DESCRIPTIONS, Isolation, Transaction
+from replication.engines.engine import (
     APPLICATION_DATABASE,
     CommandFailed,
     ConnectionPool,
@@ -24,12 +30,6 @@ from replication.addons.engines.engine import (
     SyncPolicy,
     non_root_prefix,
 )
-from replication.addons.engines.open_transactions import (
-    ComputeWrites,
-    OpenTransactions,
-    ReadResults,
-)
-from replication.addons.engines.transaction import ISOLATION_DESCRIPTIONS, Isolation, Transaction
 from replication.errors import Conflict, InvalidRequest, QuorumUnreachable
 from replication.promises import Promises
 from replication.protocol import SECOND_NS, Backend, Family, format_exact_duration, setting

@@ -4,7 +4,7 @@ import re
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, TypeAlias
 
-from replication.addons.engines.engine import APPLICATION_DATABASE
+from replication.engines.engine import APPLICATION_DATABASE
 
 # Runs SQL with arguments; returns the rows and the number of affected rows.
 Query: TypeAlias = Callable[..., Awaitable[tuple[list[Any], int]]]

@@ -36,8 +36,8 @@ from leader.databases.postgresql_transactions import (
     ISOLATION_HELP,
 )
 from replication.addons.engines.configuration import with_defaults
-from replication.addons.engines.engine import CommandFailed, Host, Package, SyncPolicy
 from replication.addons.engines.transaction import ISOLATION_DESCRIPTIONS, Isolation
+from replication.engines.engine import CommandFailed, Host, Package, SyncPolicy
 from replication.errors import ConfigError
 from replication.promises import Promises
 from replication.protocol import SECOND_NS, Backend, Family, format_exact_duration, setting

@@ -31,7 +31,8 @@ from leader.databases.postgresql_setup import (
     shared_memory_settings,
 )
 from replication.addons.engines.configuration import with_defaults
-from replication.addons.engines.engine import (
+from replication.addons.engines.transaction import ISOLATION_DESCRIPTIONS, Isolation
+from replication.engines.engine import (
     CommandFailed,
     Host,
     Package,
@@ -39,7 +40,6 @@ from replication.addons.engines.engine import (
     SyncPolicy,
     non_root_prefix,
 )
-from replication.addons.engines.transaction import ISOLATION_DESCRIPTIONS, Isolation
 from replication.errors import ConfigError
 from replication.promises import Promises
 from replication.protocol import SECOND_NS, Backend, Family, format_exact_duration, setting

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Any, TypeAlias
 
-from replication.addons.engines.engine import APPLICATION_DATABASE
+from replication.engines.engine import APPLICATION_DATABASE
 
 Query: TypeAlias = Callable[..., Awaitable[Any]]  # runs SQL with arguments; returns the rows
 

@@ -14,7 +14,8 @@ from leader.databases import postgresql_switchover as switchover
 from leader.databases import postgresql_transactions as isolated
 from leader.databases.postgresql_monitor import ReplicationState
 from leader.databases.postgresql_setup import ServerSetup, parse_setup
-from replication.addons.engines.engine import (
+from replication.addons.engines.transaction import Transaction
+from replication.engines.engine import (
     APPLICATION_DATABASE,
     CommandFailed,
     ConnectionPool,
@@ -22,7 +23,6 @@ from replication.addons.engines.engine import (
     Host,
     StoredValue,
 )
-from replication.addons.engines.transaction import Transaction
 from replication.errors import ConfigError, NotLeader
 from replication.protocol import MILLISECOND_NS
 from replication.v1 import control_pb2, event_pb2, storage_pb2

@@ -12,7 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from typing import Any
 
-from replication.addons.engines.engine import CommandFailed, Host, non_root_prefix
+from replication.engines.engine import CommandFailed, Host, non_root_prefix
 from replication.errors import ConfigError
 
 PASSWORD = "password"  # the one setting that is not passed on to the server

@@ -8,7 +8,6 @@ manual's remedy at that level is to lock the rows with SELECT ... FOR UPDATE.
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from replication.addons.engines.engine import ConnectionPool, Host, StoredValue
 from replication.addons.engines.open_transactions import (
     ComputeWrites,
     OpenTransactions,
@@ -16,6 +15,7 @@ from replication.addons.engines.open_transactions import (
 )
 from replication.addons.engines.transaction import Isolation, Transaction
 from replication.compat import old_names
+from replication.engines.engine import ConnectionPool, Host, StoredValue
 from replication.errors import Conflict, InvalidRequest, NotLeader
 
 ISOLATION_HELP = "transaction isolation level (default_transaction_isolation)"

@@ -21,7 +21,7 @@ from leader.databases.redis_server import (
     server_address,
 )
 from replication.addons.engines.configuration import with_defaults
-from replication.addons.engines.engine import Host
+from replication.engines.engine import Host
 from replication.errors import ConfigError, NotLeader
 from replication.promises import Promises
 from replication.protocol import MILLISECOND_NS, Backend, Family, setting

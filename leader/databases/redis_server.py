@@ -11,8 +11,8 @@ from typing import Any, ClassVar
 
 from leader.databases import redis_reset
 from replication.addons.engines.configuration import with_defaults
-from replication.addons.engines.engine import Engine, Host, Package, StoredValue, SyncPolicy
 from replication.addons.engines.transaction import Transaction
+from replication.engines.engine import Engine, Host, Package, StoredValue, SyncPolicy
 from replication.errors import Conflict, NotLeader, QuorumUnreachable
 from replication.protocol import MILLISECOND_NS, format_exact_duration, setting
 from replication.v1 import storage_pb2

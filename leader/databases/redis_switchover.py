@@ -12,7 +12,7 @@ from operator import itemgetter
 from typing import Any
 
 from leader.databases.redis_server import PORT, SENTINEL_PORT
-from replication.addons.engines.engine import CommandFailed, Host
+from replication.engines.engine import CommandFailed, Host
 
 HELLO_CHANNEL = "__sentinel__:hello"
 CATCH_UP_TIMEOUT_MS = 10_000  # after which the master resumes accepting writes

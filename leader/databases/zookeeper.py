@@ -13,7 +13,8 @@ from urllib.parse import quote, unquote
 
 from leader.databases.zookeeper_multi_read import MultiRead
 from replication.addons.engines.configuration import with_defaults
-from replication.addons.engines.engine import (
+from replication.addons.engines.transaction import Transaction
+from replication.engines.engine import (
     LOGBACK_CONFIG,
     Engine,
     Host,
@@ -21,7 +22,6 @@ from replication.addons.engines.engine import (
     StoredValue,
     await_callback,
 )
-from replication.addons.engines.transaction import Transaction
 from replication.errors import Conflict, InvalidRequest, Unreachable
 from replication.promises import Promises
 from replication.protocol import Backend, Family, format_exact_duration, setting

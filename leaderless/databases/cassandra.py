@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from leaderless.databases.cassandra_tables import ACCOUNTS, STORE, Table
 from replication.addons.engines.configuration import with_defaults
-from replication.addons.engines.engine import (
+from replication.addons.engines.transaction import Transaction, TransferMode
+from replication.compat import old_names
+from replication.engines.engine import (
     APPLICATION_DATABASE,
     LOGBACK_CONFIG,
     Engine,
@@ -23,8 +25,6 @@ from replication.addons.engines.engine import (
     SyncPolicy,
     await_callback,
 )
-from replication.addons.engines.transaction import Transaction, TransferMode
-from replication.compat import old_names
 from replication.errors import Conflict, Indefinite, InvalidRequest, QuorumUnreachable, Unreachable
 from replication.promises import Promises
 from replication.protocol import Backend, Family, setting

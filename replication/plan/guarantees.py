@@ -7,6 +7,7 @@ level, that level decides whether read and write quorums overlap.
 from collections.abc import Iterator
 from dataclasses import fields, replace
 
+from replication.compat import engine_interface
 from replication.history import OperationKind
 from replication.plan.model import FaultKind
 from replication.plan.pairs import KeyPairWorkload
@@ -164,7 +165,8 @@ def _guarantees_for_transfers(
     if family in plan.recommended_transfers:
         remark = "The recommended transfer client prevents lost updates."
         if backend.engine is not None and plan.consistency(family, OperationKind.GET) is None:
-            level = max(level, backend.engine.transfer_isolation, key=_ISOLATION_LEVELS.index)
+            engine = engine_interface(backend.engine)
+            level = max(level, engine.transfer_isolation, key=_ISOLATION_LEVELS.index)
     else:
         remark = "The naive transfer client compares nothing, so lost updates are possible."
         if family not in plan.held_open:

@@ -7,6 +7,7 @@ from math import ceil
 from typing import Any, TypeVar
 
 from replication.backends.registry import load_backend
+from replication.compat import engine_interface
 from replication.plan import parts
 from replication.plan.check import check_round_trips, check_run, check_workload
 from replication.plan.check_faults import check_faults
@@ -213,7 +214,7 @@ def longest_failover_ns(leader: SelectedBackend) -> int:
     Returns 0 for any other backend, and for a model without elections.
     """
     if leader.backend.engine is not None:
-        return int(leader.backend.engine.failover_time_ns(leader.choice.settings))
+        return int(engine_interface(leader.backend.engine).failover_time_ns(leader.choice.settings))
     election = leader.promises.election
     return 0 if leader.backend.model is None or election is None else election.failover_ns
 

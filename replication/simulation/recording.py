@@ -185,7 +185,7 @@ class _RecordingCore:
         return self._record_step(lambda: self.core.submit(now, request_id, request), received)
 
     def wake(self, now: Instant) -> list[Effect]:
-        timers = self._replica._timers if self._replica else {}
+        timers = self.core.runtime.timers if isinstance(self.core, ReplicaCore) else {}
         due = sorted(name for name, at in timers.items() if at <= now.monotonic_ns)
         return self._record_step(lambda: self.core.wake(now), timers=tuple(due))
 

@@ -34,7 +34,7 @@ from replication.addons.decide import figures
 from replication.addons.decide.candidates import candidates
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.products import load_products
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.addons.service import state as cluster_state
 from replication.analysis import findings
 from replication.analysis.checks import CHECKS

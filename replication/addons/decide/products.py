@@ -10,7 +10,8 @@ from typing import Any
 
 from replication.addons.decide.candidates import Candidate, read_quorum, write_quorum
 from replication.addons.decide.needs import Needs
-from replication.addons.engines.engine import Engine, SyncPolicy
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.roles.report import SyncPolicy
 from replication.backends.measured import OUTAGE, find_measurement
 from replication.backends.registry import load_backend
 from replication.portability import shell_join

@@ -1,6 +1,11 @@
 """Adapters that run real databases under the same scenarios as the built-in clusters.
 
     engine             ``Engine``, the interface that each database adapter implements
+    roles/             its optional members, for attached clusters, applications and reports
+    host               the addresses, ports and folder of one node
+    package            the software that a database needs
+    connections        a connection pool, and a bridge from callbacks to asyncio
+    configuration      the non-default settings in a configuration that an adapter writes
     template           a complete example adapter, which ``replication new --database`` copies
     system             runs a database cluster as a ``replication.system.System``
     kv_adapter         translates storage API requests into reads and writes of strings
@@ -16,7 +21,8 @@
 
 To add a database, write one file such as ``leader/databases/etcd.py``:
 
-1. ``leader/NAME.py`` or ``leaderless/NAME.py`` defines a subclass of ``engine.Engine``. Its
+1. ``leader/databases/NAME.py`` or ``leaderless/databases/NAME.py`` defines a subclass of
+   ``Engine``, imported like the other names below from ``replication.engines.engine``. Its
    ``package`` lists the programs, Debian packages and Python drivers that it needs, the memory per
    node and the startup time of a three-node cluster.
 2. ``commands(host)`` returns the command lines of a node. They stay in the foreground, run in the
@@ -44,7 +50,7 @@ To add a database, write one file such as ``leader/databases/etcd.py``:
    ``reset_database``, external applications can use the database too.
 6. A frozen dataclass holds the settings, ``promises`` returns the guarantees for those settings,
    and ``backend`` combines everything. Add an entry point to the group ``replication.backends`` in
-   ``pyproject.toml``: ``NAME = "leader.NAME:backend"``; ``uv sync`` registers it.
+   ``pyproject.toml``: ``NAME = "leader.databases.NAME:backend"``; ``uv sync`` registers it.
 
 Import drivers in ``connect`` and no earlier, so that stored runs can be read without them. Try the
 adapter with ``replication run real-crash --side leader --leader NAME``, and read

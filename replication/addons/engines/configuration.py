@@ -4,6 +4,16 @@ from collections.abc import Collection, Iterator, Mapping
 
 UNKNOWN_DEFAULT = "unknown"
 
+# Logback configuration that sends a Java server's output to its node's log.
+LOGBACK_CONFIG = """<configuration>
+  <appender name="out" class="ch.qos.logback.core.ConsoleAppender">
+    <encoder><pattern>%date{ISO8601} %-5level %logger{0}: %msg%n</pattern></encoder>
+  </appender>
+  <logger name="org.apache.zookeeper.server.NIOServerCnxn" level="WARN"/>
+  <root level="INFO"><appender-ref ref="out"/></root>
+</configuration>
+"""
+
 
 def with_defaults(
     written: Mapping[str, object], defaults: Mapping[str, object], deployment: Collection[str] = ()

@@ -9,7 +9,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Protocol, TypeAlias
 
-from replication.addons.engines.engine import Host, StoredValue
+from replication.addons.engines.engine import StoredValue
+from replication.addons.engines.host import Host
 from replication.addons.engines.transaction import Transaction
 from replication.client.session import Attempt, AttemptSink
 from replication.errors import (

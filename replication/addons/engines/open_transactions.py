@@ -9,7 +9,8 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypeAlias
 
-from replication.addons.engines.engine import Host, StoredValue
+from replication.addons.engines.engine import StoredValue
+from replication.addons.engines.host import Host
 from replication.addons.engines.transaction import Transaction, TransferMode
 from replication.compat import old_names
 from replication.errors import Conflict

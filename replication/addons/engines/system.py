@@ -15,7 +15,8 @@ from random import Random
 
 from replication.addons.engines.attach.system import AttachedNode
 from replication.addons.engines.disk.control import SimulatedDisks
-from replication.addons.engines.engine import CommandFailed, Engine, Host
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.host import CommandFailed, Host
 from replication.addons.engines.install.packages import find_installation
 from replication.addons.engines.kv_adapter import KvAdapter, decode_version
 from replication.addons.engines.sandbox.addresses import AddressBlock, reserve_address_block
@@ -33,6 +34,7 @@ from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.links import ClientLink, ClientLinks
 from replication.cluster.processes import measure_fdatasync
 from replication.cluster.timers import TimerfdClock
+from replication.compat import engine_interface
 from replication.errors import InvalidRequest
 from replication.history import NodeEvent
 from replication.node.events import event_record
@@ -118,7 +120,8 @@ class DatabaseCluster:
         self._backend = load_backend(self._choice.path)
         self._folder = folder.resolve()
         assert self._backend.engine is not None, "the backend is a real database"
-        self._engine_type = self._backend.engine
+        self._adapter_class: type[Engine] = self._backend.engine
+        self._engine_type = engine_interface(self._adapter_class)
         self._address_block = address_block or AddressBlock()
         self._address_reservation: socket.socket | None = None  # reserves the address block
         self._network = self._create_network(address_block)
@@ -278,8 +281,9 @@ class DatabaseCluster:
                 synced=self._synced,
             )
             folder.mkdir(exist_ok=True)
-        engine = self._engine_type(settings, hosts)
-        engine.transfer_mode = self._transfer_mode
+        engine = engine_interface(self._adapter_class(settings, hosts))
+        if self._transfer_mode is not None:
+            engine.transfer_mode = self._transfer_mode
         if self._server_settings is not None:
             engine.serve_applications(self._server_settings)
         one_order = backend.promises(settings, len(hosts)).one_order

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.addons.engines.sandbox.namespaces import supports_namespaces
 from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.protocol import NodeId

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import cycle
 from pathlib import Path
 
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.addons.engines.kv_adapter import KvAdapter
 from replication.addons.maelstrom.leader_detection import LeaderDetector
 from replication.addons.maelstrom.network import EmulatedNetwork

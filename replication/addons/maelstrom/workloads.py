@@ -8,7 +8,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeAlias
 
-from replication.addons.engines.engine import Host, StoredValue
+from replication.addons.engines.engine import StoredValue
+from replication.addons.engines.host import Host
 from replication.addons.engines.kv_adapter import decode_version
 from replication.addons.maelstrom.requests import PreconditionFailed, RequestClient
 from replication.client.requests import SEPARATOR

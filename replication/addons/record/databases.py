@@ -8,7 +8,8 @@ from pathlib import Path
 from tomllib import loads
 from typing import Any
 
-from replication.addons.engines.engine import Engine, Host
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.host import Host
 from replication.addons.engines.install.support import component_versions
 from replication.addons.record.experiments import EXPERIMENTS, FAILURE, Experiment
 from replication.api import load_scenario

@@ -7,7 +7,8 @@ import pytest
 
 from leaderless.databases.cassandra import Cassandra
 from leaderless.databases.cassandra_tables import STORE
-from replication.addons.engines.engine import Engine, Host
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.host import Host
 from replication.errors import InvalidRequest
 from replication.protocol import VALUE_BYTES_MAX
 from replication.v1 import storage_pb2

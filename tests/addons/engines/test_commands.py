@@ -8,7 +8,7 @@ import pytest
 import uvloop
 
 from replication.addons.engines.commands import run_subprocess
-from replication.addons.engines.engine import CommandFailed, Host
+from replication.addons.engines.host import CommandFailed, Host
 from replication.addons.engines.sandbox.partition_proxy import PartitionProxy
 from replication.cluster.process import process_state
 from replication.system import NodeFailed

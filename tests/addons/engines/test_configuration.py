@@ -9,7 +9,7 @@ import pytest
 from leader.databases import etcd, galera, redis_server, zookeeper
 from leaderless.databases import cassandra
 from replication.addons.engines.configuration import UNKNOWN_DEFAULT, with_defaults
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.backends.registry import load_backend
 
 DATABASES = [

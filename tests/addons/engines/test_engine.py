@@ -6,12 +6,9 @@ from pathlib import Path
 import pytest
 
 from replication.addons.engines import template
-from replication.addons.engines.engine import (
-    ConnectionPool,
-    Engine,
-    Host,
-    NodeExited,
-)
+from replication.addons.engines.connections import ConnectionPool
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.host import Host, NodeExited
 from replication.backends.registry import load_backend
 from replication.errors import Unreachable
 

@@ -7,7 +7,7 @@ import pytest
 from leader.databases.redis import cluster_creation_order
 from leaderless.databases.cassandra import Cassandra, CassandraSettings
 from replication.addons.engines.attach.system import attached
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.api import load_scenario
 from replication.backends.registry import load_backend
 from replication.plan.faults import minority_containing

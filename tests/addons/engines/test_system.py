@@ -9,9 +9,7 @@ from pathlib import Path
 import pytest
 
 from replication import api
-from replication.addons.engines.engine import (
-    Host,
-)
+from replication.addons.engines.host import Host
 from replication.addons.engines.install import packages
 from replication.addons.engines.sandbox import namespaces, processes
 from replication.addons.engines.sandbox.processes import DatabaseNode

@@ -8,7 +8,8 @@ import pytest
 
 from leader.databases.zookeeper import Zookeeper
 from replication import api
-from replication.addons.engines.engine import Engine, Host, StoredValue
+from replication.addons.engines.engine import Engine, StoredValue
+from replication.addons.engines.host import Host
 from replication.addons.engines.open_transactions import (
     ComputeWrites,
     OpenTransactions,

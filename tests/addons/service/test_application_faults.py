@@ -15,7 +15,8 @@ import pytest
 import uvloop
 
 from leader.databases.etcd import Etcd, EtcdSettings
-from replication.addons.engines.engine import Engine, Host
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.host import Host
 from replication.addons.engines.sandbox.addresses import AddressBlock
 from replication.addons.engines.sandbox.relay import bind_socket
 from replication.addons.service import database_deployment

@@ -7,10 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from leader.databases.galera import Galera, GaleraSettings
-from replication.addons.engines.engine import (
-    CommandFailed,
-    Host,
-)
+from replication.addons.engines.host import CommandFailed, Host
 
 
 def test_a_galera_node_without_files_joins_the_others(

@@ -15,7 +15,7 @@ from leader.databases.postgresql_monitor import (
     cannot_follow_primary,
 )
 from replication import api
-from replication.addons.engines.engine import CommandFailed, Host
+from replication.addons.engines.host import CommandFailed, Host
 from replication.addons.engines.install import packages
 from replication.addons.engines.run_process import create_system
 from replication.addons.engines.sandbox.partition_proxy import PartitionProxy

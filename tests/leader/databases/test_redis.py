@@ -6,9 +6,7 @@ from pathlib import Path
 import pytest
 
 from leader.databases.redis import PORT, SENTINEL_PORT, Redis, RedisClusterSettings, RedisSettings
-from replication.addons.engines.engine import (
-    Host,
-)
+from replication.addons.engines.host import Host
 from replication.errors import NotLeader
 from replication.v1 import storage_pb2
 

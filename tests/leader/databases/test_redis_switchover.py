@@ -8,7 +8,7 @@ import pytest
 
 from leader.databases import redis_switchover
 from leader.databases.redis_server import PORT
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 
 
 def replica(node: str, role: str = "slave", master: str = "n1") -> dict[str, object]:

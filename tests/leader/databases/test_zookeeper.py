@@ -10,9 +10,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from leader.databases.zookeeper import CLIENT_PORT, Zookeeper, ZookeeperSettings
-from replication.addons.engines.engine import (
-    Host,
-)
+from replication.addons.engines.host import Host
 
 
 def test_cancelled_zookeeper_connect_leaves_no_waiting_thread(

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from leaderless.databases.cassandra import Cassandra, CassandraSettings
-from replication.addons.engines.engine import Host, StoredValue
+from replication.addons.engines.engine import StoredValue
+from replication.addons.engines.host import Host
 from replication.addons.engines.transaction import Transaction, TransferMode
 from replication.errors import Conflict
 

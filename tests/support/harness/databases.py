@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from replication.addons.engines.engine import Engine, Host
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.host import Host
 from replication.addons.engines.install.packages import find_installation
 from replication.addons.engines.system import START_S_MIN, START_TIMEOUT_FACTOR
 from replication.backends.registry import load_backend

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from replication.addons.engines.engine import Package
 from replication.addons.engines.install import packages
+from replication.addons.engines.package import Package
 
 PACKAGE = Package(
     programs=("served",),

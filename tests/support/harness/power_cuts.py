@@ -13,7 +13,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from random import Random
 
-from replication.addons.engines.engine import Engine, Host
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.host import Host
 from replication.addons.engines.system import DatabaseCluster
 from replication.api import load_scenario
 from replication.errors import NotLeader

@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from replication.addons.engines.attach.shell import run_shell
 from replication.addons.engines.attach.site import Site, is_lookup, is_valid_address, split_address
-from replication.addons.engines.engine import Engine, Host
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.host import Host
 
 LOOKUP_TIMEOUT_S = 20.0
 WILDCARD_ADDRESSES = ("", "0.0.0.0", "::")  # listen addresses that mean all interfaces

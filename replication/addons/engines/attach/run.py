@@ -17,7 +17,8 @@ from replication.addons.engines.attach.addresses import locate_node
 from replication.addons.engines.attach.roles import role_problem
 from replication.addons.engines.attach.site import Site
 from replication.addons.engines.attach.system import AttachedNode, apply_partition
-from replication.addons.engines.engine import Engine, Host
+from replication.addons.engines.engine import Engine
+from replication.addons.engines.host import Host
 from replication.addons.engines.sandbox.addresses import AddressBlock
 from replication.addons.engines.sandbox.namespaces import AttachedNetwork
 from replication.addons.engines.system import POLL_S, ClusterComponents, DatabaseCluster

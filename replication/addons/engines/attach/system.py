@@ -19,7 +19,7 @@ from replication.addons.engines.attach.partitions import nodes_to_isolate
 from replication.addons.engines.attach.shell import run_shell
 from replication.addons.engines.attach.site import Command, Site, read_site
 from replication.addons.engines.attach.substitutes import MARKER, substitute_of
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.plan.model import FaultKind, LinkRule

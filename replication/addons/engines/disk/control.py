@@ -13,7 +13,7 @@ from functools import cache
 from pathlib import Path
 
 from replication.addons.engines.commands import run_subprocess
-from replication.addons.engines.engine import LOG_FILE, NodeExited
+from replication.addons.engines.host import LOG_FILE, NodeExited
 from replication.addons.engines.sandbox.namespaces import UNSHARE_PREFIX, supports_namespaces
 from replication.cluster.process import child_environment
 from replication.protocol import NodeId

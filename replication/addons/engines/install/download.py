@@ -15,7 +15,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import mkdtemp
 
-from replication.addons.engines.engine import Package
 from replication.addons.engines.install import packages, sources
 from replication.addons.engines.install.packages import (
     PIN_FILE,
@@ -24,6 +23,7 @@ from replication.addons.engines.install.packages import (
     version_key,
 )
 from replication.addons.engines.install.sources import DownloadFailed, Source
+from replication.addons.engines.package import Package
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError, ReplicationError
 

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from replication.addons.engines.engine import Package
 from replication.addons.engines.install import java
+from replication.addons.engines.package import Package
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "replication"
 SYSTEM_ROOT = Path("/")

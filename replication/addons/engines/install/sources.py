@@ -21,7 +21,6 @@ from tempfile import TemporaryDirectory
 from types import MappingProxyType
 from typing import Any, ClassVar, Final
 
-from replication.addons.engines.engine import Package
 from replication.addons.engines.install import java
 from replication.addons.engines.install.packages import (
     JARS,
@@ -30,6 +29,7 @@ from replication.addons.engines.install.packages import (
     installation_at,
     version_key,
 )
+from replication.addons.engines.package import Package
 from replication.errors import ReplicationError
 from replication.wording.phrases import join_names
 

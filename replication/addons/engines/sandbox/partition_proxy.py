@@ -28,7 +28,7 @@ from typing import Final
 import msgspec
 import uvloop
 
-from replication.addons.engines.engine import ERROR_OUTPUT_CHARS_MAX
+from replication.addons.engines.host import ERROR_OUTPUT_CHARS_MAX
 from replication.addons.engines.sandbox.addresses import (
     BIND_OCTET,
     CLIENT_PROXY_OCTET,

@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import ClassVar
 
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.addons.engines.sandbox.namespaces import supports_namespaces
 from replication.addons.engines.sandbox.shared_memory import remove_segments_created_by
 from replication.cluster.cpu_contention import process_cpu_s, process_tree

@@ -18,7 +18,7 @@ from replication.addons.engines.attach.discovery import generate_site_file
 from replication.addons.engines.attach.discovery.kubernetes import KILL_SCRIPT
 from replication.addons.engines.attach.site import read_site
 from replication.addons.engines.attach.system import AttachedNode, apply_partition
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.cli import main
 from replication.errors import ConfigError
 from replication.plan.model import LinkRule

@@ -17,7 +17,7 @@ from leader.databases.redis_server import PACKAGE
 from replication import api
 from replication.addons.engines.attach import run
 from replication.addons.engines.attach.run import AttachedCluster
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.addons.engines.install.packages import find_installation
 from replication.plan.model import LinkRule
 from replication.protocol import Family

@@ -22,7 +22,7 @@ from replication.addons.engines.attach.run import (
 )
 from replication.addons.engines.attach.site import read_site
 from replication.addons.engines.attach.system import AttachedNode, attached
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.cluster.execute import check_prerequisites
 from replication.errors import ConfigError, Indefinite, NotLeader, QuorumUnreachable
 from replication.plan.model import LinkRule

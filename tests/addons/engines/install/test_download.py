@@ -10,10 +10,10 @@ import pytest
 from click.testing import CliRunner
 
 from replication.addons.cli.systems import SOURCE_NAMES
-from replication.addons.engines.engine import Package
 from replication.addons.engines.install import packages, sources
 from replication.addons.engines.install.download import Request, install, parse_requests
 from replication.addons.engines.install.sources import DownloadFailed
+from replication.addons.engines.package import Package
 from replication.cli import main
 from tests.support.harness.package_clients import (
     PACKAGE,

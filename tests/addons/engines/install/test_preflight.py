@@ -7,8 +7,8 @@ from click.testing import CliRunner
 
 from replication import api
 from replication.addons.engines.disk import control
-from replication.addons.engines.engine import Package
 from replication.addons.engines.install import packages
+from replication.addons.engines.package import Package
 from replication.addons.engines.sandbox import namespaces
 from replication.cli import main
 from replication.cluster.execute import check_prerequisites

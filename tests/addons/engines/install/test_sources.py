@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from replication.addons.engines.engine import Package
 from replication.addons.engines.install import packages, sources
+from replication.addons.engines.package import Package
 from tests.support.harness.package_clients import PACKAGE
 
 pytestmark = pytest.mark.long

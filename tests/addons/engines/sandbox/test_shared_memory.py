@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from replication.addons.engines.engine import Host
+from replication.addons.engines.host import Host
 from replication.addons.engines.sandbox import processes
 from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.addons.engines.sandbox.shared_memory import (

@@ -1,0 +1,1 @@
+"""The optional members of ``Engine``, in one base class for each role besides running nodes."""

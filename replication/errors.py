@@ -64,8 +64,8 @@ def check_format(location: object, file_format: object, newest: int) -> None:
     known = f"1 to {newest}" if newest > 1 else "1"
     if type(file_format) is int and file_format > newest:
         message = (
-            "written by a newer version in format "
-            f"{file_format}; this version reads {known}: upgrade"
+            f"written by a newer version in format {file_format}; "
+            f"this version reads {known}: upgrade"
         )
     else:
         message = f"format is {file_format!r}, expected {known}"

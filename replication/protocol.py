@@ -40,9 +40,7 @@ from replication.promises import Promises
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.wording.amounts import MILLISECOND_NS as MILLISECOND_NS
 from replication.wording.amounts import SECOND_NS as SECOND_NS
-from replication.wording.amounts import (
-    format_exact_duration as format_exact_duration,  # for ``summary``
-)
+from replication.wording.amounts import format_exact_duration as format_exact_duration
 
 if TYPE_CHECKING:
     from replication.backends.models import Model
@@ -440,9 +438,8 @@ RequestValidator: TypeAlias = Callable[[RequestBody], str | None]
 def validate_request(backend: Backend, promises: Promises, body: RequestBody) -> str | None:
     """Return why a request is invalid for this backend, or None if it is valid.
 
-    Every request is validated before a core sees it.
-
-    The caller wraps the message in an InvalidRequest.
+    Every request is validated before a core sees it. The caller wraps the message in an
+    InvalidRequest.
     """
     if problem := size_problem("request", body.ByteSize(), REQUEST_BYTES_MAX):
         return problem
@@ -489,7 +486,6 @@ def _validate_command(body: control_pb2.CommandRequest) -> str | None:
 
 
 def _validate_write(body: _WriteRequest) -> str | None:
-    """Return why the id, values or context of a write are invalid, or None if they are valid."""
     client_id, last_sequence = body.write_id.client_id, body.write_id.sequence
     if not client_id or last_sequence < 1:
         return "write_id needs a client_id and a sequence number of at least 1"
@@ -514,7 +510,6 @@ def _validate_write(body: _WriteRequest) -> str | None:
 
 
 def _validate_transaction(body: storage_pb2.TransactRequest) -> str | None:
-    """Return why a transaction is malformed or has too many keys, or None if it is valid."""
     key_count = len(body.reads) + len(body.checks) + len(body.writes)
     if bool(body.reads) == bool(body.writes) or (body.reads and body.checks):
         return "a transaction either reads keys, or writes keys after its checks"

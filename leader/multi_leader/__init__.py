@@ -39,7 +39,6 @@ __all__ = ["AsyncCore", "CertifiedCore", "Mode", "MultiLeaderSettings", "backend
 
 
 def create(membership: Membership, settings: MultiLeaderSettings, rng: Random) -> Core:
-    """Create the protocol core of one multi-leader node, for the mode that ``settings`` selects."""
     core = CertifiedCore if settings.mode is Mode.CERTIFIED else AsyncCore
     return core(membership, settings, rng)
 

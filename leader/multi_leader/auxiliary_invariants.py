@@ -15,12 +15,7 @@ from leader.raft.auxiliary_invariants import RaftAuxiliaryInvariants
 from leader.raft.core import RaftCore
 from leader.v1.multi_leader_pb2 import MultiLeaderMessage
 from leader.v1.raft_pb2 import RaftMessage
-from replication.node.invariants import (
-    Invariants,
-    RecoveredPart,
-    Turn,
-    recovered_parts,
-)
+from replication.node.invariants import Invariants, RecoveredPart, Turn, recovered_parts
 from replication.protocol import Core, Effect, NodeId, Persist, Reply, Send
 from replication.v1 import storage_pb2
 from replication.values.versions import Siblings, Versions, encode

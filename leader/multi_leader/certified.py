@@ -83,14 +83,10 @@ class CertifyingMachine(StateMachine):
 
 
 def encode_read_context(version: storage_pb2.Version | None) -> bytes:
-    """Return the opaque context that tells a later write which ``version`` the client read.
-
-    ``version`` is None if the key did not exist.
-    """
-    read = messages.Read(missing=True) if version is None else messages.Read(
-        write_id=version.write_id
-    )  # fmt: skip
-    return read.SerializeToString()
+    """Return the opaque context that tells a later write which ``version``, if any, was read."""
+    if version is None:
+        return messages.Read(missing=True).SerializeToString()
+    return messages.Read(write_id=version.write_id).SerializeToString()
 
 
 def raft_settings(settings: MultiLeaderSettings) -> RaftSettings:
@@ -136,7 +132,6 @@ class CertifiedCore:
         self._wrapped_messages: dict[int, messages.MultiLeaderMessage] = {}
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        """Restore the saved state and start the embedded Raft node."""
         life = begin_lifetime(saved, now.wall_ns)
         self._request_numbers = life.numbers
         self._effects.append(Persist([life.record]))
@@ -198,7 +193,6 @@ class CertifiedCore:
         return self._collect_effects(now, inner)
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next timer, or None if no timer is set."""
         due = [
             min(write.deadline_ns, self._retry_due_ns(write)) for write in self._proposals.values()
         ]
@@ -215,20 +209,14 @@ class CertifiedCore:
         return self._collect_effects(now, inner + self.raft.flush(now))
 
     def status(self) -> control_pb2.NodeStatus:
-        """Return this node's Raft role, term, log indexes, peers and counters."""
         status = self.raft.status()
         status.backend = "multi_leader"
         return status
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        """Return the keys that this node has applied, with their versions but without values."""
         return self.raft.contents()
 
     def replication_progress(self, *, everything: bool) -> list[LogProgress]:
-        """Return the term and index of the last log entry that this node has written to disk.
-
-        The list always has one element, so ``everything`` has no effect.
-        """
         return self.raft.replication_progress(everything=everything)
 
     def _retry_due_ns(self, proposed: PendingProposal) -> int:

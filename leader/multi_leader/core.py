@@ -23,13 +23,7 @@ from leader.multi_leader.settings import MultiLeaderSettings
 from leader.multi_leader.snapshots import SnapshotTransfers
 from leader.v1 import multi_leader_pb2 as messages
 from replication.compat import with_old_members
-from replication.errors import (
-    Conflict,
-    Indefinite,
-    InvalidRequest,
-    OperationError,
-    QuorumTimeout,
-)
+from replication.errors import Conflict, Indefinite, InvalidRequest, OperationError, QuorumTimeout
 from replication.node.messages import pack_result, unpack_result, wrap_request
 from replication.node.progress import KeyProgress, key_progress
 from replication.protocol import (
@@ -53,17 +47,11 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.values.counters_and_sets import visible_versions
 from replication.values.versions import Siblings, decode, encode, without_value
 from replication.values.write_ids import is_retry_of, reused_write_id_error
+from replication.values.writes import WRITE_RESPONSES
 
 ORIGIN: Final = b"origin"
-BUFFERED_RECORDS_MAX: Final = (
-    10_000  # limit on buffered writes that arrived before their dependencies
-)
-
-_RESPONSES: Final[dict[type[Message], Any]] = {
-    storage_pb2.PutRequest: storage_pb2.PutResponse,
-    storage_pb2.DeleteRequest: storage_pb2.DeleteResponse,
-    storage_pb2.CompareAndSetRequest: storage_pb2.CompareAndSetResponse,
-}
+# The most writes that are buffered because they arrived before their dependencies.
+BUFFERED_RECORDS_MAX: Final = 10_000
 
 
 @dataclass(slots=True)
@@ -87,9 +75,8 @@ class AsyncCore:
         self.routes = ReplicationRouter(membership, settings)
         self._snapshots = SnapshotTransfers(self.keys, self.log, self._send, settings)
         self._deduplicator = WriteDeduplicator()
-        self._buffered_records: dict[
-            tuple[str, int], messages.Record
-        ] = {}  # for their dependencies
+        # Writes that wait for their dependencies.
+        self._buffered_records: dict[tuple[str, int], messages.Record] = {}
         self._forwarded: dict[int, ForwardedWrite] = {}
         self._changed_keys: dict[str, Siblings] = {}  # keys that changed in the last turn
         self._heartbeat_due_ns = 0
@@ -100,7 +87,6 @@ class AsyncCore:
     # The ``Core`` interface.
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        """Restore the log and the keys from disk, and start serving as a leader."""
         self._now_ns = self._heartbeat_due_ns = now.monotonic_ns
         life = begin_lifetime(saved, now.wall_ns)
         self._request_numbers = life.numbers
@@ -171,7 +157,6 @@ class AsyncCore:
         return self._collect_effects()
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next timer, or None if no timer is set."""
         deadlines = (forwarded.deadline_ns for forwarded in self._forwarded.values())
         return min((self._heartbeat_due_ns, *deadlines)) if self.peers else None
 
@@ -225,17 +210,11 @@ class AsyncCore:
         )
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        """Yield every stored key with its sibling versions, without their values."""
         for key, siblings in sorted(self.keys.siblings_by_key.items()):
             versions = [without_value(version) for version in siblings.distinct_versions()]
             yield control_pb2.KeyContents(key=key, owners=self.members, versions=versions)
 
     def replication_progress(self, *, everything: bool) -> list[KeyProgress]:
-        """Return which writes this node has stored for each key.
-
-        If ``everything`` is false, only the keys that changed between the last two flushes are
-        included.
-        """
         keys = self.keys.siblings_by_key if everything else self._changed_keys
         lww = self.keys.last_write_wins
         return [key_progress(key, siblings, self.members, lww) for key, siblings in keys.items()]
@@ -243,11 +222,7 @@ class AsyncCore:
     # Operations.
 
     def home_leader_of(self, key: str) -> NodeId:
-        """Return the leader that executes writes to ``key``.
-
-        With the ``home`` setting, a hash of the key selects the leader. Without it, this node
-        executes every write that it receives.
-        """
+        """Return the leader that executes writes to ``key``: with ``home``, its hash decides."""
         if not self._settings.home:
             return self.node
         return self.members[crc32(key.encode()) % len(self.members)]
@@ -262,11 +237,7 @@ class AsyncCore:
         )
 
     def _execute_write(self, now: Instant, body: WriteRequest) -> StorageResponse | OperationError:
-        """Execute a write on this leader, and return the response or the error.
-
-        With the ``home`` setting, a duplicate of an earlier write is answered without being
-        executed again.
-        """
+        """Execute a write here. With ``home``, a duplicate is answered without executing it."""
         if not self._settings.home:
             try:
                 return self._apply_local_write(now, body)
@@ -281,11 +252,9 @@ class AsyncCore:
             return Indefinite("SUPERSEDED", "this client's later write was already applied")
         if body.write_id.sequence == last:
             served = storage_pb2.Served(node=self.node, log_index=position)
-            return (
-                _RESPONSES[type(body)](served=served)
-                if position
-                else Conflict(VALUE_MISMATCH_MESSAGE)
-            )
+            if not position:
+                return Conflict(VALUE_MISMATCH_MESSAGE)
+            return WRITE_RESPONSES[type(body)](served=served)
         result: StorageResponse | OperationError
         try:
             result = self._apply_local_write(now, body)
@@ -314,7 +283,7 @@ class AsyncCore:
                 record.after.extend(vector_to_messages(others))
             self.keys.changes.append(self.log.add(record))
         self._counters["writes"] += 1
-        response: Any = _RESPONSES[type(body)]()
+        response: Any = WRITE_RESPONSES[type(body)]()
         response.served.node = self.node
         if self._settings.home:
             # Each write of a key has seen all earlier ones, so the sum is its position.

@@ -21,24 +21,19 @@ class WriteDeduplicator:
         self._last_writes: dict[str, tuple[int, int]] = {}
 
     def load(self, saved: Saved) -> None:
-        """Restore each client's last write from disk."""
         for client, data in saved.scan(CLIENTS):
             sequence, position = map(int, data.split())
             self._last_writes[client.decode()] = sequence, position
 
     def last_write(self, write_id: storage_pb2.WriteId) -> tuple[int, int]:
-        """Return the sequence number and history position of this client's last write.
-
-        Return (0, 0) if no write of the client is known.
-        """
+        """Return the sequence number and position of this client's last write, or (0, 0)."""
         return self._last_writes.get(write_id.client_id, (0, 0))
 
     def record_write(self, write_id: storage_pb2.WriteId, log_position: int) -> list[Write]:
         """Record a write; return the disk writes to persist with it."""
         client, writes = write_id.client_id, []
-        self._last_writes.pop(
-            client, None
-        )  # reinsert, so that the least recent client is evicted first
+        # Reinsert it, so that the least recent client is evicted first.
+        self._last_writes.pop(client, None)
         self._last_writes[client] = write_id.sequence, log_position
         if len(self._last_writes) > CLIENTS_MAX:
             oldest = next(iter(self._last_writes))

@@ -84,7 +84,6 @@ class KeyStore:
             self._versioning.timestamp_ns(0, newest_ns)
 
     def siblings_of(self, key: str) -> Siblings:
-        """Return the siblings of ``key``; empty if the key is unknown."""
         return self.siblings_by_key.get(key, EMPTY_SIBLINGS)
 
     def client_context(self, key: str, seen: VersionVector, versions: Siblings) -> bytes:

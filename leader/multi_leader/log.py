@@ -23,7 +23,6 @@ class Log:
         self._records: dict[Origin, list[messages.Record]] = {}
 
     def load(self, saved: Saved) -> None:
-        """Restore the log records and the applied positions from disk."""
         dropped = messages.News.FromString(saved.get(META, DROPPED) or b"")
         self._dropped = vector_from_messages(dropped.applied)
         self.applied = dict(self._dropped)
@@ -84,17 +83,14 @@ class Log:
 
 
 def vector_includes(one: Mapping[Origin, int], other: Mapping[Origin, int]) -> bool:
-    """Return whether version vector ``one`` includes every write in ``other``."""
     return all(one.get(origin, 0) >= number for origin, number in other.items())
 
 
 def vector_to_messages(vector: Mapping[Origin, int]) -> list[messages.Position]:
-    """Convert a version vector to protobuf messages."""
     return [messages.Position(origin=origin, number=number) for origin, number in vector.items()]
 
 
 def vector_from_messages(positions: Iterable[messages.Position]) -> Positions:
-    """Convert protobuf messages to a version vector."""
     return {position.origin: position.number for position in positions}
 
 

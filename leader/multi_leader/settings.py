@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 
+from replication.node.settings import format_ms, values_below_one
 from replication.promises import Election, Promises
 from replication.protocol import setting
 from replication.values.versions import Versions
@@ -65,35 +66,28 @@ class MultiLeaderSettings:
     election_timeout_max_ns: int = setting(600_000_000, "certified: maximum Raft election timeout")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid or inconsistent setting."""
-        if self.heartbeat_ns < 1:
-            yield f"heartbeat is {self.heartbeat_ns}, expected at least 1"
-        for name in ("log_entries_max", "copy_bytes_max"):
-            if getattr(self, name) < 1:
-                yield f"{name} is {getattr(self, name)}, expected at least 1"
+        yield from values_below_one(self, "heartbeat_ns", "log_entries_max", "copy_bytes_max")
         if self.versions is Versions.VERSION_VECTOR:
             yield "versions is version_vector, expected dvv, hlc or lww"
         if self.relay_after_ns < 2 * self.heartbeat_ns:
             yield (
-                f"relay_after is {self.relay_after_ns / 1e6:g}ms, expected at least "
-                f"2 x heartbeat = {2 * self.heartbeat_ns / 1e6:g}ms"
+                f"relay_after is {format_ms(self.relay_after_ns)}, expected at least "
+                f"2 x heartbeat = {format_ms(2 * self.heartbeat_ns)}"
             )
         if not 3 * self.heartbeat_ns <= self.election_timeout_min_ns < self.election_timeout_max_ns:
             yield (
-                f"election_timeout_min is {self.election_timeout_min_ns / 1e6:g}ms, expected at "
-                f"least 3 x heartbeat = {3 * self.heartbeat_ns / 1e6:g}ms and less than "
-                f"election_timeout_max = {self.election_timeout_max_ns / 1e6:g}ms"
+                f"election_timeout_min is {format_ms(self.election_timeout_min_ns)}, expected at "
+                f"least 3 x heartbeat = {format_ms(3 * self.heartbeat_ns)} and less than "
+                f"election_timeout_max = {format_ms(self.election_timeout_max_ns)}"
             )
 
     def summary(self, members: int) -> list[str]:
-        """Return short phrases that describe these settings in a report's column heading."""
         if self.mode is Mode.CERTIFIED:
             return ["certified"]
         phrases = ["async", "one leader per key" if self.home else self.versions.summary]
         return phrases if self.topology is Topology.ALL else [*phrases, f"{self.topology} topology"]
 
     def unused(self) -> dict[str, str]:
-        """Map each setting that has no effect in this configuration to the reason why."""
         if self.mode is Mode.CERTIFIED:
             names = "versions home topology causal relay_after log_entries_max copy_bytes_max"
             return dict.fromkeys(names.split(), 'used only with mode = "async"')
@@ -102,7 +96,6 @@ class MultiLeaderSettings:
 
 
 def promises(settings: MultiLeaderSettings, members: int) -> Promises:
-    """Return the guarantees of a multi-leader cluster with these settings."""
     if settings.mode is Mode.CERTIFIED:
         return _certified_guarantees(settings)
     if settings.home:

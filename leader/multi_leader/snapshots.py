@@ -139,7 +139,6 @@ class SnapshotTransfers:
         self._send(sender, "page_taken", answer)
 
     def _install_snapshot(self, snapshot: IncomingSnapshot) -> None:
-        """Install a complete snapshot, and advance the log past it."""
         for item in snapshot.keys:
             self._keys.merge(item.key, decode(item.siblings))
         self._keys.changes += self._log.advance_to_snapshot(snapshot.upto)

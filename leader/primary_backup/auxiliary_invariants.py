@@ -22,13 +22,7 @@ from leader.primary_backup.settings import DefaultRead, FailoverMode, Mode, Prim
 from leader.raft.log import Index
 from leader.v1.primary_backup_pb2 import PrimaryBackupMessage
 from replication.errors import OperationError
-from replication.node.invariants import (
-    Invariants,
-    RecoveredPart,
-    Turn,
-    is_majority,
-    nodes_reaching,
-)
+from replication.node.invariants import Invariants, RecoveredPart, Turn, is_majority, nodes_reaching
 from replication.protocol import NodeId, Reply, RequestBody, RequestId, Send, is_read
 from replication.v1 import control_pb2, storage_pb2
 

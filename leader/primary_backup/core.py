@@ -26,15 +26,7 @@ from leader.raft.reads import Keys
 from leader.v1 import primary_backup_pb2
 from replication.errors import InvalidRequest, NotLeader, OperationError, Overloaded
 from replication.node.progress import LogProgress
-from replication.protocol import (
-    Effect,
-    Instant,
-    Membership,
-    NodeId,
-    Request,
-    RequestId,
-    Saved,
-)
+from replication.protocol import Effect, Instant, Membership, NodeId, Request, RequestId, Saved
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 
@@ -63,7 +55,6 @@ class PrimaryBackupCore:
         return self._collect_effects()
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Handle a message from another member; messages from non-members are ignored."""
         assert isinstance(message, primary_backup_pb2.PrimaryBackupMessage), "wrong message type"
         self._now_ns = now.monotonic_ns
         if sender in self.replica.peers:
@@ -118,10 +109,7 @@ class PrimaryBackupCore:
         return self._collect_effects()
 
     def status(self) -> control_pb2.NodeStatus:
-        """Return this node's role, epoch, log indexes, peers and counters.
-
-        A peer is reported as alive if this node has heard from it within the detection timeout.
-        """
+        """Return the status. A peer is alive if it was heard within the detection timeout."""
         replica = self.replica
         last_index = replica.log.last_index
         peers = []
@@ -160,11 +148,7 @@ class PrimaryBackupCore:
             yield control_pb2.KeyContents(key=key, owners=self.replica.members, versions=[bare])
 
     def replication_progress(self, *, everything: bool) -> list[LogProgress]:
-        """Return the epoch and index of the last log record that this node has written to disk.
-
-        The list always has one element, which also says where each epoch starts. ``everything`` has
-        no effect.
-        """
+        """Return the epoch and index of the last record written, and where each epoch starts."""
         log = self.replica.log
         index = log.handed_index
         return [LogProgress(self.replica.members, log.epoch_at(index), index, log.epoch_starts())]
@@ -192,10 +176,7 @@ class PrimaryBackupCore:
                 primary.submit_read(request_id, keys, deadline_ns)
 
     def _primary_for(self, request_id: RequestId, deadline_ns: int) -> Primary | None:
-        """Return this node's primary role if it can serve the request now.
-
-        Otherwise reply to the client with an error and return None.
-        """
+        """Return the primary role if it can serve now; otherwise refuse the request."""
         # After a pause the clock shows that the primary may have been replaced.
         self._check_lease()
         if self.primary is None or not self.primary.confirmed:
@@ -344,7 +325,6 @@ class PrimaryBackupCore:
         self.primary = Primary(replica, self._now_ns, delay_ns)
 
     def _adopt_epoch(self, epoch: int, primary: NodeId) -> None:
-        """Accept a newer epoch and its primary."""
         replica = self.replica
         if self.primary is not None:
             self.primary.step_down(primary, epoch)

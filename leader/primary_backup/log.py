@@ -57,7 +57,6 @@ class Log(raft.Log):
         ]
 
     def append(self, term: Epoch, data: bytes) -> Index:
-        """Add a record and return its index."""
         if term != self.last_term:
             self._epochs.append(term)
             self._starts.append(self.last_index + 1)
@@ -70,19 +69,13 @@ class Log(raft.Log):
         return super().truncate(from_index)
 
     def trim(self, until: Index) -> Write:
-        """Drop the records up to index ``until``; return the disk write that erases them.
-
-        All of those records must already have been written to disk.
-        """
+        """Drop the records up to ``until``, all on disk; return the write that erases them."""
         return self.compact(until)[0]
 
     def restart_at_checkpoint(
         self, index: Index, history: Sequence[primary_backup_pb2.EpochStart]
     ) -> None:
-        """Empty the log so that it continues after a checkpoint at ``index``.
-
-        ``history`` gives the first index of each epoch.
-        """
+        """Empty the log so that it continues after a checkpoint at ``index``."""
         self._epochs = [start.epoch for start in history if start.index <= index]
         self._starts = [start.index for start in history if start.index <= index]
         self.restart(index, self.epoch_at(index))
@@ -124,7 +117,6 @@ class Database:
             yield key, self._versions[key]
 
     def apply(self, index: Index, data: bytes) -> None:
-        """Apply the next record."""
         assert index == self.applied_index + 1, "records are applied in order, each once"
         self.applied_index = index
         record = primary_backup_pb2.LogRecord.FromString(data)

@@ -97,11 +97,7 @@ class Monitor:
 
     @property
     def _has_no_live_primary(self) -> bool:
-        """Whether the cluster certainly has no running primary.
-
-        That is the case if it has never had one, or if this node was the primary and is about to
-        resume that role.
-        """
+        """Whether the cluster has never had a primary, or this node is about to resume the role."""
         return not self._replica.state.primary or self._resumes_as_primary
 
     @property
@@ -118,7 +114,6 @@ class Monitor:
         return self._rng.randrange(max(1, min(self._timeout_ns // JITTER_DIVISOR, JITTER_NS_MAX)))
 
     def record_primary_contact(self, now_ns: int) -> None:
-        """Note a message from the current primary."""
         self.heard_ns = now_ns
         self._suspect_at_ns = now_ns + self._timeout_ns
         self.failover = None
@@ -165,7 +160,6 @@ class Monitor:
         self._start_failover_if_agreed(now_ns)
 
     def wake_at(self) -> int:
-        """Return the time of the monitor's next timer, at which ``wake`` must be called."""
         if not self.suspects_primary:
             return self._suspect_at_ns
         due = [self._resend_due_ns]
@@ -192,11 +186,7 @@ class Monitor:
             self._replica.emit_event(silence)
 
     def _send_requests(self) -> None:
-        """Send or resend the requests of the current failover phase.
-
-        In turn, the phases ask the peers whether the primary is down, ask them for votes, and tell
-        the chosen node to become the primary.
-        """
+        """Send or resend the requests of this phase: for opinions, for votes, or to promote."""
         replica, failover = self._replica, self.failover
         for peer in replica.peers:
             message = replica.new_message()
@@ -250,14 +240,10 @@ class Monitor:
     # The failover.
 
     def log_position(self) -> Position:
-        """Return the epoch and the index of the last record in this node's log."""
         return (self._replica.log.last_term, self._replica.log.last_index)
 
     def on_vote_request(self, now_ns: int, candidate: NodeId, epoch: int, is_primary: bool) -> None:
-        """Grant or refuse a candidate's request for a vote in ``epoch``.
-
-        ``is_primary`` says whether this node is currently the primary, in which case it refuses.
-        """
+        """Grant or refuse a vote in ``epoch``. A node that is the primary refuses."""
         replica = self._replica
         state = replica.state
         voted_for = state.voted_for if epoch == state.epoch else ""
@@ -328,7 +314,6 @@ class Monitor:
     # Split votes.
 
     def _rivals(self, failover: Failover) -> set[NodeId]:
-        """Return the other known candidates in the epoch of ``failover``."""
         return {peer for peer, epoch in self._candidate_epochs.items() if epoch == failover.epoch}
 
     def _loses_tie_break(self, failover: Failover) -> bool:

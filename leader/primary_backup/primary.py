@@ -68,9 +68,8 @@ class Primary:
         self._reply_deadlines: Deadlines[RequestId] = Deadlines(self._deferred_replies)
         # (index, appended at, keys)
         self._unacknowledged: deque[tuple[Index, int, list[str]]] = deque()
-        self._unacknowledged_versions: dict[
-            str, tuple[Index, storage_pb2.Version]
-        ] = {}  # not acknowledged yet
+        # By key: the newest version that is not acknowledged yet, and its index.
+        self._unacknowledged_versions: dict[str, tuple[Index, storage_pb2.Version]] = {}
         self._transfers = 0
         for index in range(replica.commit_index + 1, next_index):
             data = replica.log.data_at(index)
@@ -312,7 +311,6 @@ class Primary:
     def _track_unacknowledged(
         self, index: Index, record: primary_backup_pb2.LogRecord, now_ns: int
     ) -> None:
-        """Note a record that is not acknowledged yet."""
         self._unacknowledged.append((index, now_ns, [change.key for change in record.changes]))
         for change in record.changes:
             self._unacknowledged_versions[change.key] = (index, change.version)

@@ -88,7 +88,6 @@ class Standby:
         self._reported_state = event_pb2.REPLICATION_STATE_STREAMING
 
     def record_sent(self, now_ns: int, last_index: Index, batch_last_index: Index) -> None:
-        """Note that records up to ``batch_last_index`` were sent."""
         self.inflight.append(batch_last_index)
         self.next_index = batch_last_index + 1
         if self._catch_up_target is None or self._catch_up_target[1] <= self.match_index:

@@ -244,19 +244,15 @@ class Replica:
         )
 
     def send(self, to: NodeId, message: primary_backup_pb2.PrimaryBackupMessage) -> None:
-        """Queue a message to be sent to another node."""
         self.effects.append(Send(to, message))
 
     def reply(self, request_id: RequestId, result: Response | OperationError) -> None:
-        """Queue the response or error for a client's request."""
         self.effects.append(Reply(request_id, result))
 
     def emit_event(self, payload: Message) -> None:
-        """Queue an event to be recorded in the history of the run."""
         self.effects.append(Observe(wrap_event(payload)))
 
     def take_effects(self) -> list[Effect]:
-        """Return the queued effects and empty the queue."""
         effects = self.effects
         self.effects = []
         return effects

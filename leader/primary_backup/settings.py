@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from leader.raft.membership import majority
+from replication.node.settings import format_ms, values_below_one
 from replication.promises import Election, Promises
 from replication.protocol import format_exact_duration, setting
 
@@ -19,10 +20,7 @@ def standbys_needed_for_lossless_failover(members: int) -> int:
 
 
 def nth_highest_value(levels: Iterable[int], count: int) -> int:
-    """Return the ``count``-th highest value in ``levels``, or 0 if there are fewer values.
-
-    ``count`` must be at least 1.
-    """
+    """Return the ``count``-th highest of ``levels``, from 1, or 0 if there are fewer values."""
     descending = sorted(levels, reverse=True)
     return descending[count - 1] if count <= len(descending) else 0
 
@@ -110,17 +108,14 @@ class PrimaryBackupSettings:
     )
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid or inconsistent setting, with the values involved."""
-        for name in (
+        yield from values_below_one(
+            self,
             "heartbeat_ns",
             "log_records_max",
             "replicate_records_max",
             "replicate_bytes_max",
             "unacknowledged_records_max",
-        ):
-            value = getattr(self, name)
-            if value < 1:
-                yield f"{name.removesuffix('_ns')} is {value}, expected at least 1"
+        )
         wanted = self.semi_sync_standbys
         if wanted is not None and not 1 <= wanted <= max(1, members - 1):
             yield f"semi_sync_standbys is {wanted}, expected 1 to {max(1, members - 1)}"
@@ -134,21 +129,18 @@ class PrimaryBackupSettings:
         needed_ns = HEARTBEATS_PER_LEASE_MIN * self.heartbeat_ns
         if self.lease_ns < needed_ns:
             yield (
-                f"lease is {_format_ms(self.lease_ns)}, expected at least "
-                f"{HEARTBEATS_PER_LEASE_MIN} x heartbeat = {_format_ms(needed_ns)}"
+                f"lease is {format_ms(self.lease_ns)}, expected at least "
+                f"{HEARTBEATS_PER_LEASE_MIN} x heartbeat = {format_ms(needed_ns)}"
             )
         needed_ns = int(CLOCK_RATE_MARGIN * self.lease_ns)
         if self.detection_timeout_ns < needed_ns:
             yield (
-                f"detection_timeout is {_format_ms(self.detection_timeout_ns)}, expected at least "
-                f"{CLOCK_RATE_MARGIN:g} x lease = {_format_ms(needed_ns)}"
+                f"detection_timeout is {format_ms(self.detection_timeout_ns)}, expected at least "
+                f"{CLOCK_RATE_MARGIN:g} x lease = {format_ms(needed_ns)}"
             )
 
     def rank(self, node: str) -> int:
-        """Return the position of ``node`` in the ``priority`` setting, where 0 is the best.
-
-        A node that is not listed ranks after all listed nodes.
-        """
+        """Return the position of ``node`` in ``priority``, from 0. Unlisted nodes come last."""
         names = [name.strip() for name in self.priority.split(",") if name.strip()]
         return names.index(node) if node in names else len(names)
 
@@ -164,7 +156,6 @@ class PrimaryBackupSettings:
         return standbys_needed_for_lossless_failover(members)
 
     def summary(self, members: int) -> list[str]:
-        """Return short phrases that describe these settings in a report's column heading."""
         phrases = [self.mode.value]
         if self.mode is Mode.SEMI_SYNC:
             phrases = [f"semi-sync ({self.standbys_needed(members)} of {members - 1})"]
@@ -200,7 +191,6 @@ def is_lossless(settings: PrimaryBackupSettings, members: int) -> bool:
 
 
 def promises(settings: PrimaryBackupSettings, members: int) -> Promises:
-    """Return what a cluster with these settings guarantees."""
     return Promises(
         _describe_guarantees(settings),
         one_order=True,
@@ -239,7 +229,7 @@ def _describe_guarantees(settings: PrimaryBackupSettings) -> str:
     elif settings.async_after_ns is not None:
         text = (
             "An acknowledged write survives a failover unless the standbys were slow for "
-            f"{_format_ms(settings.async_after_ns)} and the primary fell back to async"
+            f"{format_ms(settings.async_after_ns)} and the primary fell back to async"
         )
     elif needed is not None:
         text = (
@@ -253,7 +243,3 @@ def _describe_guarantees(settings: PrimaryBackupSettings) -> str:
     if settings.failover is FailoverMode.MANUAL:
         text += "; only an operator can replace a failed primary"
     return f"{text}; {read}." if read else f"{text}."
-
-
-def _format_ms(duration_ns: int) -> str:
-    return f"{duration_ns / 1e6:g}ms"

@@ -15,7 +15,6 @@ from replication.protocol import NodeId
 def handle_replicate(
     replica: Replica, primary: NodeId, message: primary_backup_pb2.Replicate
 ) -> None:
-    """Append the primary's records, and respond."""
     answer = replica.new_message()
     result = answer.replicated
     result.sent_ns = message.sent_ns

@@ -21,13 +21,7 @@ from leader.raft.settings import DefaultRead, RaftSettings
 from leader.raft.state_machine import StateMachine
 from leader.v1.raft_pb2 import RaftMessage
 from replication.errors import OperationError
-from replication.node.invariants import (
-    Invariants,
-    RecoveredPart,
-    Turn,
-    is_majority,
-    nodes_reaching,
-)
+from replication.node.invariants import Invariants, RecoveredPart, Turn, is_majority, nodes_reaching
 from replication.protocol import NodeId, Reply, RequestBody, RequestId, Send, is_read
 from replication.v1 import control_pb2, storage_pb2
 

@@ -9,12 +9,7 @@ from leader.raft.membership import Configuration, MembershipChange, next_configu
 from leader.raft.progress import Progress
 from leader.raft.replica import Replica
 from leader.v1 import raft_pb2
-from replication.errors import (
-    Indefinite,
-    InvalidRequest,
-    LeadershipLost,
-    Overloaded,
-)
+from replication.errors import Indefinite, InvalidRequest, LeadershipLost, Overloaded
 from replication.protocol import NodeId, RequestId
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
@@ -97,12 +92,7 @@ class OperatorCommands:
 
     @property
     def _is_changing_members(self) -> bool:
-        replica = self._replica
-        return (
-            self.change is not None
-            or replica.configuration.is_joint
-            or replica.configurations.latest_index > replica.commit_index
-        )
+        return self.change is not None or self._has_change_in_log
 
     # Handing over.
 
@@ -224,10 +214,7 @@ class OperatorCommands:
         replica.reply(request_id, control_pb2.CommandResponse(served=served, words=summary))
 
     def step_down(self) -> Transfer | None:
-        """Fail the pending membership change, because this node is no longer the leader.
-
-        Return the leadership transfer that is still in progress, or None if there is none.
-        """
+        """Fail the pending membership change, and return the transfer in progress, if any."""
         if self.change is not None:
             self._replica.reply(self.change.request_id, LeadershipLost(self._replica.term))
             self.change = None

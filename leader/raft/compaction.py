@@ -55,7 +55,6 @@ def _make_install_snapshot_message(
 
 
 def report_snapshot_sent(replica: Replica, to: NodeId, install: SnapshotTransfer) -> None:
-    """Emit the event that a follower has installed a snapshot."""
     replica.counters.snapshots_sent += 1
     event = event_pb2.SnapshotSent(
         to=to,
@@ -108,11 +107,7 @@ class Compaction:
         return self._replica.snapshots.due_ns
 
     def run_due_step(self, now_ns: int, followers: Iterable[Progress]) -> None:
-        """Write the next snapshot chunk or drop the next batch of log entries, if that is due.
-
-        On a leader, ``followers`` holds the progress of its followers, so that the entries they
-        still need are kept. On other nodes it is empty.
-        """
+        """Run the step that is due. It keeps the entries that a leader's ``followers`` need."""
         replica = self._replica
         if replica.log.start_index < self._to_index:
             if now_ns >= self._step_due_ns:

@@ -96,14 +96,11 @@ class RaftCore:
         return self._leader_heard_ns is not None
 
     def start(self, now: Instant, saved: Saved, *, led: bool = True) -> list[Effect]:
-        """Restore the saved state and start as a follower.
+        """Restore the saved state and start as a follower, or raise CorruptStore.
 
-        ``saved`` is the state that this node had persisted. ``led`` says whether the cluster may
-        already have had a leader. If so, a node whose saved term is above 0 withholds its vote for
-        an election timeout, because that leader may still hold a lease. With ``led=False`` the node
-        may vote at once.
-
-        Returns the effects to perform. Raises CorruptStore if the saved state is inconsistent.
+        ``led`` says whether the cluster may already have had a leader. If so, a node whose saved
+        term is above 0 withholds its vote for an election timeout, because that leader may still
+        hold a lease.
         """
         self._set_time(now)
         self.requests = NodeRequests(self.replica, begin_lifetime(saved, now.wall_ns))
@@ -127,10 +124,7 @@ class RaftCore:
         return self.replica.take_effects()
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Handle a Raft message from another node, and return the resulting effects.
-
-        Any sender is accepted, because it may be a member that this node does not know yet.
-        """
+        """Handle a message from any sender: it may be a member that this node does not know yet."""
         assert isinstance(message, raft_pb2.RaftMessage), "expected a RaftMessage"
         if now is not self.replica.now:  # all inputs of a turn share one instant
             self._set_time(now)
@@ -142,11 +136,7 @@ class RaftCore:
     def submit(
         self, now: Instant, request_id: RequestId, request: Request, extension: bytes = b""
     ) -> list[Effect]:
-        """Handle a client request or an operator command, and return the resulting effects.
-
-        If the request is a transaction, ``extension`` is stored in its log entry as extra data for
-        the state machine.
-        """
+        """``extension`` is stored in a transaction's entry, as data for the state machine."""
         self._set_time(now)
         body = request.body
         if isinstance(body, control_pb2.CommandRequest):
@@ -191,7 +181,6 @@ class RaftCore:
         return self.replica.take_effects()
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next timer, or None if no timer is set."""
         waiting_ns = self.requests.due_ns(bool(self._known_leader))
         compaction_ns = self._compaction.due_ns
         if self.leader is not None:
@@ -206,11 +195,7 @@ class RaftCore:
         return earliest(waiting_ns, compaction_ns, self._election_due_ns)
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Finish a batch of inputs, and return the effects that were deferred until now.
-
-        A leader sends its new entries and heartbeats here. Every node runs a log compaction step if
-        one is due.
-        """
+        """Send a leader's new entries and heartbeats, and run a compaction step if one is due."""
         if now is not self.replica.now:
             self._set_time(now)
         if self.leader is not None:
@@ -224,7 +209,6 @@ class RaftCore:
         return self.replica.take_effects()
 
     def status(self) -> control_pb2.NodeStatus:
-        """Return this node's Raft role, term, log indexes, peers and counters."""
         return build_node_status(
             self.replica, self._known_leader, self.leader, self.candidacy, self._peer_heard_ns
         )
@@ -234,14 +218,10 @@ class RaftCore:
         return {} if self.leader is None else {"": (self.replica.term, self.replica.commit_index)}
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        """Return the keys that this node has applied, with their versions but without values."""
         return list_key_contents(self.replica)
 
     def replication_progress(self, *, everything: bool) -> list[LogProgress]:
-        """Return the term and index of the last log entry that this node has written to disk.
-
-        The list always has one element, so ``everything`` has no effect.
-        """
+        """Return the term and index of the last log entry that this node has written to disk."""
         log, members = self.replica.log, self.replica.configuration.members
         return [LogProgress(members, log.term_at(log.handed_index), log.handed_index)]
 
@@ -294,10 +274,7 @@ class RaftCore:
         )
 
     def _leader_for(self, request_id: RequestId, deadline_ns: int) -> Leader | None:
-        """Return this node's leader role if it can serve the request now.
-
-        Otherwise reply to the client with an error and return None.
-        """
+        """Return the leader role if it can serve now; otherwise refuse the request."""
         if self.leader is not None:
             # After a pause the clock may show, before any message does, that leadership has ended.
             # What is refused here has certainly not happened.
@@ -504,5 +481,4 @@ class RaftCore:
 
 
 def create(membership: Membership, settings: RaftSettings, rng: Random) -> RaftCore:
-    """Create the protocol core of one Raft node."""
     return RaftCore(membership, settings, rng)

@@ -32,7 +32,6 @@ class Deadlines(Generic[Key]):
         self._keys: dict[int, list[Key]] = {}
 
     def add(self, deadline_ns: int, key: Key) -> None:
-        """Register ``deadline_ns`` as the deadline of the request identified by ``key``."""
         grain = -(-deadline_ns // GRANULARITY_NS)
         keys = self._keys.get(grain)
         if keys is None:
@@ -42,7 +41,6 @@ class Deadlines(Generic[Key]):
             keys.append(key)
 
     def next_ns(self) -> int | None:
-        """Return the earliest deadline of a waiting key, or None if no key is waiting."""
         heap = self._heap
         while heap:
             keys = self._keys[heap[0]]

@@ -3,9 +3,7 @@
 from leader.raft.membership import Tally
 from leader.raft.replica import Replica
 from leader.v1 import raft_pb2
-from replication.protocol import (
-    NodeId,
-)
+from replication.protocol import NodeId
 from replication.v1 import event_pb2
 
 
@@ -33,7 +31,6 @@ class Candidacy:
         self.repeat_due_ns = now_ns
 
     def request_votes(self, now_ns: int) -> None:
-        """Send a vote request to every voter that has not responded yet."""
         log = self._replica.log
         request = raft_pb2.RaftMessage(
             term=self._replica.term,
@@ -59,7 +56,6 @@ class Candidacy:
             self._votes[voter] = result.granted or self._votes.get(voter, False)
 
     def tally(self) -> Tally:
-        """Return whether the round is won, lost or still open."""
         return self._replica.configuration.tally(self._votes)
 
 

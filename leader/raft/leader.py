@@ -16,12 +16,7 @@ from leader.raft.reads import Keys, ReadIndexRequest, ReadRounds
 from leader.raft.replica import Replica
 from leader.raft.state_machine import build_write_response
 from leader.v1 import raft_pb2
-from replication.errors import (
-    LeadershipLost,
-    NotLeader,
-    Overloaded,
-    QuorumTimeout,
-)
+from replication.errors import LeadershipLost, NotLeader, Overloaded, QuorumTimeout
 from replication.protocol import MILLISECOND_NS, NodeId, RequestId
 from replication.v1 import control_pb2, storage_pb2
 from replication.values.writes import Command
@@ -61,9 +56,8 @@ class Leader:
         self._uncommitted_bytes = sum(
             len(log.data_at(index)) for index in range(replica.commit_index + 1, log.last_index + 1)
         )
-        self._checked_configuration: Configuration | None = (
-            None  # the last one checked: no node has to leave
-        )
+        # The last configuration in which no node had to leave.
+        self._checked_configuration: Configuration | None = None
         self._heartbeat_due_ns = now_ns
         self._quorum_due_ns = now_ns + settings.election_timeout_min_ns
         # The cluster's time continues from the last entry, by this node's clock.
@@ -172,7 +166,6 @@ class Leader:
     def submit_command(
         self, request_id: RequestId, request: control_pb2.CommandRequest, deadline_ns: int
     ) -> None:
-        """Start an operator's command: a leadership transfer or a membership change."""
         self.commands.submit(request_id, request, deadline_ns, self.has_committed_in_term)
 
     @property
@@ -235,10 +228,7 @@ class Leader:
             self._reply_quorum_timeout(request_id, got)
 
     def due_ns(self) -> int | None:
-        """Return the time of this leader's next timer.
-
-        Return None if the leader has no followers and no pending requests.
-        """
+        """Return the time of the next timer, or None without followers and pending requests."""
         writes_ns = self._write_deadlines.next_ns() if self._writes else None
         reads_ns = self.reads.next_deadline_ns()
         if not self.followers:
@@ -372,12 +362,7 @@ class Leader:
         self.replica.counters.entries_appended += 1
         return self.replica.log.append(self.term, data)
 
-    def _replicate(
-        self,
-        follower: Progress,
-        announce: bool,
-        batches: dict[Index, "_Batch"],
-    ) -> None:
+    def _replicate(self, follower: Progress, announce: bool, batches: dict[Index, _Batch]) -> None:
         """Send a follower as many entries or snapshot chunks as flow control allows.
 
         If ``announce`` is true and there is nothing to send, a heartbeat is sent. ``batches``
@@ -402,7 +387,7 @@ class Leader:
             replica.counters.heartbeats_sent += 1
             replica.send(follower.node, self._make_empty_append_message(follower.next_index))
 
-    def _make_append_batch(self, next_index: Index) -> "_Batch":
+    def _make_append_batch(self, next_index: Index) -> _Batch:
         settings = self.replica.settings
         entries = self.replica.log.entries_batch(
             next_index, settings.append_entries_max, settings.append_bytes_max

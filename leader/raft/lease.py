@@ -145,10 +145,7 @@ class Lease:
         return None
 
     def report_change(self, ended: str | None = None) -> None:
-        """Emit an event if the lease has become valid or invalid since the last event.
-
-        If ``ended`` is given, the lease is reported as invalid with that reason.
-        """
+        """Report a change of the lease's validity. ``ended`` is a reason why it is invalid."""
         replica = self._replica
         problem = ended or self.invalid_reason()
         if (problem is None) == self._reported_as_held:

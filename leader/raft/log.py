@@ -51,19 +51,13 @@ class Log:
         self.handed_bytes = 0  # of the entries up to ``handed_index``
 
     def term_at(self, index: Index) -> Term:
-        """Return the term of the entry at ``index``.
-
-        ``index`` must be between ``start_index`` and ``last_index``, inclusive.
-        """
+        """Return the term at ``index``, from ``start_index`` to ``last_index`` inclusive."""
         assert index >= self.start_index, f"entry {index} was compacted into a snapshot"
         offset = index - self.start_index
         return self._terms[offset - 1] if offset else self._start_term
 
     def data_at(self, index: Index) -> bytes:
-        """Return the serialised entry at ``index``.
-
-        ``index`` must be between ``start_index + 1`` and ``last_index``, inclusive.
-        """
+        """Return the serialised entry at ``index``, from ``start_index + 1`` to ``last_index``."""
         assert index > self.start_index, f"entry {index} was compacted or precedes the first entry"
         return self._data[index - self.start_index - 1]
 
@@ -72,10 +66,7 @@ class Log:
         return self.start_index <= index <= self.last_index and self.term_at(index) == term
 
     def is_up_to_date(self, last_index: Index, last_term: Term) -> bool:
-        """Return whether another node's log is at least as up-to-date as this one (Raft §5.4.1).
-
-        ``last_index`` and ``last_term`` describe the last entry of the other log.
-        """
+        """Return whether a log with this last entry is at least as up-to-date (Raft §5.4.1)."""
         return (last_term, last_index) >= (self.last_term, self.last_index)
 
     def last_index_with_term_at_most(self, index: Index, term: Term) -> Index:

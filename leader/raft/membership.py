@@ -26,7 +26,6 @@ class Tally(Enum):
 
 
 def majority(voters: int) -> int:
-    """Return the size of the smallest majority in a cluster with ``voters`` voters."""
     return voters // 2 + 1
 
 
@@ -76,11 +75,9 @@ class Configuration:
 
     @classmethod
     def from_message(cls, message: raft_pb2.Configuration) -> "Configuration":
-        """Build a configuration from its protobuf form in a log entry or a snapshot."""
         return cls(tuple(message.voters), tuple(message.outgoing), tuple(message.learners))
 
     def to_message(self) -> raft_pb2.Configuration:
-        """Return the protobuf form that entries and snapshots store."""
         return raft_pb2.Configuration(
             voters=self.voters, outgoing=self.outgoing, learners=self.learners
         )
@@ -105,11 +102,9 @@ class Configuration:
         In joint consensus, majorities of both the old and the new voters must have reached it.
         """
         level = highest_value_reached_by_majority(levels, self.voters)
-        return (
-            min(level, highest_value_reached_by_majority(levels, self.outgoing))
-            if self.outgoing
-            else level
-        )
+        if not self.outgoing:
+            return level
+        return min(level, highest_value_reached_by_majority(levels, self.outgoing))
 
     def tally(self, votes: Mapping[NodeId, bool]) -> Tally:
         """Return whether an election with these votes is won, lost or still pending.
@@ -145,7 +140,6 @@ class ConfigurationHistory:
         )
 
     def at(self, index: Index) -> Configuration:
-        """Return the configuration that was in effect at log index ``index``."""
         return next(
             configuration for since, configuration in reversed(self._known) if since <= index
         )
@@ -156,10 +150,7 @@ class ConfigurationHistory:
         self._set_known([*self._known, (index, configuration)])
 
     def truncate(self, from_index: Index) -> bool:
-        """Drop the configurations at log index ``from_index`` and later.
-
-        Return whether the current configuration has changed as a result.
-        """
+        """Drop the configurations from ``from_index`` on; return whether there were any."""
         if self.latest_index < from_index:
             return False
         self._set_known([item for item in self._known if item[0] < from_index])
@@ -222,11 +213,7 @@ class MembershipChange:
 def plan_change(
     request_id: RequestId, deadline_ns: int, command: Command, current: Configuration
 ) -> MembershipChange | InvalidRequest:
-    """Plan the membership change that ``command`` requests.
-
-    If the command is not valid for the ``current`` configuration, the error is returned instead of
-    raised.
-    """
+    """Plan the change that ``command`` requests, or return why it is invalid for ``current``."""
     if isinstance(command, control_pb2.AddMember):
         return _plan_add_member(request_id, deadline_ns, command, current)
     if isinstance(command, control_pb2.RemoveMember):
@@ -237,9 +224,8 @@ def plan_change(
         leaves, joins = command.node, command.by
         summary = f"{joins} has replaced {leaves}"
     if joins in current.voters and leaves not in current.members:
-        return MembershipChange(
-            request_id, deadline_ns, summary, current
-        )  # an earlier attempt did it
+        # An earlier attempt has made the change.
+        return MembershipChange(request_id, deadline_ns, summary, current)
     if leaves not in current.members:
         return NoMember(leaves, ", ".join(current.members))
     if joins and (joins in current.voters or leaves not in current.voters):

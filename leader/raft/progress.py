@@ -51,11 +51,7 @@ class SnapshotTransfer:
     _gone_back_to: int = -1
 
     def next_chunk(self) -> bytes | None:
-        """Return the next snapshot chunk to send, and count it as sent.
-
-        Return None if all chunks have been sent, or if the leader must first wait for a response
-        from the follower.
-        """
+        """Take the next chunk to send; None if all are sent or a response must come first."""
         chunks = self.snapshot.chunks
         end = min(self.received + CHUNKS_INFLIGHT_MAX, len(chunks))
         if not self.answered or self.position >= end:
@@ -114,11 +110,7 @@ class Progress:
 
     @property
     def needs_entries_after_index(self) -> Index:
-        """The log index after which the leader must keep entries for this follower.
-
-        This is the index of the snapshot that is being sent, or ``match_index`` if no snapshot is
-        being sent.
-        """
+        """The index after which the leader must keep entries for this follower."""
         return self.match_index if self.install is None else self.install.snapshot.header.index
 
     def may_send(self) -> bool:
@@ -133,7 +125,6 @@ class Progress:
         )
 
     def record_sent(self, last_index: Index, size: int) -> None:
-        """Note that entries ``next_index`` to ``last_index`` were sent."""
         if self.state is State.PROBE:
             self._probing = True
             return
@@ -142,10 +133,7 @@ class Progress:
         self.next_index = last_index + 1
 
     def on_append_accepted(self, match_index: Index) -> bool:
-        """Record that the follower's log matches the leader's up to ``match_index``.
-
-        Return whether that is further than the leader knew before.
-        """
+        """Record that the logs match up to ``match_index``; return whether that is new."""
         while self._inflight and self._inflight[0][0] <= match_index:
             self._inflight_bytes -= self._inflight.popleft()[1]
         if self.state is not State.SNAPSHOT:

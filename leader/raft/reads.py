@@ -17,10 +17,7 @@ ReadResponse: TypeAlias = storage_pb2.GetResponse | storage_pb2.TransactResponse
 def build_read_response(
     get: Callable[[str], storage_pb2.Version | None], keys: Keys
 ) -> ReadResponse:
-    """Build the response to a read of one key or several, looking each up with ``get``.
-
-    Tombstones are included in the response.
-    """
+    """Build the response to a read of one key or several. It includes tombstones."""
     if not isinstance(keys, str):
         answers = storage_pb2.TransactResponse()
         for version in map(get, keys):  # in place, so that each value is copied only once
@@ -82,7 +79,6 @@ class ReadRounds:
 
     @property
     def in_progress(self) -> bool:
-        """Whether a round of leadership confirmation is in progress for some reads."""
         return bool(self._rounds)
 
     def needs_confirmation_round(self) -> bool:
@@ -95,10 +91,7 @@ class ReadRounds:
         return bool(self._waiting) and not self._rounds
 
     def begin(self, with_reads: bool) -> bool:
-        """Start a round of leadership confirmation; return whether any reads wait for it.
-
-        The queued reads join the round only if ``with_reads`` is true.
-        """
+        """Start a round, joined by the queued reads if ``with_reads``; return whether any did."""
         self.round += 1
         if not with_reads or not self._waiting:
             return False
@@ -115,10 +108,7 @@ class ReadRounds:
                     yield request_id, asked
 
     def expire(self, now_ns: int) -> list[RequestId]:
-        """Drop the reads whose deadline has passed, and return their request IDs.
-
-        Expired ReadIndex requests of followers are dropped too, but are not returned.
-        """
+        """Drop the overdue reads and ReadIndex requests; return the IDs of the reads."""
         expired = self._deadlines.take_expired(now_ns)
         for request_id in expired:
             del self._pending[request_id]
@@ -166,7 +156,6 @@ class FollowerReads:
 
     @property
     def idle(self) -> bool:
-        """Whether this follower has no pending reads."""
         return not (self._keys or self._awaiting_index or self._awaiting_apply)
 
     def add(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:

@@ -61,7 +61,6 @@ class Counters:
     chunks_sent: int = 0  # of snapshots, repetitions included
 
     def as_dict(self) -> dict[str, int]:
-        """Return the counters by name."""
         return {field.name: getattr(self, field.name) for field in fields(self)}
 
 
@@ -148,8 +147,7 @@ class Replica:
         if not start.index <= index <= self.log.last_index:
             raise CorruptStore(
                 f"the stored snapshot does not connect to the log: the snapshot is at {index}, "
-                f"but the log has entries {start.index + 1} to "
-                f"{self.log.last_index}"
+                f"but the log has entries {start.index + 1} to {self.log.last_index}"
             )
         commit_index = int.from_bytes(saved.get(META, COMMIT_INDEX) or b"", "big")
         if commit_index > self.log.last_index:
@@ -290,7 +288,6 @@ class Replica:
         self.emit_event(event_pb2.Event(snapshot_installed=event))
 
     def report_configuration(self) -> None:
-        """Emit an event with the current configuration."""
         configuration, index = self.configuration, self.configurations.latest_index
         event = event_pb2.ConfigurationChanged(
             index=index,
@@ -315,19 +312,15 @@ class Replica:
         return response
 
     def send(self, to: NodeId, message: Message) -> None:
-        """Queue a message to be sent to another node."""
         self.effects.append(Send(to, message))
 
     def reply(self, request_id: RequestId, result: Response | OperationError) -> None:
-        """Queue the response or error for a client's request."""
         self.effects.append(Reply(request_id, result))
 
     def emit_event(self, event: event_pb2.Event) -> None:
-        """Queue an event to be recorded in the history of the run."""
         self.effects.append(Observe(event))
 
     def take_effects(self) -> list[Effect]:
-        """Return the queued effects and empty the queue."""
         effects = self.effects
         self.effects = []
         return effects

@@ -6,11 +6,7 @@ from leader.raft.reads import FollowerReads
 from leader.raft.replica import Replica
 from leader.v1 import raft_pb2
 from replication.errors import Indefinite, NotLeader, QuorumTimeout
-from replication.protocol import (
-    NodeId,
-    Persist,
-    ProcessLifetime,
-)
+from replication.protocol import NodeId, Persist, ProcessLifetime
 from replication.v1 import control_pb2, storage_pb2
 
 

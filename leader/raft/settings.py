@@ -4,12 +4,20 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 
+from replication.node.settings import format_ms, values_below_one
 from replication.promises import Election, Promises
 from replication.protocol import setting
 from replication.v1 import storage_pb2
 
 # With a shorter election timeout, one or two lost messages look like a dead leader.
 HEARTBEATS_PER_ELECTION_TIMEOUT_MIN = 3
+_POSITIVE_SETTINGS = (
+    *("heartbeat_ns", "append_entries_max", "append_bytes_max"),
+    *("inflight_appends_max", "inflight_bytes_max"),
+    *("uncommitted_entries_max", "uncommitted_bytes_max"),
+    *("snapshot_entries", "snapshot_bytes", "snapshot_chunk_bytes"),
+    *("session_timeout_ns", "sessions_max"),
+)
 
 
 class DefaultRead(StrEnum):
@@ -85,24 +93,7 @@ class RaftSettings:
     sessions_max: int = setting(100_000, "maximum number of client sessions")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid or inconsistent setting, with the values involved."""
-        for name in (
-            "heartbeat_ns",
-            "append_entries_max",
-            "append_bytes_max",
-            "inflight_appends_max",
-            "inflight_bytes_max",
-            "uncommitted_entries_max",
-            "uncommitted_bytes_max",
-            "snapshot_entries",
-            "snapshot_bytes",
-            "snapshot_chunk_bytes",
-            "session_timeout_ns",
-            "sessions_max",
-        ):
-            value = getattr(self, name)
-            if value < 1:
-                yield f"{name.removesuffix('_ns')} is {value}, expected at least 1"
+        yield from values_below_one(self, *_POSITIVE_SETTINGS)
         if self.snapshot_trailing_entries < 0:
             kept = self.snapshot_trailing_entries
             yield f"snapshot_trailing_entries is {kept}, expected at least 0"
@@ -113,15 +104,13 @@ class RaftSettings:
         needed_ns = HEARTBEATS_PER_ELECTION_TIMEOUT_MIN * self.heartbeat_ns
         if self.election_timeout_min_ns < needed_ns:
             yield (
-                f"election_timeout_min is {_format_ms(self.election_timeout_min_ns)}, expected at "
-                "least "
-                f"{HEARTBEATS_PER_ELECTION_TIMEOUT_MIN} x heartbeat = {_format_ms(needed_ns)}"
+                f"election_timeout_min is {format_ms(self.election_timeout_min_ns)}, expected at "
+                f"least {HEARTBEATS_PER_ELECTION_TIMEOUT_MIN} x heartbeat = {format_ms(needed_ns)}"
             )
         if self.election_timeout_max_ns <= self.election_timeout_min_ns:
             yield (
-                f"election_timeout_max is {_format_ms(self.election_timeout_max_ns)}, expected "
-                "more than "
-                f"election_timeout_min = {_format_ms(self.election_timeout_min_ns)}"
+                f"election_timeout_max is {format_ms(self.election_timeout_max_ns)}, expected "
+                f"more than election_timeout_min = {format_ms(self.election_timeout_min_ns)}"
             )
 
     def reads_locally(self, level: storage_pb2.Consistency.ValueType) -> bool:
@@ -136,26 +125,20 @@ class RaftSettings:
         return tuple(name.strip() for name in self.priority.split(",") if name.strip())
 
     def rank(self, node: str) -> int:
-        """Return the position of ``node`` in the ``priority`` setting, where 0 is the best.
-
-        A node that is not listed ranks after all listed nodes.
-        """
+        """Return the position of ``node`` in ``priority``, from 0. Unlisted nodes come last."""
         names = self.preferred
         return names.index(node) if node in names else len(names)
 
     def summary(self, members: int) -> list[str]:
-        """Return short phrases that describe these settings in a report's column heading."""
         features = {"no pre-vote": self.pre_vote, "no check-quorum": self.check_quorum}
         return [phrase for phrase, enabled in features.items() if not enabled]
 
     def unused(self) -> dict[str, str]:
-        """Map each setting that has no effect in this configuration to the reason why."""
         names = () if self.sessions else ("session_timeout", "sessions_max")
         return dict.fromkeys(names, "used only with sessions = true")
 
 
 def promises(settings: RaftSettings, members: int) -> Promises:
-    """Return what a cluster with these settings guarantees."""
     return Promises(
         describe_guarantees(settings),
         one_order=True,
@@ -188,7 +171,3 @@ def describe_guarantees(settings: RaftSettings, replicas: str = "the nodes") -> 
     if settings.default_read is DefaultRead.LINEARIZABLE:
         return f"Reads and writes are linearizable, and {writes}."
     return f"Writes are linearizable, reads may be stale, and {writes}."
-
-
-def _format_ms(duration_ns: int) -> str:
-    return f"{duration_ns / 1e6:g}ms"

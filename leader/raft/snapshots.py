@@ -30,12 +30,10 @@ CHUNK_GAP_NS = 5_000_000  # between two chunks, to leave time for other work
 
 
 def chunk_key(index: Index, number: int) -> bytes:
-    """Return the store key of chunk ``number`` of the snapshot at log index ``index``."""
     return index.to_bytes(8, "big") + number.to_bytes(4, "big")
 
 
 def erase_snapshot(index: Index) -> Erase:
-    """Return the write that drops the chunks of the snapshot at ``index``."""
     return Erase(SPACE, chunk_key(index, 0), chunk_key(index + 1, 0))
 
 
@@ -129,10 +127,7 @@ class Snapshots:
         self.due_ns = now_ns
 
     def next_chunk(self, now_ns: int) -> list[Write] | None:
-        """Return the disk write for the next chunk of the snapshot that is being taken.
-
-        Return None once all chunks have been written.
-        """
+        """Return the disk write of the next chunk, or None once all have been written."""
         taking = self._in_progress
         assert taking is not None, "no snapshot is being taken"
         data = next(taking.rest, None)
@@ -147,10 +142,7 @@ class Snapshots:
         return [Put(SPACE, chunk_key(taking.header.index, number), data)]
 
     def finish(self) -> tuple[raft_pb2.Snapshot, int, list[Write]]:
-        """Make the snapshot that was just taken the current one.
-
-        Return its header, its start time in ns, and the disk writes to persist.
-        """
+        """Make the snapshot just taken current; return its header, start time and disk writes."""
         taking, self._in_progress, self.due_ns = self._in_progress, None, None
         assert taking is not None, "no snapshot is being taken"
         writes = self._replace_stored_snapshot(CompleteSnapshot(taking.header, taking.chunks))
@@ -182,10 +174,7 @@ class Snapshots:
     def receive(
         self, header: raft_pb2.Snapshot, number: int, data: bytes, sender: NodeId, now_ns: int
     ) -> list[Write]:
-        """Accept chunk ``number`` of an incoming snapshot; return the disk writes to persist.
-
-        A chunk that arrives out of order is ignored.
-        """
+        """Return the disk writes of chunk ``number``. One that is out of order is ignored."""
         writes: list[Write] = []
         if self.incoming is None or self.incoming.header != header:
             if number != 0:
@@ -210,10 +199,7 @@ class Snapshots:
         self.incoming.chunks.append(data)
 
     def install(self) -> tuple[IncomingSnapshot, list[Write]]:
-        """Make the fully received snapshot the current one.
-
-        Return the snapshot and the disk writes to persist.
-        """
+        """Make the fully received snapshot current; return it and the disk writes."""
         incoming, self.incoming = self.incoming, None
         assert incoming is not None, "no snapshot was received"
         assert _checksum(incoming.chunks) == incoming.header.checksum, (

@@ -36,6 +36,7 @@ from replication.protocol import NodeId, StorageResponse
 from replication.v1 import storage_pb2
 from replication.values.write_ids import reused_write_id_error
 from replication.values.writes import (
+    WRITE_RESPONSES,
     Command,
     conflict_error,
     passes_check,
@@ -43,12 +44,6 @@ from replication.values.writes import (
     versions_written_by,
 )
 
-WriteResponse: TypeAlias = (
-    storage_pb2.PutResponse
-    | storage_pb2.DeleteResponse
-    | storage_pb2.CompareAndSetResponse
-    | storage_pb2.TransactResponse
-)
 MakeMachine: TypeAlias = Callable[[RaftSettings], "StateMachine"]
 
 
@@ -105,7 +100,6 @@ class StateMachine:
             yield key, self._versions[key]
 
     def apply(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
-        """Apply the next entry and return its outcome."""
         outcome = self._advance_to_entry(index, entry)
         match entry.WhichOneof("command"):
             case "put":
@@ -119,10 +113,7 @@ class StateMachine:
         return outcome  # a no-op or a configuration
 
     def _advance_to_entry(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
-        """Advance the applied index and the cluster time to ``entry``, and expire old sessions.
-
-        Return a default outcome for the entry, which the caller fills in.
-        """
+        """Advance the index and the time, expire sessions, and return an outcome to fill in."""
         assert index == self.applied_index + 1, "entries are applied in order, each once"
         self.applied_index = index
         time_ms = entry.cluster_time_ms
@@ -170,7 +161,6 @@ class StateMachine:
         yield chunk.SerializeToString()
 
     def restore_chunk(self, data: bytes) -> None:
-        """Load one snapshot chunk into a state that is being restored."""
         self._load_chunk(raft_pb2.SnapshotChunk.FromString(data))
 
     def _load_chunk(self, chunk: raft_pb2.SnapshotChunk) -> None:
@@ -272,25 +262,14 @@ class StateMachine:
 def build_write_response(
     command: type[Command], outcome: Outcome, node: NodeId
 ) -> StorageResponse | OperationError:
-    """Build the response or error that ``node`` sends to the client for a write's outcome.
-
-    ``command`` is the request type of the write, and determines the response type.
-    """
+    """Build the response or error for the outcome of a write of the type ``command``."""
     if outcome.refusal is not None:
         return outcome.refusal
     if outcome.conflict:
         return conflict_error(outcome.conflict_key)
     if outcome.superseded:
         return Indefinite("SUPERSEDED", "a later write by this client is already applied")
-    response: WriteResponse
-    if command is storage_pb2.PutRequest:
-        response = storage_pb2.PutResponse()
-    elif command is storage_pb2.DeleteRequest:
-        response = storage_pb2.DeleteResponse()
-    elif command is storage_pb2.TransactRequest:
-        response = storage_pb2.TransactResponse()
-    else:
-        response = storage_pb2.CompareAndSetResponse()
+    response = WRITE_RESPONSES[command]()
     served = response.served
     served.node = node
     served.term = outcome.term

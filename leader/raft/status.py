@@ -7,9 +7,7 @@ from leader.raft.election import Candidacy
 from leader.raft.leader import Leader
 from leader.raft.replica import Replica
 from leader.v1 import raft_pb2
-from replication.protocol import (
-    NodeId,
-)
+from replication.protocol import NodeId
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.values.writes import versions_written_by
 
@@ -21,10 +19,7 @@ def build_node_status(
     candidacy: Candidacy | None,
     peer_heard_ns: Mapping[NodeId, int],
 ) -> control_pb2.NodeStatus:
-    """Build a node's status report: role, term, log indexes, peers and counters.
-
-    A peer is reported as alive if the node has heard from it within an election timeout.
-    """
+    """Build a node's status. A peer is alive if it was heard within an election timeout."""
     alive_ns = replica.settings.election_timeout_max_ns
     peers = []
     for peer in replica.peers:
@@ -62,7 +57,6 @@ class Ballot(NamedTuple):
 
 
 def build_ballot_view(replica: Replica, election_due_ns: int | None, entry_count: int) -> Ballot:
-    """Return a node's vote, election timer and last ``entry_count`` log entries for display."""
     log, found = replica.log, []
     for index in range(max(log.start_index, log.last_index - entry_count) + 1, log.last_index + 1):
         entry = raft_pb2.Entry.FromString(log.data_at(index))
@@ -76,7 +70,6 @@ def build_ballot_view(replica: Replica, election_due_ns: int | None, entry_count
 def role_of(
     replica: Replica, leader: Leader | None, candidacy: Candidacy | None
 ) -> event_pb2.Role.ValueType:
-    """Return whether the node is a leader, candidate, pre-candidate, follower or learner."""
     if leader is not None:
         return event_pb2.ROLE_LEADER
     if candidacy is None:

@@ -25,6 +25,7 @@ from replication.errors import (
     QuorumTimeout,
 )
 from replication.node.messages import wrap_event
+from replication.node.settings import values_below_one
 from replication.promises import Promises
 from replication.protocol import (
     Effect,
@@ -70,15 +71,11 @@ class RaftosSettings:
         """Yield a message for each invalid setting, and one if raftos is not installed."""
         if find_spec("raftos") is None:
             yield f"the raftos package is not installed; run: {INSTALL_COMMAND}"
-        for name in ("heartbeat_interval_ns", "step_down_missed_heartbeats"):
-            value = getattr(self, name)
-            if value < 1:
-                yield f"{name.removesuffix('_ns')} is {value}, expected at least 1"
+        yield from values_below_one(self, "heartbeat_interval_ns", "step_down_missed_heartbeats")
         if self.election_interval_spread < 2:
             yield f"election_interval_spread is {self.election_interval_spread}, expected 2 or more"
 
     def summary(self, members: int) -> list[str]:
-        """Return short phrases that describe these settings in a report's column heading."""
         return [f"heartbeat {format_exact_duration(self.heartbeat_interval_ns)}"]
 
 
@@ -119,7 +116,6 @@ class SocketlessNode:
         self._send(name, data)
 
     def broadcast(self, data: dict[str, Any]) -> None:
-        """Send ``data`` to all other nodes."""
         for name, _ in self.cluster:
             self._send(name, data)
 
@@ -378,7 +374,6 @@ class RaftosCore:
 
 
 def _encode_write(body: storage_pb2.PutRequest | storage_pb2.DeleteRequest) -> dict[str, Any]:
-    """Return a write as a JSON record that raftos can store."""
     record: dict[str, Any] = {"c": body.write_id.client_id, "s": body.write_id.sequence}
     if isinstance(body, storage_pb2.PutRequest):
         record["v"] = base64.b64encode(body.value).decode()

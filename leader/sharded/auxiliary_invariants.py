@@ -13,12 +13,7 @@ from leader.sharded.core import ShardedCore
 from leader.sharded.ranges import RangeMachine
 from leader.sharded.settings import ShardedSettings
 from leader.v1.sharded_pb2 import ShardedMessage
-from replication.node.invariants import (
-    Frame,
-    Invariants,
-    RecoveredPart,
-    Turn,
-)
+from replication.node.invariants import Frame, Invariants, RecoveredPart, Turn
 from replication.protocol import NodeId
 
 

@@ -309,11 +309,10 @@ class Coordinator:
 def _request_for_range(
     request: Request, body: storage_pb2.TransactRequest, keys: Sequence[str]
 ) -> Request:
-    """Return the request to submit to one range; reads are limited to ``keys``.
+    """Return the request for one range: a write unchanged, a read limited to ``keys``.
 
-    Reads are also made linearizable, and writes are returned unchanged.
-
-    Stale reads from ranges with different replication lag would not form a consistent snapshot.
+    Reads are made linearizable, because stale reads from ranges with different replication lag
+    would not form a consistent snapshot.
     """
     if not body.reads:
         return request

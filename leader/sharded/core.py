@@ -29,12 +29,7 @@ from leader.sharded.queue import LockWaitQueue
 from leader.sharded.settings import ShardedSettings
 from leader.v1 import sharded_pb2
 from leader.v1.sharded_pb2 import Transaction
-from replication.errors import (
-    Indefinite,
-    NotLeader,
-    OperationError,
-    Overloaded,
-)
+from replication.errors import Indefinite, NotLeader, OperationError, Overloaded
 from replication.node.progress import LogProgress
 from replication.protocol import (
     Effect,
@@ -115,10 +110,6 @@ class ShardedCore:
         return []
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Dispatch the parts of a peer's message to the Raft groups.
-
-        The resulting effects are returned by the next ``flush``.
-        """
         assert isinstance(message, sharded_pb2.ShardedMessage), "expected a ShardedMessage"
         groups = self.groups
         groups.now = now
@@ -154,10 +145,6 @@ class ShardedCore:
         return []
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        """Route a client request or operator command to its group.
-
-        The resulting effects are returned by the next ``flush``.
-        """
         self.groups.now = now
         if isinstance(request.body, control_pb2.CommandRequest):
             self._submit_operator_command(request_id, request)
@@ -190,16 +177,12 @@ class ShardedCore:
         return []
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next timer, or None if no timer is set."""
         if self._transaction_outbox.has_local_steps or self._lock_queue.has_ready_waiters:
             return self.groups.now.monotonic_ns
         return earliest(self._maintenance.due_ns, self.groups.due_ns)
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Return the merged effects of all groups since the last flush.
-
-        The other methods of this core only queue their effects.
-        """
+        """Return the merged effects of all groups; the other methods only queue theirs."""
         groups = self.groups
         groups.now = now
         turns = groups.flush()
@@ -272,11 +255,7 @@ class ShardedCore:
                     yield item
 
     def replication_progress(self, *, everything: bool) -> list[LogProgress]:
-        """Return the last log position that this node has written to disk for each range.
-
-        If ``everything`` is false, only the ranges that wrote to disk in the last flush are
-        included.
-        """
+        """Return the last position written in each range, or in those that the last flush wrote."""
         written = (
             group for group, effects in self.groups.turn_effects if Persist in map(type, effects)
         )
@@ -470,5 +449,4 @@ class ShardedCore:
 
 
 def create(membership: Membership, settings: ShardedSettings, rng: Random) -> ShardedCore:
-    """Create the protocol core of one sharded Raft node."""
     return ShardedCore(membership, settings, rng)

@@ -109,11 +109,9 @@ class Group:
         return self._now
 
     def to_group_time_ns(self, node_ns: int) -> int:
-        """Convert a time on the node's clock to this group's clock."""
         return node_ns - self._clock_lag_ns
 
     def take_effects(self) -> list[Effect]:
-        """Return the group's queued effects and empty the queue."""
         effects, self.effects = self.effects, []
         return effects
 
@@ -140,7 +138,6 @@ class Group:
             self.core.leader.lease.invalidate()
 
     def schedule_heartbeat(self) -> None:
-        """Send a heartbeat with the next flush, if this node is the leader."""
         if isinstance(self.core.leader, GroupLeader):
             self.core.leader.schedule_heartbeat()
 

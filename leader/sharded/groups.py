@@ -70,9 +70,8 @@ class Groups:
         self._names: list[str] = []  # sorted
         self._timers_ns: dict[str, int] = {}  # next timer of each awake group
         self._unflushed: dict[str, Group] = {}  # called in this turn and not flushed since
-        self._with_effects: dict[
-            str, Group
-        ] = {}  # groups whose effects were collected in this turn
+        # The groups whose effects were collected in this turn.
+        self._with_effects: dict[str, Group] = {}
 
     def __len__(self) -> int:
         return len(self._by_name)
@@ -106,13 +105,10 @@ class Groups:
         return self._by_name[self._names[bisect_right(self._names, key) - 1]]
 
     def find_by_name(self, name: str) -> Group | None:
-        """Return the group with this name, or None if this node does not know it."""
         return self._by_name.get(name)
 
     def group_for_message(self, name: str, message: raft_pb2.RaftMessage) -> Group | None:
         """Return the group ``name``, creating it if ``message`` comes from a leader or candidate.
-
-        Return None if the group is unknown and the message is of any other kind.
 
         Peers may have applied a split that this node has not reached yet, or will receive in a
         snapshot. The new group can already vote, but it has no configuration, so it does not start
@@ -182,17 +178,13 @@ class Groups:
                 group.effects.append(effect)
 
     def run_due_timers(self) -> None:
-        """Run the groups whose timers have expired."""
         now_ns = self.now.monotonic_ns
         for name in [name for name, due_ns in self._timers_ns.items() if due_ns <= now_ns]:
             group = self._by_name[name]
             self.collect_effects(group, group.core.wake(group.now(self.now)))
 
     def flush(self) -> list[tuple[str, list[Effect]]]:
-        """Flush the groups that were called since the last flush.
-
-        Return the name and the effects of each of those groups.
-        """
+        """Flush the groups called since the last flush; return the name and effects of each."""
         while self._unflushed:
             group = self._unflushed.pop(next(iter(self._unflushed)))
             if not group.is_asleep:
@@ -212,11 +204,7 @@ class Groups:
     # Sleep.
 
     def wake(self, group: Group, silent_ns: int = 0) -> None:
-        """Wake a group if it is asleep.
-
-        ``silent_ns`` is how long the leader's node has been silent. That time counts towards the
-        group's election timeout.
-        """
+        """Wake a group. ``silent_ns`` of its leader's silence count towards an election."""
         if group.is_asleep:
             group.wake(self.now.monotonic_ns, silent_ns)
             self._unflushed[group.name] = group

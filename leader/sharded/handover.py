@@ -29,11 +29,7 @@ class LeadershipHandover:
         command: Callable[[Group, control_pb2.CommandRequest, RequestId], None],
         reply: Callable[[Reply], None],
     ) -> None:
-        """Set up the handling of leadership transfer commands.
-
-        ``command`` submits a command to a group that this node leads, ``numbers`` supplies the
-        request IDs for such commands, and ``reply`` sends the result to the operator.
-        """
+        """``command`` submits a command to a group, with a request ID from ``numbers``."""
         self._groups = groups
         self._internal_ids = numbers
         self._submit_command = command

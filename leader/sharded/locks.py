@@ -44,14 +44,12 @@ class KeyLocked(Overloaded):
 
 
 def transaction_id_of(step: Transaction) -> TransactionId:
-    """Return the ID of the transaction that a two-phase commit message belongs to."""
     return step.group, step.term, step.number
 
 
 def make_transaction_message(
     name: TransactionId, kind: Transaction.Step.ValueType, locks: Iterable[Lock] = ()
 ) -> Transaction:
-    """Build a two-phase commit message for the transaction ``name``."""
     group, term, number = name
     return Transaction(group=group, term=term, number=number, step=kind, locks=locks)
 
@@ -63,11 +61,9 @@ def sorted_transaction_keys(body: storage_pb2.TransactRequest) -> list[str]:
 
 def first_key(body: StorageRequest) -> str:
     """Return the request's smallest key, which determines the range that serves it."""
-    return (
-        sorted_transaction_keys(body)[0]
-        if isinstance(body, storage_pb2.TransactRequest)
-        else body.key
-    )
+    if isinstance(body, storage_pb2.TransactRequest):
+        return sorted_transaction_keys(body)[0]
+    return body.key
 
 
 class PreparedTransaction:
@@ -93,9 +89,8 @@ class Transactions:
 
     def __init__(self) -> None:
         self.prepared: dict[TransactionId, PreparedTransaction] = {}
-        self.decided: dict[
-            TransactionId, Transaction
-        ] = {}  # COMMITs that other ranges must still apply
+        # The COMMITs that other ranges must still apply.
+        self.decided: dict[TransactionId, Transaction] = {}
         self._prepare_results: list[Transaction] = []
 
     def __bool__(self) -> bool:
@@ -153,15 +148,11 @@ class Transactions:
         if step.locks[-1].key not in keys:
             self._prepare_results.append(step)  # a split has moved the key
             return
-        name, local_keys = (
-            transaction_id_of(step),
-            [lock.key for lock in step.locks if lock.key in keys],
-        )
+        name = transaction_id_of(step)
+        local_keys = [lock.key for lock in step.locks if lock.key in keys]
         if name not in self.prepared:
-            if (
-                self.find_locked_key(local_keys, {write.key for write in step.request.writes})
-                is not None
-            ):
+            written = {write.key for write in step.request.writes}
+            if self.find_locked_key(local_keys, written) is not None:
                 self._prepare_results.append(step)
                 return
             for check in step.request.checks:

@@ -36,11 +36,7 @@ class GroupMaintenance:
         rng: Random,
         command: Callable[[Group, control_pb2.CommandRequest], None],
     ) -> None:
-        """Schedule the first maintenance round and the first leader balancing.
-
-        ``command`` is the callback that submits an internal command to a group that this node
-        leads.
-        """
+        """``command`` submits an internal command to a group that this node leads."""
         now_ns = groups.now.monotonic_ns
         self._groups = groups
         self._peers = peers

@@ -20,9 +20,8 @@ from leader.v1 import sharded_pb2
 from replication.protocol import NodeId, RequestId
 from replication.v1 import control_pb2
 
-PLACEMENT_CHECK_INTERVAL_NS = (
-    1_000_000_000  # interval between checks of all groups, unless one is triggered
-)
+# All groups are checked this often, unless a check is triggered earlier.
+PLACEMENT_CHECK_INTERVAL_NS = 1_000_000_000
 
 
 @dataclass(slots=True)
@@ -89,14 +88,12 @@ class MembershipManager:
         replicas: int,
         command: Callable[[Group, control_pb2.CommandRequest], None],
     ) -> None:
-        """Start without a known cluster membership.
+        """``command`` submits an internal command to a group that this node leads.
 
-        ``replicas`` is the number of replicas per range, or 0 for one on every node. ``command`` is
-        the callback that submits an internal command to a group that this node leads.
+        ``replicas`` is the number of replicas per range, or 0 for one on every node.
         """
-        self.latest_members = (
-            sharded_pb2.Members()
-        )  # newest committed configuration of the first range
+        # The newest committed configuration of the first range.
+        self.latest_members = sharded_pb2.Members()
         self._groups = groups
         self._peers = peers
         self._replicas = replicas
@@ -111,11 +108,8 @@ class MembershipManager:
 
     def placement_of(self, group: Group) -> Configuration:
         """Return the nodes that should hold a replica of the group's range."""
-        return target_placement(
-            group.name,
-            Configuration.from_message(self.latest_members.configuration),
-            self._replicas,
-        )
+        members = Configuration.from_message(self.latest_members.configuration)
+        return target_placement(group.name, members, self._replicas)
 
     def on_members_message(self, members: sharded_pb2.Members) -> None:
         """Adopt a peer's configuration if it is newer, and note if it excludes this node."""
@@ -178,10 +172,8 @@ class MembershipManager:
                     # A learner requests no votes, so no peer reports its removal to it.
                     group.is_removed = True
         for group in self._groups.led_groups:
-            members, target = (
-                stable_configuration(group),
-                target_placement(group.name, cluster, self._replicas),
-            )
+            members = stable_configuration(group)
+            target = target_placement(group.name, cluster, self._replicas)
             if group is first or members == target:
                 continue
             command = None if members is None else next_membership_command(members, target)

@@ -21,7 +21,6 @@ class TransactionOutbox:
         self._local_steps: list[Transaction] = []
 
     def send_to_node(self, node: NodeId, step: Transaction) -> None:
-        """Queue a two-phase commit message for one node."""
         self._outgoing.append((node, step))
 
     def send_to_leaders(self, step: Transaction, broadcast: bool = False) -> None:
@@ -29,11 +28,8 @@ class TransactionOutbox:
 
         The message goes to all nodes if ``broadcast`` is true or one of those leaders is unknown.
         """
-        self._send_to_nodes(
-            {self._known_leader(self._groups.group_for_key(lock.key)) for lock in step.locks},
-            step,
-            broadcast,
-        )
+        leaders = {self._known_leader(self._groups.group_for_key(lock.key)) for lock in step.locks}
+        self._send_to_nodes(leaders, step, broadcast)
 
     def send_to_coordinator(self, step: Transaction) -> None:
         """Queue a two-phase commit message for the leader of the coordinating range."""
@@ -77,7 +73,6 @@ class TransactionOutbox:
 
     @property
     def has_local_steps(self) -> bool:
-        """Whether two-phase commit messages that this node sent to itself await delivery."""
         return bool(self._local_steps)
 
     def take_local_steps(self) -> list[Transaction]:

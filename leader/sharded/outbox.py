@@ -22,7 +22,6 @@ class MessageBatch:
         return message
 
     def effects(self) -> list[Effect]:
-        """Return the messages as effects."""
         return [Send(node, message) for node, message in self._messages.items()]
 
 

@@ -30,11 +30,8 @@ class Participant:
         locks, leader = self._locks_in_range(step, group), group.core.leader
         if leader is None or not locks or locks[-1] != step.locks[-1]:
             return
-        part, name, keys = (
-            _restrict_message_to_locks(step, locks),
-            transaction_id_of(step),
-            [lock.key for lock in locks],
-        )
+        part, name = _restrict_message_to_locks(step, locks), transaction_id_of(step)
+        keys = [lock.key for lock in locks]
         if name not in group.machine.transactions.prepared:
             written = {write.key for write in step.request.writes}
             claimed = (key for key in keys if self._queue.is_reserved(key, name))

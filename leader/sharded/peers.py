@@ -32,15 +32,10 @@ class FailureDetector:
         self.suspected &= self._by_node.keys()
 
     def time_since_contact_ns(self, node: NodeId, now_ns: int) -> int:
-        """Return how long ``node`` has been silent."""
         return now_ns - self._by_node[node].heard_ns
 
     def record_contact(self, node: NodeId, boot_number: int, now_ns: int) -> int | None:
-        """Record a message from ``node``, and detect whether it is back after an outage.
-
-        If the node was suspected or has restarted, return how long it was silent, in ns. Otherwise
-        return None.
-        """
+        """Record a message; return the silence in ns if ``node`` was suspected or restarted."""
         peer = self._by_node.get(node)
         if peer is None:
             return None  # not a member
@@ -51,7 +46,6 @@ class FailureDetector:
         return gone_ns if gone else None
 
     def record_ranges_led(self, node: NodeId, ranges: int) -> None:
-        """Note how many ranges a peer leads."""
         if node in self._by_node:
             self._by_node[node].ranges_led = ranges
 

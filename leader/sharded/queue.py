@@ -53,7 +53,6 @@ class LockWaitQueue:
         self._waiting[name] = _Waiter(key, writes, retry, retry_by_ns)
 
     def remove_waiter(self, name: Hashable) -> None:
-        """Remove a waiter, if present."""
         self._waiting.pop(name, None)
 
     def reserve_keys(self, name: Hashable, keys: list[str], group: str, term: Term) -> None:
@@ -65,7 +64,6 @@ class LockWaitQueue:
         self._reservations.update(dict.fromkeys(keys, _Reservation(name, group, term)))
 
     def release_keys(self, name: Hashable) -> None:
-        """Release the keys that ``name`` has reserved."""
         self._reservations = {
             key: claim for key, claim in self._reservations.items() if claim.transaction != name
         }
@@ -92,16 +90,13 @@ class LockWaitQueue:
 
     def _is_unblocked(self, name: Hashable, waiter: _Waiter) -> bool:
         transactions = self._groups.group_for_key(waiter.key).machine.transactions
-        if (
-            transactions.find_locked_key((waiter.key,), (waiter.key,) if waiter.writes else ())
-            is not None
-        ):
+        writing = (waiter.key,) if waiter.writes else ()
+        if transactions.find_locked_key((waiter.key,), writing) is not None:
             return False
         return not isinstance(name, tuple) or not self.is_reserved(waiter.key, name)
 
     @property
     def has_ready_waiters(self) -> bool:
-        """Whether any waiter is ready to be retried."""
         return bool(self._ready_retries)
 
     def retry_ready_waiters(self) -> None:

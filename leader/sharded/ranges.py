@@ -74,11 +74,7 @@ class RangeMachine(StateMachine):
         return births
 
     def apply(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
-        """Apply the next log entry, and return its outcome.
-
-        Ordinary entries are applied as in plain Raft. An entry with an extension is either a range
-        split or a step of two-phase commit.
-        """
+        """Apply the next entry. One with an extension is a split or a step of two-phase commit."""
         if not entry.extension:
             outcome = super().apply(index, entry)
             if entry.HasField("configuration"):
@@ -123,7 +119,6 @@ class RangeMachine(StateMachine):
         yield from super().chunks(chunk_bytes)
 
     def finish_restore(self, snapshot: raft_pb2.Snapshot) -> None:
-        """Complete a restore by taking the index, time and members from the snapshot header."""
         super().finish_restore(snapshot)
         self._members = snapshot.configuration
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 
 from leader.raft.settings import RaftSettings, describe_guarantees
 from leader.raft.settings import promises as raft_promises
+from replication.node.settings import format_ms
 from replication.promises import Promises
 from replication.protocol import majority_redundancy, setting
 
@@ -32,7 +33,6 @@ class ShardedSettings(RaftSettings):
     )
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid or inconsistent setting."""
         yield from RaftSettings.problems(self, members)
         for name in ("split_rate", "replicas", "balance_ns", "sleep_after_ns"):
             if getattr(self, name) < 0:
@@ -45,8 +45,8 @@ class ShardedSettings(RaftSettings):
         least_ns = HEARTBEATS_BEFORE_SLEEP * self.heartbeat_ns
         if 0 < self.sleep_after_ns < least_ns:
             yield (
-                f"sleep_after is {self.sleep_after_ns / 1e6:g}ms, expected 0 (never) or at least "
-                f"{HEARTBEATS_BEFORE_SLEEP} x heartbeat = {least_ns / 1e6:g}ms"
+                f"sleep_after is {format_ms(self.sleep_after_ns)}, expected 0 (never) or at least "
+                f"{HEARTBEATS_BEFORE_SLEEP} x heartbeat = {format_ms(least_ns)}"
             )
         if self.priority:
             yield (

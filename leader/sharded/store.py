@@ -22,15 +22,12 @@ class InMemoryState:
             self.put(write)
 
     def put(self, write: Put) -> None:
-        """Add one key-value pair."""
         self._spaces.setdefault(write.space, {})[write.key] = write.value
 
     def get(self, space: str, key: bytes) -> bytes | None:
-        """Return the value stored under ``key`` in ``space``, or None if there is none."""
         return self._spaces.get(space, {}).get(key)
 
     def scan(self, space: str) -> Iterator[tuple[bytes, bytes]]:
-        """Yield the pairs of ``space`` in ascending order of their keys."""
         return iter(sorted(self._spaces.get(space, {}).items()))
 
 

@@ -90,12 +90,9 @@ class AntiEntropy:
         self._drain_backlog(now_ns)
 
     def wake_at(self) -> int:
-        """Return the monotonic time in ns at which ``wake`` must be called next."""
-        first_ns = (
-            min(self._next_exchange_ns, self._next_send_ns)
-            if self._backlog
-            else self._next_exchange_ns
-        )
+        first_ns = self._next_exchange_ns
+        if self._backlog:
+            first_ns = min(first_ns, self._next_send_ns)
         for doubts in self._suspect_keys.values():
             first_ns = min(first_ns, doubts.due_ns)
         return first_ns
@@ -139,7 +136,6 @@ class AntiEntropy:
     # Messages.
 
     def receive(self, now: Instant, sender: NodeId, message: dynamo_pb2.AntiEntropy) -> None:
-        """Handle an anti-entropy message from ``sender`` and queue the replies."""
         now_ns = now.monotonic_ns
         answer = _ReplyBuilder()
         if message.HasField("roots"):
@@ -314,20 +310,15 @@ class _ReplyBuilder:
         return self.messages[-1]
 
     def add_range(self, partition: int, node: int, digests: list[Digest]) -> None:
-        """Add the digests of the children of Merkle tree node ``node`` to the reply."""
         part = self.message_with_room_for(8 * len(digests))
         part.ranges.add(partition=partition, node=node, digests=digests)
 
     def add_leaf_keys(self, partition: int, leaf: int, digests: Mapping[str, Digest]) -> None:
-        """Add the keys of a Merkle tree leaf and their digests to the reply."""
         part = self.message_with_room_for(sum(len(key) + 10 for key in digests))
         part.keys.add(partition=partition, leaf=leaf, keys=digests.keys(), digests=digests.values())
 
     def add_key_sync(self, key: str, siblings: bytes, *, reply: bool) -> None:
-        """Add a key's encoded versions to the reply.
-
-        With ``reply``, the peer is asked to send its own versions of the key back.
-        """
+        """Add a key's versions. With ``reply``, the peer is asked to send its own back."""
         self.message_with_room_for(len(key) + len(siblings)).syncs.add(
             key=key, siblings=siblings, reply=reply
         )

@@ -65,11 +65,8 @@ class UnownedKeyCleanup:
 
     def wake_at(self) -> int | None:
         """Return 0 (wake at once) if a queued key can be checked now, otherwise None."""
-        return (
-            0
-            if self._node.cleanup_queue and self._checks_in_flight < CHECKS_IN_FLIGHT_MAX
-            else None
-        )
+        may_check = self._node.cleanup_queue and self._checks_in_flight < CHECKS_IN_FLIGHT_MAX
+        return 0 if may_check else None
 
     def wake(self, now: Instant) -> None:
         """Process the queued keys that this node does not own.

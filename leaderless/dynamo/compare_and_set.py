@@ -79,9 +79,8 @@ class _ProposerState:
     refused_by: list[NodeId] = field(default_factory=list)
     proposal: dynamo_pb2.Proposal = field(default_factory=dynamo_pb2.Proposal)
     is_own_proposal: bool = False  # the proposal is this operation's own
-    last_proposed_ballot: BallotRank = (
-        NO_BALLOT  # the last ballot in which its own write was proposed
-    )
+    # The last ballot in which the operation's own write was proposed.
+    last_proposed_ballot: BallotRank = NO_BALLOT
 
     @property
     def majority_size(self) -> int:
@@ -150,7 +149,6 @@ class PaxosProposer:
                 self._node.counters["retransmissions"] += self._send_to_unanswered(now_ns, round_)
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next ``wake``, or None if nothing is pending."""
         if not self._waiting and not self._rounds:
             return None
         rounds = (*self._waiting, *self._rounds.values())
@@ -367,7 +365,6 @@ class PaxosProposer:
         return refusal
 
     def _on_majority_accepted(self, now: Instant, round_: _ProposerState) -> None:
-        """After phase 2: commit the proposal, which a majority has accepted."""
         proposal, key = round_.proposal, round_.body.key
         siblings = decode(proposal.siblings)
         ((dot, version),) = siblings.versions.items()
@@ -399,9 +396,7 @@ class PaxosProposer:
         proposal: dynamo_pb2.Proposal,
         answer: OperationResult,
     ) -> None:
-        """Replicate the value that Paxos chose, then send ``answer`` to the client.
-
-        The reply waits until enough replicas have stored the value.
+        """Replicate the value that Paxos chose, and reply once enough replicas have stored it.
 
         Only then is the value visible to plain reads and safe from the loss of a disk.
         """
@@ -451,7 +446,6 @@ class PaxosProposer:
 def _conflict_if_condition_fails(
     body: storage_pb2.CompareAndSetRequest, stored: Siblings
 ) -> Conflict | None:
-    """Return a Conflict error if the compare-and-set's condition fails, otherwise None."""
     live = [version for version in visible_versions(stored) if not version.tombstone]
     if len(live) > 1:
         return Conflict(f"the key has {len(live)} siblings: resolve with a normal put")

@@ -203,12 +203,10 @@ class RequestForwarder:
     def __init__(self, node: Node, coordinator: Coordinator) -> None:
         self._node = node
         self._coordinator = coordinator
-        self._duplicate_filters: dict[
-            tuple[NodeId, int], DuplicateFilter
-        ] = {}  # by sender and its process lifetime
-        self._waiting: dict[
-            int, _WaitingOperation
-        ] = {}  # for a first message from a primary, by number
+        # By sender and its process lifetime.
+        self._duplicate_filters: dict[tuple[NodeId, int], DuplicateFilter] = {}
+        # By number: the operations that wait for a first message from a primary.
+        self._waiting: dict[int, _WaitingOperation] = {}
 
     def forward(
         self,
@@ -288,11 +286,7 @@ class RequestForwarder:
         needed: int,
         deadline_ns: int,
     ) -> bool:
-        """Send a heartbeat to primaries that were never heard from, and park the operation.
-
-        Returns True if the operation now waits for the first of them to reply, and False if there
-        is no such primary to wait for.
-        """
+        """Park the operation until a primary never heard from replies; False if there is none."""
         node = self._node
         if len(node.peers) <= ANNOUNCE_TO_ALL_MAX:
             return False  # all were contacted at startup, and none has answered

@@ -14,7 +14,7 @@ from leaderless.dynamo.compare_and_set import PaxosProposer
 from leaderless.dynamo.coordinator import Coordinator, RequestForwarder
 from leaderless.dynamo.detector import SwimDetector, make_detector
 from leaderless.dynamo.hints import HintedHandoff
-from leaderless.dynamo.membership import RingManager
+from leaderless.dynamo.membership import META_SPACE, RingManager
 from leaderless.dynamo.merkle import MerkleForest
 from leaderless.dynamo.node import Node, Outbox
 from leaderless.dynamo.paxos import Acceptors
@@ -53,11 +53,9 @@ from replication.protocol import (
 from replication.v1 import control_pb2, event_pb2
 from replication.values.versions import decode, make_versioning
 
-META_SPACE = "meta"
 REFUSED_HINTS_MAX = 256  # remembered to recognise retransmissions
-PEER_STATUS_CACHE_SIZE = (
-    4_096  # cache size: nodes of a large cluster report nearly the same peer statuses
-)
+# The nodes of a large cluster report nearly the same peer statuses.
+PEER_STATUS_CACHE_SIZE = 4_096
 # A component with timers of its own.
 TimedComponent: TypeAlias = (
     HintedHandoff
@@ -266,7 +264,6 @@ class DynamoCore:
         return node.outbox.flush(writes)
 
     def status(self) -> control_pb2.NodeStatus:
-        """Return this node's current view of itself and its peers."""
         node = self._node
         suspected = frozenset(node.detector.suspected_peers())
         peers = [_encode_peer_status(peer, peer not in suspected) for peer in self._peers]
@@ -352,10 +349,7 @@ class DynamoCore:
             self._refused_hints.append((sender, store.number))
 
     def _apply_store(self, now: Instant, store: dynamo_pb2.Store) -> bool:
-        """Store a write that a coordinator sent, and return whether it was accepted.
-
-        A write is refused only if this node is a fallback and cannot store a hint for it.
-        """
+        """Store a write; return False if this node is a fallback and cannot store its hint."""
         siblings = decode(store.siblings)
         if not store.hint_for:
             self._node.merge(store.key, siblings, store.siblings)
@@ -367,10 +361,7 @@ class DynamoCore:
         )
 
     def _apply_read_repair(self, now: Instant, repair: dynamo_pb2.Store) -> bool | None:
-        """Apply a read repair and return whether it changed the stored versions.
-
-        Returns None if this node is a fallback and cannot store a hint for the repair.
-        """
+        """Return whether a repair changed anything, or None if a fallback cannot store its hint."""
         siblings = decode(repair.siblings)
         if not repair.hint_for:
             return self._node.merge(repair.key, siblings, repair.siblings)[0]

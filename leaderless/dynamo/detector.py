@@ -48,7 +48,6 @@ class SilenceDetector:
         self._suspected = {peer: None for peer in self._suspected if peer in self._last_heard_ns}
 
     def suspected_peers(self) -> list[NodeId]:
-        """Return the peers that are not believed to be alive."""
         return list(self._suspected)
 
     def record_message(self, peer: NodeId, now_ns: int) -> bool:
@@ -201,10 +200,9 @@ class SwimDetector(Swim):
     def __init__(self, node: Node, rng: Random, now_ns: int) -> None:
         super().__init__(node.name, node.peers, node.settings, rng, now_ns, node.request_numbers)
         self._node = node
-        self._newly_dead: list[tuple[NodeId, int]] = []  # since the last ``check``
-        self._returned_incarnations: dict[
-            NodeId, int
-        ] = {}  # incarnations of returned peers, until heard
+        self._newly_dead: list[tuple[NodeId, int]] = []  # since ``detect_failures`` last ran
+        # The incarnations of peers that have returned, until they are heard.
+        self._returned_incarnations: dict[NodeId, int] = {}
         self._lifetime_when_suspected: dict[NodeId, int | None] = {}
         self.announce_join()
         self._drain_outputs()
@@ -214,7 +212,6 @@ class SwimDetector(Swim):
         return self.state(peer) != DEAD
 
     def suspected_peers(self) -> list[NodeId]:
-        """Return the peers that are believed to be dead."""
         return self.dead_peers()
 
     def record_message(self, peer: NodeId, now_ns: int) -> bool:
@@ -230,7 +227,6 @@ class SwimDetector(Swim):
         return True
 
     def receive(self, now_ns: int, sender: NodeId, gossip: dynamo_pb2.Gossip) -> None:
-        """Handle a gossip message from another node."""
         super().receive(now_ns, sender, gossip)
         self._drain_outputs()
 
@@ -281,9 +277,8 @@ class SwimDetector(Swim):
             self._node.emit_event(raised)
 
     def _report_refutation(self, peer: NodeId, incarnation: int, *, was_dead: bool) -> None:
-        same_life = self._lifetime_when_suspected.pop(
-            peer, None
-        ) == self._node.peer_lifetime_ids.get(peer)
+        lifetime = self._lifetime_when_suspected.pop(peer, None)
+        same_life = lifetime == self._node.peer_lifetime_ids.get(peer)
         if same_life:
             self._node.counters["false_suspicions"] += 1
         refuted = event_pb2.SuspicionRefuted(
@@ -293,7 +288,6 @@ class SwimDetector(Swim):
 
 
 def make_detector(node: Node, rng: Random, now_ns: int) -> FailureDetector:
-    """Return the failure detector that the settings ask for."""
     settings, heartbeat_ns = node.settings, node.settings.heartbeat_ns
     match settings.detector:
         case DetectorKind.SWIM:

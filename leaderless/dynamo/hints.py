@@ -2,8 +2,8 @@
 
 A hint names a target and a key, but no version: the target gets the versions that this node holds
 at delivery time, and merging makes a late delivery harmless. A coordinator that is a primary keeps
-hints for primaries that did not acknowledge. A fallback node also keeps
-the versions, in a separate store, until the last hint that needs them is delivered.
+hints for primaries that did not acknowledge. A fallback node also keeps the versions, in a separate
+store, until the last hint that needs them is delivered.
 
 A target that seems alive gets its hints one page at a time. The next page is sent when the last is
 acknowledged, the rate allows it, and clients do not keep this node busy.
@@ -24,9 +24,8 @@ from replication.values.versions import Siblings
 
 SPACE: Final = "hints"
 PAGE_BYTES: Final = 64 * 1024
-PAGE_DURATION_NS: Final = (
-    50_000_000  # limits a page to this long at the set rate: client traffic waits
-)
+# A page takes at most this long at the set rate, because client traffic waits for it.
+PAGE_DURATION_NS: Final = 50_000_000
 PAGE_HINTS: Final = 128
 CHECK_INTERVAL_NS: Final = 200_000_000
 
@@ -55,9 +54,8 @@ class HintedHandoff:
 
     def __init__(self, node: Node, members: int) -> None:
         self._node = node
-        self._sender_count = max(
-            1, members - 1
-        )  # nodes that may replay to one target at the same time
+        # The nodes that may replay to one target at the same time.
+        self._sender_count = max(1, members - 1)
         self._targets: defaultdict[NodeId, HintsForNode] = defaultdict(HintsForNode)
         self._hint_count_by_key: Counter[str] = Counter()
         self._unwritten_hints: dict[tuple[NodeId, str], None] = {}  # not on disk yet
@@ -66,7 +64,6 @@ class HintedHandoff:
         self._next_flush_ns = 0
 
     def has_hint(self, key: str) -> bool:
-        """Return whether this node stores a hint for ``key``."""
         return key in self._hint_count_by_key
 
     def load(self, saved: Saved) -> None:
@@ -180,11 +177,8 @@ class HintedHandoff:
         node = self._node
         for key in list(node.fallback_store.keys()):
             if node.name in node.ring.preference_list(key):
-                node.merge(
-                    key,
-                    node.fallback_store.siblings(key),
-                    node.fallback_store.encoded_versions(key),
-                )
+                store = node.fallback_store
+                node.merge(key, store.siblings(key), store.encoded_versions(key))
         for name, target in list(self._targets.items()):
             for key in [key for key in target.hints if name not in node.ring.owners(key)]:
                 for owner in self._other_owners(key):
@@ -204,10 +198,7 @@ class HintedHandoff:
         self._add_hint(now, target, key, is_fallback=key in self._node.fallback_store)
 
     def _hint_recipients(self, target: NodeId, key: str) -> list[NodeId]:
-        """Return the nodes that should receive a hint meant for ``target``.
-
-        This is ``target`` itself if it still owns ``key``, and otherwise all owners except this
-        node.
+        """Return ``target`` if it still owns ``key``, and otherwise all owners except this node.
 
         A write that began under an earlier ring may name a former owner.
         """
@@ -220,7 +211,6 @@ class HintedHandoff:
     # Replaying.
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next ``wake``, or None if there are no hints."""
         return self._next_check_ns if self._hint_count_by_key else None
 
     def wake(self, now: Instant) -> None:
@@ -265,7 +255,6 @@ class HintedHandoff:
             target.next_page_ns = now.monotonic_ns + size * SECOND_NS // bytes_per_s
 
     def on_hint_ack(self, now: Instant, sender: NodeId, number: int, hint: PendingHint) -> None:
-        """Handle the acknowledgement of a hint: the target has stored the versions."""
         if hint.target != sender:
             return
         self._node.pending.remove(number)

@@ -70,10 +70,8 @@ class PartitionTransfers:
         self._next_request_ns = 0  # when the throttle allows the next request
         self.due_ns: int | None = None
         self._keys_received = self._bytes_received = 0
-        self._partition_keys_cache: tuple[int, dict[int, list[str]]] = (
-            -1,
-            {},
-        )  # epoch, keys by partition
+        # An epoch, and its keys by partition.
+        self._partition_keys_cache: tuple[int, dict[int, list[str]]] = (-1, {})
 
     def start_fetching(
         self,
@@ -100,7 +98,6 @@ class PartitionTransfers:
         self.wake(now)
 
     def stop_fetching(self) -> None:
-        """Cancel all partition fetches that are in progress."""
         self._sources, self._in_flight, self.due_ns = [], {}, None
 
     def wake(self, now: Instant) -> None:
@@ -133,9 +130,7 @@ class PartitionTransfers:
         self.due_ns = min(times)
 
     def _next_fetch_by_owner(self) -> dict[NodeId, _FetchProgress]:
-        """Return, for each old owner, the partition fetch to continue next.
-
-        An empty result means that the transfer is complete.
+        """Return for each old owner the fetch to continue next; none if the transfer is complete.
 
         All owners are asked, even more than required. But those that seem dead or do not answer are
         asked only if they are needed.
@@ -281,9 +276,8 @@ class RingManager:
         self._ring_proposal: _RingProposal | None = None
         self._commands: list[_PendingCommand] = []
         self._finished_nodes: set[NodeId] = set()  # nodes that have all their data of this epoch
-        self._next_announce_ns: int | None = (
-            None  # when to announce again that this node has its data
-        )
+        # When to announce again that this node has its data.
+        self._next_announce_ns: int | None = None
 
     def load(self, now: Instant, saved: Saved, initial: dynamo_pb2.RingState) -> None:
         """Start with the saved ring, or with ``initial`` if there is none."""
@@ -595,7 +589,6 @@ class RingManager:
             self._answer_commands(now, self.state.epoch)
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next ``wake``, or None if nothing is pending."""
         times = [self._next_announce_ns, self._transfers.due_ns]
         if times == [None, None] and not self._commands and self._ring_proposal is None:
             return None
@@ -621,10 +614,8 @@ class RingManager:
             if message.vote.WhichOneof("step") in ("promise", "accepted"):
                 self._on_vote(now, sender, message.vote)
             elif message.vote.key == str(self.state.epoch + 1):
-                self._send(
-                    sender,
-                    dynamo_pb2.Movement(vote=self._ring_acceptors.handle_request(message.vote)),
-                )
+                answer = self._ring_acceptors.handle_request(message.vote)
+                self._send(sender, dynamo_pb2.Movement(vote=answer))
         if message.HasField("pull"):
             chunk = self._transfers.build_chunk(self.state.epoch, message.pull)
             self._send(sender, dynamo_pb2.Movement(chunk=chunk))

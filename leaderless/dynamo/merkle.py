@@ -36,10 +36,7 @@ Digest = int  # 64 bits; 0: no data
 
 
 def key_digest(key_position: int, encoded: bytes) -> Digest:
-    """Return the 64-bit digest of a key's ring position and its encoded versions.
-
-    The digest is 0 if the key has no versions.
-    """
+    """Return the 64-bit digest of a key's ring position and versions, or 0 without versions."""
     if not encoded:
         return 0
     whole = key_position.to_bytes(8, "big") + encoded
@@ -70,10 +67,7 @@ class MerkleTree:
         return self._nodes[0]
 
     def update(self, leaf: int, key: str, digest: Digest) -> None:
-        """Set the digest of ``key`` in ``leaf`` and update the path to the root.
-
-        A digest of 0 removes the key.
-        """
+        """Set the digest of ``key``, or remove it with 0, and update the path to the root."""
         digests = self._keys[leaf]
         change = digests.get(key, 0) ^ digest
         if not change:
@@ -102,12 +96,10 @@ class MerkleTree:
             nodes[(node - 1) >> FANOUT_BITS] ^= nodes[node]
 
     def child_digests(self, node: int) -> list[Digest]:
-        """Return the digests of the children of ``node``, which is not a leaf."""
         below = child_nodes(node)
         return self._nodes[below.start : below.stop]
 
     def differing_children(self, node: int, theirs: Sequence[Digest]) -> list[int]:
-        """Return the children of ``node`` whose digests differ from another replica's."""
         below = child_nodes(node)
         mine = self._nodes[below.start : below.stop]
         return [child for child, one, two in zip(below, mine, theirs, strict=True) if one != two]
@@ -137,10 +129,7 @@ class MerkleForest:
             tree.recompute_digests()
 
     def update(self, key: str, encoded: bytes) -> None:
-        """Update the Merkle tree with the new encoded versions of ``key``.
-
-        This costs two hashes and one step per tree level.
-        """
+        """Record the new versions of ``key``, for two hashes and one step per tree level."""
         where = cached_position(key)
         tree, leaf = self._locate_leaf(where)
         tree.update(leaf, key, key_digest(where, encoded))
@@ -149,9 +138,8 @@ class MerkleForest:
         """Return the Merkle tree and leaf number for a ring position; create the tree if needed."""
         # The partition is the integer part of position * Q, the leaf the first bits after it.
         scaled = key_position * self._partitions
-        return self._trees[scaled >> HASH_BITS], FIRST_LEAF + (
-            (scaled & _FRACTION_MASK) >> _LEAF_SHIFT
-        )
+        leaf = FIRST_LEAF + ((scaled & _FRACTION_MASK) >> _LEAF_SHIFT)
+        return self._trees[scaled >> HASH_BITS], leaf
 
     def tree(self, partition: int) -> MerkleTree:
         """Return the tree of ``partition``, an empty one if no key is held."""

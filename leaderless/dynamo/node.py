@@ -135,9 +135,8 @@ class Outbox:
         self.epoch = 0  # of the current ring
         self._open_messages: dict[NodeId, dynamo_pb2.DynamoMessage] = {}
         self._open_bytes: dict[NodeId, int] = {}
-        self._peers_awaiting_sync: set[NodeId] = (
-            set()
-        )  # peers whose open message must wait for the disk
+        # The peers whose open message must wait for the disk.
+        self._peers_awaiting_sync: set[NodeId] = set()
         self._sends: list[Effect] = []
         self._replies: list[Effect] = []
         self._observations: list[Effect] = []
@@ -183,7 +182,6 @@ class Outbox:
         self._replies.append(Reply(request_id, result))
 
     def observe(self, event: event_pb2.Event) -> None:
-        """Add an event to the history."""
         self._observations.append(Observe(event))
 
     def flush(self, writes: list[Write]) -> list[Effect]:
@@ -251,18 +249,16 @@ class Node:
     request_numbers: Iterator[int]  # request numbers, never reused after a restart
     peers: list[NodeId]  # the other members, in the same order everywhere
     detector: FailureDetector = field(init=False)
-    peer_lifetime_ids: dict[NodeId, int] = field(
-        default_factory=dict
-    )  # last known lifetime of each peer
+    # The last known lifetime of each peer.
+    peer_lifetime_ids: dict[NodeId, int] = field(default_factory=dict)
     counters: Counter[str] = field(default_factory=lambda: Counter(dict.fromkeys(COUNTERS, 0)))
     is_member: bool = True
     served_cache: dict[tuple[NodeId, ...], storage_pb2.Served] = field(default_factory=dict)
     dropped_dot_counters: dict[str, int] = field(default_factory=dict)  # by key: see ``next_dot``
     new_tombstone_keys: dict[str, None] = field(default_factory=dict)  # for ``TombstoneCollector``
     cleanup_queue: dict[str, None] = field(default_factory=dict)  # for ``UnownedKeyCleanup``
-    purged_vectors: dict[str, VersionVector] = field(
-        default_factory=dict
-    )  # to detect resurrected keys
+    # Kept to detect resurrected keys.
+    purged_vectors: dict[str, VersionVector] = field(default_factory=dict)
     timer_lag_ns: int = 0  # how late the last timer fired
     replica_times: ResponseTimes = field(default_factory=ResponseTimes)  # of stores and loads
     coordinator_times: ResponseTimes = field(default_factory=ResponseTimes)  # of forwards
@@ -326,9 +322,8 @@ class Node:
     ) -> tuple[bool, Siblings]:
         """Merge ``incoming`` into the stored versions of ``key``, and emit events for changes.
 
-        ``replica`` is the store to merge into, by default the primary store.
-
-        Returns whether anything changed, and the versions stored now.
+        ``replica`` is the store to merge into, by default the primary store. Returns whether
+        anything changed, and the versions stored now.
         """
         into = self.replica if replica is None else replica
         before, after = into.merge(key, incoming, encoded)
@@ -337,9 +332,8 @@ class Node:
         if self.settings.purge is not Purge.NEVER and into is self.replica:
             self._track_deletes(key, after)
         if not before.versions and into is self.replica and self.name not in self.ring.owners(key):
-            self.cleanup_queue[key] = (
-                None  # arrived late, e.g. as read repair under an earlier ring
-            )
+            # It arrived late, for instance as a read repair under an earlier ring.
+            self.cleanup_queue[key] = None
         if before.versions or len(after.versions) > 1:
             for event in sibling_change_events(key, before, after):
                 self.record_event(event)

@@ -34,7 +34,6 @@ class Acceptors:
         self.changed: dict[str, None] = {}
 
     def load(self, saved: Saved) -> None:
-        """Restore the saved records."""
         for key, encoded in saved.scan(self._space):
             self._records[key.decode()] = dynamo_pb2.PaxosRecord.FromString(encoded)
 
@@ -53,7 +52,6 @@ class Acceptors:
         return writes
 
     def has_record(self, key: str) -> bool:
-        """Return whether this node has seen any compare-and-set of ``key``."""
         return key in self._records
 
     def promised_ballot(self, key: str) -> BallotRank:
@@ -116,11 +114,9 @@ class Acceptors:
         return answer
 
     def get_record(self, key: str) -> dynamo_pb2.PaxosRecord | None:
-        """Return the acceptor state of ``key``, None if there is none."""
         return self._records.get(key)
 
     def keys(self) -> list[str]:
-        """Return all keys for which this node has Paxos acceptor state."""
         return list(self._records)
 
     def merge_record(self, key: str, other: dynamo_pb2.PaxosRecord) -> None:

@@ -203,7 +203,6 @@ class PendingWrite:
         return True
 
     def is_fully_acknowledged(self) -> bool:
-        """Return whether all targets have the write."""
         return len(self.acknowledged) == len(self.targets.recipients)
 
     def primaries_needing_hint(self) -> list[NodeId]:
@@ -351,11 +350,9 @@ class PendingRequestTable:
         return self._items.get(number)
 
     def items(self) -> list[tuple[int, PendingRequest]]:
-        """Return all pending requests with their numbers."""
         return list(self._items.items())
 
     def remove(self, number: int) -> None:
-        """Remove a finished request."""
         del self._items[number]
 
     def wake(self, now: Instant) -> None:

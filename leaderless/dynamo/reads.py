@@ -297,7 +297,6 @@ class ReadCoordinator:
             read.repairs[repair.replica] = store
 
     def on_repair_ack(self, now: Instant, replica: NodeId, number: int, changed: bool) -> None:
-        """Handle the acknowledgement of a repair."""
         repair = self._node.pending.get(number)
         if isinstance(repair, PendingRepair) and repair.replica == replica:
             self._node.pending.remove(number)

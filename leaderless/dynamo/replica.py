@@ -40,7 +40,7 @@ class ReplicaStore:
         self._forest = forest  # updated with every write; None without anti-entropy
         self._encoded: dict[str, bytes | None] = {}  # all keys; None: see ``_decoded``
         self._decoded: dict[str, Siblings] = {}  # of some keys
-        self.changed: dict[str, None] = {}  # since the last call of ``writes``
+        self.changed: dict[str, None] = {}  # since the last call of ``take_writes``
         self._dropped: set[str] = set()  # changed keys that were dropped; some may be stored again
         self._contents_cache: dict[str, control_pb2.KeyContents] = {}  # cache for ``contents``
         self._contents_cache_ring: Ring | None = None  # the ring that the cache is valid for
@@ -56,7 +56,6 @@ class ReplicaStore:
         return self._encoded
 
     def load(self, saved: Saved) -> None:
-        """Restore the saved keys."""
         stored = {key.decode(): encoded for key, encoded in saved.scan(self._space)}
         self._encoded.update(stored)
         if self._forest is not None:

@@ -39,7 +39,6 @@ class Retransmitter:
         return timers[0][0] if timers else None
 
     def wake(self, now: Instant) -> None:
-        """Retransmit the requests that are overdue."""
         node, now_ns = self._node, now.monotonic_ns
         timers = node.retransmit_timers
         while timers and timers[0][0] <= now_ns:
@@ -67,10 +66,7 @@ class Retransmitter:
         return operation if isinstance(operation, PendingForward) else None
 
     def _awaited_peers(self, operation: Retransmittable) -> tuple[ResponseTimes, list[NodeId]]:
-        """Return the response time statistics for this kind of operation, and the silent peers.
-
-        The silent peers are those whose reply the operation is still waiting for.
-        """
+        """Return the response times for this kind of operation, and the peers it waits for."""
         node = self._node
         if isinstance(operation, PendingForward):
             return node.coordinator_times, [operation.coordinator]

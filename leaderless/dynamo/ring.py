@@ -53,10 +53,7 @@ def _assign_partitions_cached(names: tuple[NodeId, ...], partitions: int) -> tup
 
 
 def preference_list(owners: Sequence[NodeId], first: int, n: int) -> tuple[NodeId, ...]:
-    """Return the first ``n`` distinct owners clockwise from partition number ``first``.
-
-    If the ring has fewer than ``n`` distinct owners, all of them are returned.
-    """
+    """Return up to ``n`` distinct owners, clockwise from partition number ``first``."""
     nodes: dict[NodeId, None] = {}
     for step in range(len(owners)):
         nodes[owners[(first + step) % len(owners)]] = None
@@ -67,10 +64,7 @@ def preference_list(owners: Sequence[NodeId], first: int, n: int) -> tuple[NodeI
 
 @dataclass(frozen=True, slots=True)
 class Ring:
-    """A consistent-hashing ring: the replicas of each partition. Immutable.
-
-    A membership change creates a new ring.
-    """
+    """An immutable consistent-hashing ring: the replicas of each partition."""
 
     preferences: tuple[tuple[NodeId, ...], ...]  # by partition: its N primaries
     fallbacks: tuple[tuple[NodeId, ...], ...]  # by partition: all other nodes, in order
@@ -93,10 +87,7 @@ class Ring:
         ]
 
     def next_owners(self, key: str) -> tuple[NodeId, ...]:
-        """Return the nodes that will own ``key`` after the current ring change.
-
-        The result is empty if no ring change is moving data.
-        """
+        """Return the future owners of ``key``, or none if no ring change is moving data."""
         return self.next_preferences[self.partition(key)] if self.next_preferences else ()
 
     def owners(self, key: str) -> tuple[NodeId, ...]:
@@ -113,17 +104,13 @@ class Ring:
 
         These are the key's current owners plus, during a ring change, its future owners.
         """
-        old_owners, new_owners, owners = (
-            self.preference_list(key),
-            self.next_owners(key),
-            self.owners(key),
-        )
+        old_owners, new_owners = self.preference_list(key), self.next_owners(key)
+        owners = self.owners(key)
         joint = (old_owners, new_owners) if new_owners and new_owners != old_owners else ()
         return TargetReplicas(owners, owners, NO_FALLBACKS, joint)
 
 
 def make_ring(members: Iterable[NodeId], partitions: int, n: int, regions: Regions = ()) -> Ring:
-    """Return the initial ring of a cluster with ``members`` and ``n`` replicas per key."""
     return ring_from_owners(assign_partitions(members, partitions), n, regions=regions)
 
 
@@ -218,7 +205,6 @@ def describe_membership_change(joining: NodeId | None, leaving: NodeId | None) -
 
 
 def change_in_progress_error(state: dynamo_pb2.RingState) -> Overloaded:
-    """Return the error for a ring change requested while another is in progress."""
     return Overloaded(f"another membership change is in progress (epoch {state.epoch})")
 
 

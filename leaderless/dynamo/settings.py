@@ -268,7 +268,6 @@ class DynamoSettings:
             yield "quorum is sloppy, expected strict with replicas in each region (per_region)"
 
     def problems(self, members: int) -> Iterator[str]:
-        """Yield an error for each invalid or conflicting setting, given ``members`` nodes."""
         if not 1 <= self.n <= members:
             yield f"n is {self.n}, expected 1 to {members}, the number of members"
         for name, least in (("r", 1), ("w", 1), ("pr", 0), ("pw", 0)):
@@ -331,7 +330,6 @@ class DynamoSettings:
             yield f"hedge_percentile is {self.hedge_percentile}, expected 50 to less than 100"
 
     def summary(self, members: int) -> list[str]:
-        """Return short phrases that describe the main settings, for a report's column headers."""
         phrases = [str(self.quorum), Versions(self.versions).summary]
         if self.quorum == Quorum.SLOPPY and (self.pr or self.pw):
             phrases[0] += f" (PR={self.pr} PW={self.pw})"
@@ -340,7 +338,6 @@ class DynamoSettings:
         return phrases
 
     def unused(self) -> dict[str, str]:
-        """Return the settings that have no effect in this configuration, each with the reason."""
         swim = (
             "probe probe_timeout indirect_probes suspicion_multiplier local_health gossip push_pull"
         )
@@ -365,7 +362,6 @@ class DynamoSettings:
 
 
 def promises(settings: DynamoSettings, members: int) -> Promises:
-    """Return what a cluster with these settings guarantees."""
     # A slow clock lets a later write lose to an earlier one, acknowledged or not. An old copy
     # undoes a purged delete.
     durable = settings.versions.keeps_siblings and settings.purge is not Purge.TIME
@@ -403,7 +399,6 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
 
 
 def _describe_guarantees(settings: DynamoSettings) -> str:
-    """Return a one-sentence description of the guarantees and their limits."""
     n, r, w = settings.replicas, settings.r, settings.w
     conflict = _describe_conflict_handling(settings)
     overlap, counted = r + w, f"R={r} + W={w}"

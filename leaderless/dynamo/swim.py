@@ -55,14 +55,12 @@ DEAD: Final = dynamo_pb2.MEMBER_STATE_DEAD
 State: TypeAlias = dynamo_pb2.MemberState.ValueType
 
 NEVER_NS: Final = 1 << 63
-UPDATE_CACHE_SIZE: Final = (
-    4_096  # cache size: nodes of a large cluster gossip nearly the same updates
-)
+# The nodes of a large cluster gossip nearly the same updates.
+UPDATE_CACHE_SIZE: Final = 4_096
 GOSSIP_FANOUT: Final = 3
 UPDATES_PER_MESSAGE: Final = 30  # memberlist fills a packet of 1,400 bytes
-ANNOUNCE_TO_ALL_MAX: Final = (
-    50  # with more peers, a node contacts only a few at startup and gossips
-)
+# With more peers than this, a node contacts only a few at startup, and gossips.
+ANNOUNCE_TO_ALL_MAX: Final = 50
 ANNOUNCE_SEED_COUNT: Final = 3  # memberlist joins by a few given seeds
 
 
@@ -133,16 +131,14 @@ class Swim:
         self.local_health_score = 0  # Lifeguard's local health; 0: healthy, more: longer timeouts
         self.outgoing: list[tuple[NodeId, dynamo_pb2.Gossip]] = []
         self.transitions: list[MemberTransition] = []
-        self.learned_incarnations: list[
-            tuple[NodeId, int]
-        ] = []  # incarnations begun here or heard of
+        # The incarnations that were begun here or heard of.
+        self.learned_incarnations: list[tuple[NodeId, int]] = []
         self._settings = settings
         self._rng = rng
         self._members = dict.fromkeys(peers, _Member(ALIVE, 0, now_ns, {}))
         self._suspects: dict[NodeId, None] = {}
-        self._earliest_deadline_ns: int | None = (
-            NEVER_NS  # earliest suspicion deadline; None: recompute
-        )
+        # The earliest deadline of a suspicion; None if it must be recomputed.
+        self._earliest_deadline_ns: int | None = NEVER_NS
         self._dead: dict[NodeId, None] = {}
         self._gossip_queue: dict[NodeId, tuple[dynamo_pb2.MemberUpdate, int]] = {}
         self._probe_order: list[NodeId] = []
@@ -186,7 +182,6 @@ class Swim:
     # Time.
 
     def tick(self, now_ns: int) -> None:
-        """Run the timers that are due."""
         self._due_ns = None
         late_ns = now_ns - self._last_tick_ns
         self._last_tick_ns = now_ns
@@ -212,7 +207,6 @@ class Swim:
             self.push_pull()
 
     def wake_at(self) -> int:
-        """Return the monotonic time in ns at which ``tick`` must be called next."""
         if self._due_ns is None:  # cached: called several times per turn of the node
             self._due_ns = self._compute_next_wake_ns()
         return self._due_ns
@@ -335,7 +329,6 @@ class Swim:
     # Messages.
 
     def receive(self, now_ns: int, sender: NodeId, gossip: dynamo_pb2.Gossip) -> None:
-        """Handle a gossip message from another node."""
         if sender not in self._members:
             return
         self._due_ns = None

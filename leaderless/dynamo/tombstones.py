@@ -36,9 +36,8 @@ class TombstoneCollector:
         self._due_heap: list[tuple[int, str]] = []  # a heap of (end of the grace period, key)
         self._scheduled_keys: set[str] = set()  # the keys in it
         self._votes_in_flight = 0
-        self._keys_of_other_primaries: dict[
-            str, None
-        ] = {}  # due keys whose first primary is another node
+        # The keys that are due, but whose first primary is another node.
+        self._keys_of_other_primaries: dict[str, None] = {}
 
     def load(self, now: Instant) -> None:
         """Schedule the purge of every tombstone in the store that was just loaded from disk."""
@@ -57,7 +56,6 @@ class TombstoneCollector:
             self._schedule_if_deleted(now, key)
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next tombstone check, or None if there is none."""
         return self._due_heap[0][0] if self._due_heap else None
 
     def wake(self, now: Instant) -> None:

@@ -119,7 +119,6 @@ class WriteCoordinator:
         self.on_store_ack(node.name, number, pending)
 
     def on_store_ack(self, replica: NodeId, number: int, pending: PendingWrite) -> None:
-        """Handle an acknowledgement: the write is durable at ``replica``."""
         if pending.record_ack(replica):
             self._reply(pending)
         if pending.is_fully_acknowledged():

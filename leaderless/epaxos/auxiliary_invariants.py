@@ -19,12 +19,7 @@ from leaderless.epaxos.replica import Replica
 from leaderless.epaxos.settings import EPaxosSettings
 from leaderless.epaxos.state_machine import StateMachine
 from leaderless.v1.epaxos_pb2 import Accept, Commit, EPaxosMessage, Vote
-from replication.node.invariants import (
-    Invariants,
-    RecoveredPart,
-    Turn,
-    recovered_parts,
-)
+from replication.node.invariants import Invariants, RecoveredPart, Turn, recovered_parts
 from replication.protocol import Instant, NodeId, Reply, RequestId, Send
 from replication.v1 import storage_pb2
 

@@ -83,7 +83,6 @@ class EPaxosCore:
         return []
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Handle a message from another member."""
         assert isinstance(message, EPaxosMessage), "expected an EPaxosMessage"
         self.replica.now_ns = now.monotonic_ns
         index = self._indexes.get(sender)
@@ -123,7 +122,6 @@ class EPaxosCore:
         return []
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next heartbeat or request deadline."""
         deadline_ns = self._requests.next_deadline_ns()
         return self._tick_due_ns if deadline_ns is None else min(deadline_ns, self._tick_due_ns)
 

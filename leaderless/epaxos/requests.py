@@ -26,16 +26,9 @@ from replication.errors import (
 )
 from replication.protocol import Reply, RequestId, StorageRequest, StorageResponse
 from replication.v1 import storage_pb2
-from replication.values.writes import Command
+from replication.values.writes import WRITE_RESPONSES, Command
 
 BATCH_BYTES_MAX: Final = 1024 * 1024  # a batch is full once it has this size
-
-_WRITE_RESPONSES: Final[dict[type[Command], type[StorageResponse]]] = {
-    storage_pb2.PutRequest: storage_pb2.PutResponse,
-    storage_pb2.DeleteRequest: storage_pb2.DeleteResponse,
-    storage_pb2.CompareAndSetRequest: storage_pb2.CompareAndSetResponse,
-    storage_pb2.TransactRequest: storage_pb2.TransactResponse,
-}
 
 
 @dataclass(slots=True)
@@ -276,7 +269,7 @@ class Requests:
         body = command.body
         response: StorageResponse
         if command.writes:
-            response = _WRITE_RESPONSES[type(body)]()
+            response = WRITE_RESPONSES[type(body)]()
         else:
             assert isinstance(body, storage_pb2.TransactRequest), "only transactions just read"
             response = storage_pb2.TransactResponse(reads=map(self._read, body.reads))

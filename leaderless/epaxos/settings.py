@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, fields
 
 from leaderless.epaxos.quorums import Quorums
+from replication.node.settings import values_below_one
 from replication.promises import Promises
 from replication.protocol import format_exact_duration, setting
 
@@ -44,11 +45,7 @@ class EPaxosSettings:
     chunk_bytes: int = setting(256 * 1024, "size of a message that catches up a lagging replica")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid or inconsistent setting, with the values involved."""
-        for field in fields(self):
-            value = getattr(self, field.name)
-            if value < 1:
-                yield f"{field.name.removesuffix('_ns')} is {value}, expected at least 1"
+        yield from values_below_one(self, *(field.name for field in fields(self)))
         needed_ns = HEARTBEATS_PER_RECOVERY_TIMEOUT_MIN * self.heartbeat_ns
         if self.recovery_timeout_ns < needed_ns:
             yield (
@@ -58,7 +55,6 @@ class EPaxosSettings:
             )
 
     def summary(self, members: int) -> list[str]:
-        """Return short phrases that describe these settings in a report's column heading."""
         return [
             f"fast quorum {Quorums.of(members).fast} of {members}",
             f"recovery timeout {format_exact_duration(self.recovery_timeout_ns)}",
@@ -66,7 +62,6 @@ class EPaxosSettings:
 
 
 def promises(settings: EPaxosSettings, members: int) -> Promises:
-    """Return what a cluster with these settings guarantees."""
     return Promises(
         "Reads and writes are linearizable, and an acknowledged write survives the loss of any "
         "minority of the nodes.",

@@ -165,7 +165,6 @@ class NodeConfig:
         return config
 
     def problems(self) -> Iterator[str]:
-        """Yield a message for each inconsistent or invalid value."""
         for name in (self.node, *self.spares):
             if name not in self.addresses:
                 yield f"addresses has no entry for node {name!r}"

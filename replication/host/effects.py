@@ -37,10 +37,7 @@ class EffectExecutor:
     """
 
     def __init__(self, store: Store, node: EffectTarget, disk_thread: "DiskThread | None") -> None:
-        """Create an executor that writes to ``store`` and passes other effects to ``node``.
-
-        If ``disk_thread`` is None, writes count as durable without waiting for a disk sync.
-        """
+        """Without a ``disk_thread``, writes count as durable without waiting for a disk sync."""
         self._store = store
         self._node = node
         self._disk_thread = disk_thread
@@ -105,12 +102,10 @@ class EffectExecutor:
 
     @property
     def queued_count(self) -> int:
-        """The number of effects that are waiting for a disk sync."""
         return len(self._queued_effects)
 
     @property
     def is_idle(self) -> bool:
-        """Whether all writes are durable and no effect is waiting for a disk sync."""
         return self._appended_batch == self._durable_batch and not self._queued_effects
 
     def _dispatch(self, effect: QueuedEffect) -> None:

@@ -111,10 +111,7 @@ def _run_node_in_child(
 
 
 def _receive_request(launcher: socket.socket) -> tuple[str, list[int]]:
-    """Read the launcher's next request; return the node name and its stdio descriptors.
-
-    The name is empty if the launcher has closed the socket.
-    """
+    """Return a node's name and its stdio descriptors, or no name if the socket is closed."""
     try:
         request, streams, _, _ = socket.recv_fds(launcher, FORK_MESSAGE_BYTES_MAX, 3)
     except OSError:

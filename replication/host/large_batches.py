@@ -1,8 +1,7 @@
 """Parses a large ``PipelineRequest`` one operation at a time.
 
 A message of 32 MiB can have millions of fields, and parsing it in one call would stop the node for
-over a second. This module reads only the outer fields of the wire format,
-and leaves each operation to protobuf.
+over a second. This module reads only the outer fields, and leaves each operation to protobuf.
 """
 
 import asyncio

@@ -39,9 +39,8 @@ PROBE_INTERVAL_S = 0.02  # mean interval between a node's probes
 RETRY_SECONDS = 0.08  # between attempts to connect
 CONNECT_TIMEOUT_SECONDS = 1.0
 STALL_SECONDS = 0.5  # without an answer for this long the peer counts as unreachable
-TCP_USER_TIMEOUT_MS = (
-    20_000  # TCP_USER_TIMEOUT: reconnect if the peer's machine is silent this long
-)
+# Reconnect if the peer's machine is silent for this long.
+TCP_USER_TIMEOUT_MS = 20_000
 
 _T = TypeVar("_T")
 MessageHandler = Callable[[str, Message], None]  # called with the sender and its message
@@ -53,10 +52,7 @@ class _FramedConnection(asyncio.Protocol):
     transport: asyncio.Transport
 
     def __init__(self, on_frame: Callable[[bytes], None]) -> None:
-        """Create a connection that passes each received frame to ``on_frame``.
-
-        ``on_frame`` may raise DecodeError or ConnectionError to end the connection.
-        """
+        """``on_frame`` may raise DecodeError or ConnectionError to end the connection."""
         self.on_frame = on_frame
         self.frame_bytes_max = HELLO_BYTES_MAX  # of a frame
         self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # the reason
@@ -144,10 +140,7 @@ class Link:
         rng: Random,
         parse: Callable[[bytes], Message],
     ) -> None:
-        """Create the link from ``node`` to ``peer``; ``start`` connects it later.
-
-        ``parse`` decodes a received message, and raises DecodeError if it is malformed.
-        """
+        """``parse`` decodes a received message, and raises DecodeError if it is malformed."""
         self.peer = peer
         self.connected = False  # the peer accepts messages, as far as this node knows
         self._hello = peer_pb2.Hello(sender=node, secret=secret)
@@ -193,9 +186,8 @@ class Link:
             if not task.cancelled() and (error := task.exception()) is not None:
                 on_error(error)
 
-        self._task = asyncio.create_task(
-            self._maintain_connection(connect_now), name=f"link to {self.peer}"
-        )
+        connection = self._maintain_connection(connect_now)
+        self._task = asyncio.create_task(connection, name=f"link to {self.peer}")
         self._task.add_done_callback(ended)
 
     async def stop(self) -> None:
@@ -366,11 +358,7 @@ class Link:
             self._write_and_expect_ack(peer_pb2.Batch(messages=self._unacked_frame, probes=probes))
 
     def _on_ack(self, refusal: bytes) -> None:
-        """Handle the peer's acknowledgement of the handshake or the last frame.
-
-        ``refusal`` is empty on success. Otherwise it is the peer's error message, and
-        ConnectionError is raised.
-        """
+        """Handle the answer to the handshake or the last frame: empty, or the peer's error."""
         if refusal:
             raise ConnectionError(refusal.decode(errors="replace"))
         assert self._ack_timer is not None

@@ -107,10 +107,8 @@ def _log_exit_reason(error: BaseException) -> int:
 def _log_to_stderr(node: str) -> None:
     formatter = logging.Formatter(f"%(asctime)s level=%(levelname)s node={node} %(message)s")
     formatter.converter = time.gmtime
-    formatter.default_time_format, formatter.default_msec_format = (
-        "time=%Y-%m-%dT%H:%M:%S",
-        "%s.%03dZ",
-    )
+    formatter.default_time_format = "time=%Y-%m-%dT%H:%M:%S"
+    formatter.default_msec_format = "%s.%03dZ"
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(formatter)
     # Configure the root logger, so that grpc and asyncio write to the same log.

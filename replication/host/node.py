@@ -147,12 +147,10 @@ class HostNode:
 
     @property
     def inbox_length(self) -> int:
-        """The number of peer messages and client operations waiting to be passed to the core."""
         return len(self._messages) + len(self._submitted)
 
     @property
     def in_flight(self) -> int:
-        """The number of client operations that were accepted and are not answered yet."""
         return len(self._sinks)
 
     def start(self, started: event_pb2.Event) -> None:
@@ -282,7 +280,6 @@ class HostNode:
             self._loop.call_soon(self._run_turn)
 
     def _run_turn(self) -> None:
-        """Pass all queued messages and operations to the core, and perform its effects."""
         if self._halted:
             return
         self._is_turn_scheduled = False

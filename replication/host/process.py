@@ -68,9 +68,7 @@ class HostProcess:
         """
         self._config = config
         backend = load_backend(config.backend)
-        assert backend.create is not None, (
-            "the backend has no core: real databases run their own processes"
-        )
+        assert backend.create is not None, "a real database has no core: it runs its own processes"
         assert backend.message_type is not None, "the backend must declare its message type"
         settings = build_settings(backend, config.settings, len(config.members))
         promises = backend.promises(settings, len(config.members))

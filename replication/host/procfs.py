@@ -4,10 +4,7 @@ from pathlib import Path
 
 
 def process_stat(pid: int) -> list[str]:
-    """Return the fields of /proc/PID/stat, beginning with the third (the process state).
-
-    Returns an empty list if the process no longer exists.
-    """
+    """Return the fields of /proc/PID/stat from the third (the state) on; none if it is gone."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
     except OSError:
@@ -17,10 +14,7 @@ def process_stat(pid: int) -> list[str]:
 
 
 def process_state(pid: int) -> str:
-    """Return the state letter of a process from /proc, or "X" if it no longer exists.
-
-    R is running, S sleeping, D waiting for I/O, T stopped and Z a zombie.
-    """
+    """Return R (running), S (sleeping), D (in I/O), T (stopped), Z (zombie) or X (gone)."""
     return (process_stat(pid) or ["X"])[0]
 
 

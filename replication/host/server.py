@@ -29,7 +29,6 @@ class LazyReflection(grpc.GenericRpcHandler):
     """Server reflection (``grpcurl list``), imported on first use since few nodes need it."""
 
     def __init__(self, service_names: tuple[str, ...]) -> None:
-        """Offer reflection for the services in ``service_names`` and for reflection itself."""
         self._service_names = service_names
 
     def service(self, handler_call_details: grpc.HandlerCallDetails) -> Any:

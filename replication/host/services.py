@@ -22,7 +22,7 @@ import grpc.aio
 
 from replication.errors import ERROR_DOMAIN, InvalidRequest, OperationError, Overloaded
 from replication.host import large_batches
-from replication.host.clock import validate_clock_fault as clock_problems
+from replication.host.clock import validate_clock_fault
 from replication.host.config import SECRET_METADATA
 from replication.host.message_limits import (
     PIPELINE_OPERATIONS_MAX,
@@ -33,8 +33,7 @@ from replication.host.message_limits import (
 )
 from replication.host.node import HostNode
 from replication.node.clock import ClockFault
-from replication.node.link_faults import FAULT_NS_MAX, group_faults_by_link
-from replication.node.link_faults import validate_link_faults as link_problems
+from replication.node.link_faults import FAULT_NS_MAX, group_faults_by_link, validate_link_faults
 from replication.node.messages import pack_result
 from replication.protocol import Observe, RequestBody, RequestValidator, Response
 from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2, storage_pb2_grpc
@@ -293,7 +292,6 @@ class StorageService(storage_pb2_grpc.StorageServiceServicer):
     async def Pipeline(  # type: ignore[override]
         self, _requests: Any, context: _Context
     ) -> None:
-        """Serve a stream of batched client operations until the client stops sending."""
         await PipelineCall(self._node, self._check, context).run()
 
 
@@ -373,8 +371,7 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
 
         A fault whose peer is not a node has no link to apply to. It is only recorded in the event.
         """
-        problems = link_problems(request.faults)
-        if problems:
+        if problems := validate_link_faults(request.faults):
             raise InvalidRequest("; ".join(problems)[:ERROR_CHARACTERS_MAX])
         faults = group_faults_by_link(request.faults, "peer", "inbound")
         for peer, link in self._node.links.items():
@@ -418,8 +415,7 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
         self, request: control_pb2.SetClockFaultRequest, _context: _Context
     ) -> control_pb2.SetClockFaultResponse:
         fault = ClockFault(request.offset_ns, request.drift_ppm, request.strobe_ns)
-        problems = clock_problems(fault)
-        if problems:
+        if problems := validate_clock_fault(fault):
             raise InvalidRequest("; ".join(problems))
         before_ns = self._node.clock.wall_error_ns()
         self._node.clock.set_fault(fault)

@@ -163,18 +163,12 @@ def encode_frame(salt: bytes, offset: int, payload: bytes) -> bytes:
 
 
 def encode_put_header(space: int, key: bytes, value: bytes) -> bytes:
-    """Return the header of a log record that stores a key-value pair.
-
-    The caller appends the key and the value. ``space`` is the number of the map they belong to.
-    """
+    """Return the header of a record that the caller completes with the key and the value."""
     return _RECORD.pack(_PUT, space, len(key), len(value))
 
 
 def encode_erase_record(space: int, start: bytes, end: bytes | None) -> bytes:
-    """Return a log record that deletes the keys in [start, end) from map number ``space``.
-
-    If ``end`` is None, the record deletes all keys from ``start`` on.
-    """
+    """Return a record that deletes the keys in [start, end), or all from ``start`` on."""
     if end is None:
         return _RECORD.pack(_ERASE_TO_LAST, space, len(start), 0) + start
     return _RECORD.pack(_ERASE, space, len(start), len(end)) + start + end
@@ -199,9 +193,8 @@ class RecoveredLog:
 
     salt: bytes = b""  # empty: the header is incomplete, start a new file
     spaces: dict[str, SortedMap] = field(default_factory=dict)
-    space_numbers: dict[str, int] = field(
-        default_factory=dict
-    )  # space name -> number used in records
+    # The number by which records name each space.
+    space_numbers: dict[str, int] = field(default_factory=dict)
     end_offset: int = 0  # offset after the last complete frame
     torn_bytes: int = 0  # after ``end_offset``: a commit that a crash interrupted
 
@@ -295,9 +288,8 @@ def _apply_records(payload: memoryview, recovered: RecoveredLog, names: dict[int
             raise CorruptStore(f"unknown record kind {kind}; was it written by a newer release?")
 
 
-COMPACTION_STEP_BYTES = (
-    256 * 1024
-)  # written between two syncs of the log: under a millisecond of work
+# Written between two syncs of the log: under a millisecond of work.
+COMPACTION_STEP_BYTES = 256 * 1024
 
 
 class Compaction:
@@ -335,7 +327,6 @@ class Compaction:
         self.tail.clear()
 
     def sync(self) -> None:
-        """Make everything written to the new file so far durable."""
         os.fsync(self.fd)
         self.synced_bytes = self.end
 
@@ -516,7 +507,6 @@ class Store:
 
     @property
     def compaction_due(self) -> bool:
-        """Return whether the log has enough garbage to be worth compacting."""
         if self._compaction is not None or self.stored_bytes < self._compaction_bytes_min:
             return False
         live_bytes = sum(space.live_bytes for space in self._spaces.values())

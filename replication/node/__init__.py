@@ -8,5 +8,6 @@ messages       protobuf envelopes for events, operations and results
 message_kinds  the kinds of a protocol's peer messages
 events         events as plain JSON values
 progress       replication progress, for replication lag
+settings       validation of a protocol's settings
 invariants     the interface of a protocol's invariants
 """

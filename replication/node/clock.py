@@ -31,10 +31,7 @@ class FaultyClock:
     )
 
     def __init__(self, wall_offset_ns: int = 0, ppm: int = 0) -> None:
-        """Create clocks with a permanent wall-clock offset and a drift in parts per million.
-
-        Injected faults are added on top of these two values.
-        """
+        """``wall_offset_ns`` and the drift ``ppm`` are permanent; injected faults add to them."""
         self._base_offset_ns = self.wall_offset_ns = wall_offset_ns
         self._base_ppm = self.ppm = ppm
         self._true_ns = 0  # when the fault last changed

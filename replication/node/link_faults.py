@@ -38,9 +38,7 @@ FIELDS = tuple(field.name for field in fields(MessageFault))
 
 
 def combine_faults(rules: Iterable[Any]) -> MessageFault:
-    """Combine several message faults on the same link into one.
-
-    Each of ``rules`` must have the fields of a ``MessageFault``.
+    """Combine objects that have the fields of a ``MessageFault`` into one fault.
 
     Probabilities combine as independent events; delays add up.
     """
@@ -131,10 +129,7 @@ class LinkFaultInjector:
 def group_faults_by_link(
     rules: Iterable[Any], *key_fields: str
 ) -> dict[tuple[Any, ...], MessageFault]:
-    """Group fault ``rules`` by link, and return one combined fault per link.
-
-    ``key_fields`` names the attributes of a rule that identify its link.
-    """
+    """Return one combined fault per link, which the ``key_fields`` of a rule identify."""
     grouped: dict[tuple[Any, ...], list[object]] = {}
     for rule in rules:
         grouped.setdefault(tuple(getattr(rule, end) for end in key_fields), []).append(rule)

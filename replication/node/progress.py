@@ -39,9 +39,8 @@ class KeyProgress(NamedTuple):
 
 
 Progress: TypeAlias = LogProgress | KeyProgress
-ProgressReport: TypeAlias = tuple[
-    int, NodeId, Sequence[Progress]
-]  # with the time when it became durable
+# With the time at which the progress became durable.
+ProgressReport: TypeAlias = tuple[int, NodeId, Sequence[Progress]]
 
 
 class ReportsProgress(Protocol):
@@ -64,10 +63,7 @@ def get_progress_reporter(core: Core) -> ReportsProgress | None:
 def key_progress(
     key: str, siblings: Siblings, replicas: Sequence[NodeId], lww: bool
 ) -> KeyProgress:
-    """Return the replication progress report for a key whose stored state is ``siblings``.
-
-    ``lww`` says whether last-write-wins is in use. Only then is the timestamp reported.
-    """
+    """Return the progress of a key. Its timestamp is reported only with last-write-wins."""
     timestamp_ns, only_version = 0, None
     if len(siblings.versions) == 1:
         (((actor, counter), version),) = siblings.versions.items()

@@ -19,7 +19,7 @@ from replication.simulation.loop import VirtualClock, result_setter
 from replication.simulation.node import WALL_START_NS
 from replication.simulation.probes import LatencyProbes
 from replication.simulation.triggers import Release
-from replication.simulation.world import World
+from replication.simulation.world import ResultCallback, World
 from replication.system import (
     DiskCounts,
     DiskState,
@@ -102,7 +102,6 @@ class VirtualCluster:
         return self.world.nodes[node].alive and not self.world.nodes[node].paused
 
     async def start_node(self, node: NodeId) -> Evidence:
-        """Start a node that is down, and wait for its simulated startup time."""
         if self.is_running(node):
             return Evidence(f"{node} was already running", False)
         again = " again" if self.world.nodes[node].incarnation else ""
@@ -112,10 +111,7 @@ class VirtualCluster:
         return Evidence(f"{node} was started{again}", True)
 
     async def kill(self, node: NodeId) -> Evidence:
-        """Kill a node's process.
-
-        If a disk sync is in progress, a random prefix of its writes survives.
-        """
+        """Kill a node's process. Of a sync in progress, a random prefix of the writes survives."""
         if not self.is_running(node):
             return Evidence(f"{node} was not running", False)
         life = self.world.nodes[node].incarnation
@@ -266,24 +262,27 @@ class VirtualCluster:
     async def command(
         self, node: NodeId, request: control_pb2.CommandRequest, timeout_s: float
     ) -> control_pb2.CommandResponse:
-        """Send an operator's command; network faults do not apply to the operator."""
-        answered: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-        call: ClientCall = self.world.command(
-            node, request, round(timeout_s * 1e9), result_setter(answered)
+        timeout_ns = round(timeout_s * 1e9)
+        result = await wait_for_result(
+            partial(self.world.command, node, request, timeout_ns), timeout_s
         )
-        try:
-            async with asyncio.timeout(timeout_s):
-                result = await answered
-        except TimeoutError:
-            raise Indefinite("TIMEOUT", "no answer in time") from None
-        finally:
-            call.open = False
         if isinstance(result, OperationError):
             raise result
-        assert isinstance(result, control_pb2.CommandResponse), (
-            "a command returns a CommandResponse"
-        )
+        assert isinstance(result, control_pb2.CommandResponse), "expected a CommandResponse"
         return result
+
+
+async def wait_for_result(send: Callable[[ResultCallback], ClientCall], timeout_s: float) -> Result:
+    """Send a request, and return its result; Indefinite if none arrives within ``timeout_s``."""
+    answered: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
+    call = send(result_setter(answered))
+    try:
+        async with asyncio.timeout(timeout_s):
+            return await answered
+    except TimeoutError:
+        return Indefinite("TIMEOUT", "no answer in time")
+    finally:
+        call.open = False
 
 
 class VirtualConnection:

@@ -37,16 +37,13 @@ class Disk:
     # For the core, when it starts.
 
     def get(self, space: str, key: bytes) -> bytes | None:
-        """Return the value stored under ``key`` in ``space``, or None if there is none."""
         return self._spaces.get(space, {}).get(key)
 
     def scan(self, space: str) -> Iterator[tuple[bytes, bytes]]:
-        """Yield the (key, value) pairs stored in ``space``, in ascending order of key."""
         return iter(sorted(self._spaces.get(space, {}).items()))
 
     @property
     def record_count(self) -> int:
-        """The number of key-value pairs stored in all spaces."""
         return sum(len(space) for space in self._spaces.values())
 
     # For the host.
@@ -72,16 +69,12 @@ class Disk:
         return duration_ns
 
     def end_sync(self) -> None:
-        """Complete the sync in progress, which makes its writes durable."""
         for persist in self._in_flight:
             self._apply(persist)
         self._in_flight = ()
 
     def write_unsynced(self, now_ns: int, persist: Persist) -> None:
-        """Write ``persist`` to the page cache without a sync.
-
-        Raises DiskFull if the disk is full.
-        """
+        """Write ``persist`` to the page cache without a sync, or raise DiskFull."""
         if self.full:
             raise DiskFull
         unsynced = self._unsynced
@@ -131,11 +124,6 @@ class Disk:
             elif write.end == write.start + b"\0":
                 space.pop(write.start, None)
             else:
-                for key in [
-                    stored for stored in space if _is_in_range(stored, write.start, write.end)
-                ]:
-                    del space[key]
-
-
-def _is_in_range(key: bytes, start: bytes, end: bytes | None) -> bool:
-    return key >= start and (end is None or key < end)
+                for key in [*space]:
+                    if key >= write.start and (write.end is None or key < write.end):
+                        del space[key]

@@ -23,18 +23,14 @@ SharedState = dict[str, str]  # state outside the replica instance: name -> repr
 
 @dataclass(eq=False)
 class IsolatedCoreFactory:
-    """Creates each node's protocol state machine from a fresh copy of the protocol's module.
-
-    This keeps simulated nodes from sharing globals and class attributes.
-    """
+    """Creates each node's protocol state machine from a fresh copy of the protocol's module."""
 
     module: ModuleType
     attribute: str  # the name of the backend in the module
     code: CodeType
-    module_copies: deque[tuple[ModuleType, SharedState]] = (
-        field(  # recent copies, with initial state
-            default_factory=lambda: deque(maxlen=MODULE_COPIES_MAX)
-        )
+    # The recent copies, each with its initial state.
+    module_copies: deque[tuple[ModuleType, SharedState]] = field(
+        default_factory=lambda: deque(maxlen=MODULE_COPIES_MAX)
     )
 
     def __call__(self, membership: Membership, settings: Any, random: Random) -> Core:

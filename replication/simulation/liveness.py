@@ -6,18 +6,17 @@ all of its nodes. These requests come after the history is complete, and are not
 
 import asyncio
 from collections.abc import Awaitable, Iterator, Sequence
+from functools import partial
 from itertools import count, cycle
 from random import Random
 
-from replication.errors import Conflict, Indefinite, InvalidRequest, NotLeader, OperationError
+from replication.errors import Conflict, InvalidRequest, NotLeader, OperationError
 from replication.plan.hardware import Liveness
 from replication.plan.plan import Plan
 from replication.plan.workload import named_rng
 from replication.protocol import SECOND_NS, NodeId, StorageRequest, request_keys
 from replication.runner.execute import SideRun
-from replication.simulation.cluster import VirtualCluster
-from replication.simulation.invariants import Result
-from replication.simulation.loop import result_setter
+from replication.simulation.cluster import VirtualCluster, wait_for_result
 from replication.v1 import storage_pb2
 
 CLIENT = "liveness"
@@ -90,7 +89,8 @@ async def _retry_until_served(
     """Send ``body`` to the next node until it is served or redirected; return the last error."""
     node, give_up_ns = next(nodes), cluster.world.now_ns + LIMIT_NS
     while True:
-        result = await _call(cluster, node, body)
+        send = partial(cluster.world.call, CLIENT, node, body, ATTEMPT_TIMEOUT_S * SECOND_NS)
+        result = await wait_for_result(send, 2 * ATTEMPT_TIMEOUT_S)
         # A conflict, or an operation that the system does not offer, is a final answer.
         if not isinstance(result, OperationError) or isinstance(result, Conflict | InvalidRequest):
             return None
@@ -100,16 +100,3 @@ async def _retry_until_served(
             node = next(nodes)
         if not (isinstance(result, NotLeader) and result.leader == node):
             await asyncio.sleep(RETRY_PAUSE_S)
-
-
-async def _call(cluster: VirtualCluster, node: NodeId, body: StorageRequest) -> Result:
-    answered: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-    timeout_ns = ATTEMPT_TIMEOUT_S * SECOND_NS
-    call = cluster.world.call(CLIENT, node, body, timeout_ns, result_setter(answered))
-    try:
-        async with asyncio.timeout(2 * ATTEMPT_TIMEOUT_S):
-            return await answered
-    except TimeoutError:
-        return Indefinite("TIMEOUT", "no answer in time")
-    finally:
-        call.open = False

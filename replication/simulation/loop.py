@@ -42,7 +42,6 @@ class Timeline:
         heappush(self.heap, (when_ns, self.next_sequence(), action, argument))
 
     def schedule_after(self, delay_ns: int, action: Action, argument: Any = None) -> None:
-        """Schedule ``action(argument)`` to run after ``delay_ns`` of virtual time."""
         self.schedule_at(self.now_ns + delay_ns, action, argument)
 
     def run(self, until_ns: int) -> None:
@@ -130,7 +129,6 @@ class VirtualLoop:
         return asyncio.Future(loop=self.as_asyncio)
 
     def create_task(self, coro: Any, **options: Any) -> "asyncio.Task[Any]":
-        """Wrap ``coro`` in a task that starts at the current virtual time."""
         return asyncio.Task(coro, loop=self.as_asyncio, **options)
 
     def call_soon(
@@ -170,9 +168,8 @@ class VirtualLoop:
             raise context["exception"]
 
 
-WATCHDOG_INTERVAL_S = (
-    1.5  # watchdog interval in CPU time; a node's step takes far less than a millisecond
-)
+# In CPU time. A node's step takes far less than a millisecond.
+WATCHDOG_INTERVAL_S = 1.5
 PROGRESS_NS = 20_000_000  # least virtual time per interval; slower means over a minute per second
 
 
@@ -246,7 +243,6 @@ class VirtualClock:
         return self._timeline.now_ns
 
     def earliest_start_ns(self) -> int:
-        """Return the earliest time at which the workload can start. In a simulation it is now."""
         return self._timeline.now_ns
 
     def unix_ns(self) -> int:

@@ -2,7 +2,7 @@
 
 A link between two nodes is a stream with one frame in flight, like the real peer link: messages
 that queue up until the frame is acknowledged form the next one. Link faults come from the plan
-(``LinkRule``) and apply to each message (``node.gate``). Messages with an injected delay travel
+(``LinkRule``) and apply to each message (``gate``). Messages with an injected delay travel
 outside the frames, so latency does not limit bandwidth, and with jitter they overtake each other.
 """
 
@@ -24,9 +24,8 @@ from replication.protocol import NodeId
 from replication.simulation.loop import Timeline
 
 Deliver = Callable[[Frame], None]
-SendObserver = Callable[
-    [Sequence[Message], int | None], None
-]  # with the arrival time; None if lost
+# It gets the messages and their arrival time, or None if they are lost.
+SendObserver = Callable[[Sequence[Message], int | None], None]
 
 
 DRAWN_AHEAD = 4
@@ -244,16 +243,12 @@ class VirtualLink(NetworkRoute):
 
 
 def _throttled_size(message: Message, gate: LinkFaultInjector) -> int:
-    """Return the message's size in bytes if the link has a bandwidth fault, and 0 otherwise.
-
-    Measuring the size is slow, so it is skipped when it is not needed.
-    """
+    """Return the message's size in bytes, or 0 without a bandwidth fault: measuring is slow."""
     return message.ByteSize() if gate.fault is not None and gate.fault.bytes_per_s else 0
 
 
-_constant_sampler = cache(
-    lambda delay: delay.sampler(Random(0))
-)  # a constant delay needs no randomness
+# A constant delay needs no randomness.
+_constant_sampler = cache(lambda delay: delay.sampler(Random(0)))
 
 
 class Network:
@@ -286,7 +281,6 @@ class Network:
         return link
 
     def totals(self) -> LinkTotals:
-        """Return the totals of the traffic between nodes so far."""
         links = [way for way in self._routes.values() if isinstance(way, VirtualLink)]
         return LinkTotals(
             messages=sum(link.messages for link in links),
@@ -312,7 +306,6 @@ class Network:
         return route
 
     def set_rules(self, rules: Iterable[LinkRule]) -> None:
-        """Replace the active link faults with these rules."""
         before, self._faults = self._faults, {}
         grouped = group_faults_by_link(rules, "source", "destination", "message")
         for (source, destination, kind), fault in grouped.items():
@@ -334,10 +327,7 @@ class Network:
         }
 
     def _apply_link_fault(self, source: str, destination: str) -> None:
-        """Update the route from ``source`` to ``destination`` to match its currently active fault.
-
-        Does nothing if the route has not been created yet.
-        """
+        """Apply its active faults to a route, unless the route has not been created yet."""
         way = self._routes.get((source, destination))
         if way is None:
             return

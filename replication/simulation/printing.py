@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 from google.protobuf.message import Message
 
+from replication.protocol import REQUEST_IDS_PER_LIFETIME
 from replication.replica import Request, Value
 
 TEXT_MAX = 160
@@ -18,19 +19,8 @@ FIELD_TEXT_MAX = 60  # maximum length of a field that is shown among others
 PARTS_MAX = 2_000  # maximum entries compared per field
 CHANGES_MAX = 5
 ENTRIES_SHOWN_MAX = 4  # a collection with more entries is shown as a count
-_BUILT_IN_FIELDS = {
-    "me",
-    "members",
-    "peers",
-    "random",
-    "disk",
-    "now_ns",
-    "wall_ns",
-}  # built-in fields
+_BUILT_IN_FIELDS = {"me", "members", "peers", "random", "disk", "now_ns", "wall_ns"}
 _STATUS_FIELDS = {"term", "leader", "last_index", "commit_index", "applied_index"}
-_REQUESTS_PER_INCARNATION = (
-    1 << 32
-)  # request numbers per process lifetime of a replica (``replication.protocol``)
 
 
 class StateFormatter:
@@ -42,7 +32,6 @@ class StateFormatter:
         self.incarnations: set[int] = set()  # process lifetimes: the high bits of request numbers
 
     def format_value(self, value: object, name: str = "") -> str:
-        """Return a value as one line of text."""
         return truncate_text(self._format_untruncated(value, name))
 
     def _format_untruncated(self, value: object, name: str = "", depth: int = 0) -> str:
@@ -69,8 +58,8 @@ class StateFormatter:
                 return f"{type(value).__name__}({inside})"
             case bool():
                 return repr(value)
-            case int() if value // _REQUESTS_PER_INCARNATION in self.incarnations:
-                return f"#{value % _REQUESTS_PER_INCARNATION}"
+            case int() if value // REQUEST_IDS_PER_LIFETIME in self.incarnations:
+                return f"#{value % REQUEST_IDS_PER_LIFETIME}"
             case int() if name.endswith("_ns"):
                 return f"{value / 1e9:.3f} s"
             case dict():

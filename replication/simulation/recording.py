@@ -113,7 +113,6 @@ class Recorder:
     def on_client_request(
         self, client: str, node: NodeId, body: RequestBody, at_ns: int | None
     ) -> None:
-        """Record a client's request."""
         request = self.record_message(client, node, body)
         request.keys = () if isinstance(body, CommandRequest) else request_keys(body)
         self._record_departure(request, at_ns)
@@ -126,7 +125,6 @@ class Recorder:
         leave_ns: int,
         at_ns: int | None,
     ) -> None:
-        """Record the response to a client."""
         answer = self._messages.get((id(result), ""))
         if answer is not None:
             answer.receiver, answer.left_ns = client, leave_ns

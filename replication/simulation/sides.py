@@ -18,7 +18,6 @@ from replication.system import BackendSystem
 
 
 def uses_external_program(plan: Plan, families: Sequence[Family]) -> bool:
-    """Return whether ``plan`` uses an external program as the backend of any of ``families``."""
     return any(_system_type(plan, family) is not None for family in families)
 
 

@@ -18,8 +18,7 @@ A retry with the same write id has these effects:
   between the two, it is added again.
 - Removal: no further effect, whatever was added meanwhile.
 - Increment: it counts once, unless ``RECENT_INCREMENTS_MAX`` later increments of the key went
-through one of
-  the attempts' coordinators before the other coordinators learned of it.
+  through one of the attempts' coordinators before the other coordinators learned of it.
 
 A delete, or a plain put with a context, replaces what its context covers. With a concurrent
 increment, the counter keeps the whole sum of that increment's coordinator.
@@ -71,9 +70,8 @@ def find_applied_update(
     """
     if body.update != INCREMENT:
         return stored.find_write(body.write_id)
-    for version in sorted(
-        _counter_versions(stored), key=lambda counter: counter.dot.actor != actor
-    ):
+    own_first = sorted(_counter_versions(stored), key=lambda counter: counter.dot.actor != actor)
+    for version in own_first:
         tally = versions_pb2.Tally.FromString(version.value)
         if any(increment.write_id == body.write_id for increment in tally.latest):
             return version
@@ -88,19 +86,15 @@ def updated_value(stored: Siblings, body: storage_pb2.PutRequest, actor: str) ->
     """
     if body.update == ADD:
         return body.value
-    return (
-        _tally_after_increment(stored, body, actor).SerializeToString()
-        if body.update == INCREMENT
-        else b""
-    )
+    if body.update == INCREMENT:
+        return _tally_after_increment(stored, body, actor).SerializeToString()
+    return b""
 
 
 def build_update_write(
     stored: Siblings, version: Version, removed: bytes, context: VersionVector
 ) -> Siblings:
-    """Return the write to replicate for a counter or set update.
-
-    It holds the new ``version``, and its vector covers the versions that the update replaces.
+    """Return the write that holds the update ``version``, and covers the versions it replaces.
 
     For a removal, ``removed`` is the element; ``context`` is the client's causal context.
     """

@@ -59,11 +59,9 @@ class VersionVector:
         return "{" + ", ".join(parts) + "}"
 
     def max_counter(self, actor: str) -> int:
-        """Return the highest counter of ``actor`` in this vector, or 0 if it has none."""
         return self.tops.get(actor, 0)
 
     def covers(self, actor: str, counter: int) -> bool:
-        """Return whether this vector contains the dot (``actor``, ``counter``)."""
         if counter > self.tops.get(actor, 0):
             return False
         return not self.holes or bisect_right(self.holes.get(actor, ()), counter) % 2 == 0
@@ -101,7 +99,6 @@ class VersionVector:
         return VersionVector(tops)
 
     def with_dot(self, actor: str, counter: int) -> "VersionVector":
-        """Return a copy of this vector with one more dot."""
         top = self.tops.get(actor, 0)
         if counter == top + 1:
             return VersionVector({**self.tops, actor: counter}, self.holes)
@@ -404,10 +401,7 @@ class PlainVersionVectors(DottedVersionVectors):
         return stored, stored.vector if len(stored.versions) == 1 else context
 
     def count_surviving_siblings(self, stored: Siblings, context: VersionVector) -> int:
-        """Return how many ``stored`` versions a write with ``context`` leaves as siblings.
-
-        That is none if the context covers the key's whole vector, and otherwise all of them.
-        """
+        """Return none if the context covers the key's whole vector, and otherwise all of them."""
         return 0 if context.includes(stored.vector) else len(stored.versions)
 
 
@@ -422,7 +416,6 @@ class LastWriteWins(Versioning):
         self._last_ns = 0
 
     def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
-        """Keep the version with the greater timestamp."""
         vector = stored.vector.join(incoming.vector)
         winner = max(stored, incoming, key=_lww_rank)
         return _reuse_input_equal_to_merged(
@@ -469,7 +462,6 @@ _VERSIONING_BY_KIND: Final[Mapping[Versions, Callable[[], Versioning]]] = {
 
 
 def make_versioning(kind: Versions) -> Versioning:
-    """Return a new conflict resolution strategy of this ``kind``."""
     return _VERSIONING_BY_KIND[kind]()
 
 
@@ -538,9 +530,7 @@ TIMESTAMP_NS_MAX: Final = 2**62
 
 
 def encode_context(key: str, vector: VersionVector, timestamp_ns: int = 0) -> bytes:
-    """Encode ``vector`` as the opaque causal context that is returned to a client.
-
-    An empty vector gives empty bytes.
+    """Encode ``vector`` as the opaque causal context for a client; empty for an empty vector.
 
     A read's context covers the versions it returned and those they superseded. A write's context
     covers the request's context and the new dot, never a version that the writer has not read.
@@ -580,9 +570,7 @@ def context_timestamp_ns(context: bytes) -> int:
 
 
 def sibling_change_events(key: str, before: Siblings, after: Siblings) -> Iterator[event_pb2.Event]:
-    """Yield events for the siblings created, resolved or discarded by a change of a key.
-
-    ``before`` and ``after`` are one replica's versions of the key.
+    """Yield events for the siblings that a change of one replica created, resolved or discarded.
 
     Each transition is reported once: a message that changes nothing yields no event.
     """

@@ -17,7 +17,6 @@ SingleKeyWrite: TypeAlias = (
 
 
 def reused_write_id_error(write_id: storage_pb2.WriteId) -> InvalidRequest:
-    """Return the error for a request whose ``write_id`` belongs to a different write."""
     return InvalidRequest(
         f"write id {write_id.client_id}:{write_id.sequence} was already used for a different key "
         "or value; use a new sequence number for each write"

@@ -1,9 +1,10 @@
 """The preconditions and resulting versions of a single-key write or a transaction."""
 
-from collections.abc import Iterable, Sequence
-from typing import TypeAlias
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, TypeAlias
 
 from replication.errors import Conflict
+from replication.protocol import StorageResponse
 from replication.v1 import storage_pb2
 
 Command: TypeAlias = (
@@ -13,6 +14,14 @@ Command: TypeAlias = (
     | storage_pb2.TransactRequest
 )
 Check: TypeAlias = storage_pb2.CompareAndSetRequest | storage_pb2.TransactCheck
+
+# The type of the response to each type of command.
+WRITE_RESPONSES: Final[Mapping[type[Command], type[StorageResponse]]] = {
+    storage_pb2.PutRequest: storage_pb2.PutResponse,
+    storage_pb2.DeleteRequest: storage_pb2.DeleteResponse,
+    storage_pb2.CompareAndSetRequest: storage_pb2.CompareAndSetResponse,
+    storage_pb2.TransactRequest: storage_pb2.TransactResponse,
+}
 
 
 def preconditions_of(command: Command) -> Iterable[Check]:

@@ -24,12 +24,7 @@ from leaderless.dynamo.paxos import NO_BALLOT, ballot_rank
 from leaderless.dynamo.replica import FALLBACK_SPACE, SPACE
 from leaderless.dynamo.ring import Ring, ring_members
 from leaderless.dynamo.settings import DynamoSettings, Purge, Quorum, ReadRepair
-from replication.node.invariants import (
-    Invariants,
-    RecoveredPart,
-    Turn,
-    is_majority,
-)
+from replication.node.invariants import Invariants, RecoveredPart, Turn, is_majority
 from replication.protocol import NodeId, Observe, Persist, Put, Write
 from replication.v1 import event_pb2, storage_pb2
 from replication.values.versions import EMPTY_VECTOR, Dot, VersionVector, decode

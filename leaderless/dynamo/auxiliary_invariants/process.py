@@ -18,11 +18,7 @@ from leaderless.dynamo.ring import Ring
 from leaderless.dynamo.settings import DynamoSettings, Quorum, ReadRepair
 from leaderless.v1 import dynamo_pb2
 from replication.errors import OperationError
-from replication.node.invariants import (
-    Result,
-    Turn,
-    is_majority,
-)
+from replication.node.invariants import Result, Turn, is_majority
 from replication.node.messages import unpack_result
 from replication.protocol import NodeId, Persist, Reply, RequestBody, RequestId, Response
 from replication.v1 import storage_pb2

@@ -6,18 +6,14 @@ from leaderless.dynamo.core import DynamoCore
 from leaderless.dynamo.paxos import Acceptors
 from leaderless.dynamo.replica import ReplicaStore
 from leaderless.v1 import dynamo_pb2
-from replication.node.invariants import (
-    RecoveredPart,
-    recovered_parts,
-)
+from replication.node.invariants import RecoveredPart, recovered_parts
 from replication.protocol import NodeId
 
 
 def recovered_state(core: DynamoCore, restarted: DynamoCore) -> Iterator[RecoveredPart]:
     """Yield the keys, the Merkle trees, the hints, the Paxos state and the ring of both cores."""
-    purged = (
-        restarted.node_state.replica.changed
-    )  # a node purges the tombstones that are due at once
+    # A node purges the tombstones that are due at once.
+    purged = restarted.node_state.replica.changed
     buffered = core._handoff._buffered  # these hints may be lost
     after = _durable_state(restarted, purged, buffered)
     return recovered_parts(_durable_state(core, purged, buffered), after)

@@ -230,11 +230,30 @@ def sigint_blocked() -> Iterator[None]:
     if sys.platform == "win32":
         yield
     else:
+        from multiprocessing import resource_tracker
+
+        resource_tracker.ensure_running()  # if a spawn started it, that would unblock SIGINT
         before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
         try:
             yield
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
+@contextmanager
+def sigterm_interrupts() -> Iterator[None]:
+    """Raise KeyboardInterrupt for SIGTERM in the ``with`` block, as for Ctrl-C."""
+    previous = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGTERM, previous)
+
+
+def leave_process_group() -> None:
+    """Stop receiving the terminal's Ctrl-C. Not on Windows."""
+    if sys.platform != "win32":
+        os.setsid()
 
 
 def die_with_launcher() -> None:

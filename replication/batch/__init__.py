@@ -1,5 +1,7 @@
-"""Batches of runs: the runs of a parameter sweep, and the workers that execute them.
+"""Batches of runs: what to run, and the one executor of scenarios, sweeps, suites and add-ons.
 
-sweeps    each combination of values, variant and seed
+runs      a planned run, the nodes that its faults target, and the command that reproduces it
+sweeps    a run for each combination of values, variant and seed
+execute   executes planned runs in the simulator or on real processes, and saves them
 workers   the cores of this machine, or a Dask cluster
 """

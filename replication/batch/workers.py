@@ -6,31 +6,45 @@ twice because a worker was lost.
 """
 
 import ast
+import os
+import pickle
 import signal
+import traceback
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import BrokenExecutor, CancelledError, Executor, Future, ProcessPoolExecutor
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Iterable, Iterator
+from concurrent.futures import FIRST_COMPLETED, CancelledError, Executor, Future, wait
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from functools import cache, partial
 from hashlib import sha256
 from importlib.util import find_spec
 from multiprocessing import get_context
-from os import cpu_count, environ, getpid
+from multiprocessing.process import BaseProcess
+from os import cpu_count
 from pathlib import Path
 from platform import node
+from queue import SimpleQueue
+from threading import Thread
+from time import monotonic
 from typing import Any, TypeVar
 
 from replication.backends.packages import install_command
 from replication.errors import ConfigError, ReplicationError
-from replication.portability import die_with_launcher, sigint_blocked, usable_workers
-
-JOBS_AHEAD_PER_WORKER = (
-    4  # jobs submitted ahead per worker, so that a slow job does not stall the others
+from replication.portability import (
+    die_with_launcher,
+    leave_process_group,
+    sigint_blocked,
+    sigterm_interrupts,
+    usable_workers,
 )
+
+# Jobs are submitted ahead, so that a slow job does not stall the others.
+JOBS_AHEAD_PER_WORKER = 4
 JOBS_AHEAD_MIN = 8
 PROJECT_PACKAGES = ("replication", "leader", "leaderless")
 CONNECT_S = 10
+STOP_TIMEOUT_S = 1.0  # for an interrupted job to end, before its worker is killed
+ISOLATED_STOP_TIMEOUT_S = 5.0  # such a job has nodes to stop
 HASH_SEED = "PYTHONHASHSEED"  # compared if set here: set iteration order in a core depends on it
 
 WorkerSpec = int | str | None  # a process count, a Dask scheduler's address, or None: one per core
@@ -69,50 +83,144 @@ def submit_in_order(
             future.cancel()
 
 
+def first_finished(futures: Collection["Future[R]"]) -> "Future[R]":
+    """Wait until one of ``futures`` has a result, and return it."""
+    first = next(iter(futures))
+    if isinstance(first, _LazyFuture):
+        return first
+    finished = wait(futures, return_when=FIRST_COMPLETED).done
+    return next(future for future in futures if future in finished)
+
+
 @contextmanager
 def open_workers(
-    worker_spec: WorkerSpec, jobs: int, backends: Iterable[str] = ()
+    worker_spec: WorkerSpec, jobs: int, backends: Iterable[str] = (), *, isolated: bool = False
 ) -> Iterator[Workers]:
     """Open a pool of workers: local processes, or the Dask cluster that ``worker_spec`` names.
 
     No more local processes are started than there are ``jobs``. Dask workers must have the same
     code as this machine, both for this project and for ``backends``. Raises ConfigError if their
     code differs or the Dask cluster is unreachable.
+
+    With ``isolated``, each job gets a new process, so that leftover state cannot affect the next
+    one. Jobs that still run when the pool closes are interrupted.
     """
     if isinstance(worker_spec, str):
         with _open_dask_workers(worker_spec, code_digests(backends)) as workers:
             yield workers
         return
     count = usable_workers(min(worker_spec or cpu_count() or 1, max(jobs, 1)))
-    executor = _InlineExecutor() if count == 1 else _ProcessExecutor(count)
-    try:
+    is_inline = count == 1 and not isolated
+    with _InlineExecutor() if is_inline else _ProcessExecutor(count, isolated) as executor:
         yield Workers(executor, lambda: count)
-    except BrokenExecutor:
-        hint = "if no error is shown above, it was killed, perhaps for lack of memory"
-        raise ReplicationError(f"a worker process exited unexpectedly; {hint}") from None
-    finally:
-        executor.shutdown(cancel_futures=True)
 
 
-class _ProcessExecutor(ProcessPoolExecutor):
-    """A pool of local worker processes that block SIGINT.
+class _ProcessExecutor(Executor):
+    """A pool of local worker processes, each with its own pipe and a thread that serves it.
 
-    A terminal sends Ctrl-C to the whole process group, but only the parent should handle it.
+    Unlike in a ``ProcessPoolExecutor``, a running job can be interrupted, and a worker that dies
+    fails only its own job, with a ReplicationError.
     """
 
-    def __init__(self, count: int) -> None:
-        # Spawned rather than forked: the caller may hold threads or gRPC state.
-        super().__init__(count, get_context("spawn"), _start_worker)
+    def __init__(self, count: int, isolated: bool) -> None:
+        self._isolated = isolated
+        self._jobs: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = SimpleQueue()
+        self._busy: set[BaseProcess] = set()
+        self._is_stopping = False
+        self._threads = [Thread(target=self._serve, daemon=True) for _ in range(count)]
+        for thread in self._threads:
+            thread.start()
 
     def submit(self, fn: Callable[..., R], /, *args: Any, **kwargs: Any) -> "Future[R]":
-        # A worker spawned by this call inherits the signal mask.
-        with sigint_blocked():
-            return super().submit(fn, *args, **kwargs)
+        future: Future[R] = Future()
+        self._jobs.put((future, partial(fn, *args, **kwargs)))
+        return future
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = True) -> None:
+        self._is_stopping = True
+        for _ in self._threads:
+            self._jobs.put(None)
+        for process in [*self._busy]:
+            process.terminate()
+        deadline_s = monotonic() + (ISOLATED_STOP_TIMEOUT_S if self._isolated else STOP_TIMEOUT_S)
+        for thread in self._threads:
+            thread.join(max(0.0, deadline_s - monotonic()))
+            while thread.is_alive():
+                for process in [*self._busy]:
+                    process.kill()
+                thread.join(STOP_TIMEOUT_S)
+
+    def _serve(self) -> None:
+        worker = None
+        while job := self._jobs.get():
+            future, work = job
+            if self._is_stopping or not future.set_running_or_notify_cancel():
+                continue
+            try:
+                worker = worker or _Worker(self._isolated)
+                self._busy.add(worker.process)
+                future.set_result(worker.call(work))
+            except BaseException as error:
+                future.set_exception(error)
+            if worker and (self._isolated or not worker.process.is_alive()):
+                self._close(worker)
+                worker = None
+            elif worker:
+                self._busy.discard(worker.process)
+        if worker:
+            self._close(worker)
+
+    def _close(self, worker: "_Worker") -> None:
+        self._busy.add(worker.process)  # ``shutdown`` kills it if it does not exit
+        worker.close()
+        self._busy.discard(worker.process)
 
 
-def _start_worker() -> None:
+class _Worker:
+    """A process that runs one job at a time. It is killed when the thread that started it ends."""
+
+    def __init__(self, isolated: bool) -> None:
+        # Spawned rather than forked: the caller may hold threads or gRPC state.
+        context = get_context("spawn")
+        self._pipe, other_end = context.Pipe()
+        self.process = context.Process(target=_work, args=(other_end, isolated))
+        # A terminal sends Ctrl-C to the whole process group, but only the parent should handle it.
+        # An isolated worker leaves the group instead, because its nodes would inherit the mask.
+        with other_end, nullcontext() if isolated else sigint_blocked():
+            self.process.start()
+
+    def call(self, work: Callable[[], Any]) -> Any:
+        try:
+            self._pipe.send(work)
+            result, error = self._pipe.recv()
+        except (EOFError, OSError):
+            self.close()
+            hint = "if no error is shown above, it was killed, perhaps for lack of memory"
+            raise ReplicationError(f"a worker process exited unexpectedly; {hint}") from None
+        if error is not None:
+            raise error
+        return result
+
+    def close(self) -> None:
+        self._pipe.close()
+        self.process.join()
+
+
+def _work(pipe: Any, isolated: bool) -> None:
     die_with_launcher()
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Windows has no signal mask
+    if isolated:
+        leave_process_group()
+    else:
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # Windows has no signal mask
+    with suppress(EOFError, ConnectionError, KeyboardInterrupt), sigterm_interrupts():
+        while True:
+            job = pipe.recv_bytes()
+            try:
+                pipe.send((pickle.loads(job)(), None))
+            except Exception as error:
+                if not isinstance(error, ReplicationError):
+                    error.add_note(f"In a worker process:\n{traceback.format_exc()}")
+                pipe.send((None, error))
 
 
 class _InlineExecutor(Executor):
@@ -184,7 +292,7 @@ def _require_same_code(code: dict[str, str]) -> None:
     """Raise ConfigError if this worker's code differs from the Dask client's."""
     for name, digest in code.items():
         if _code_digest(name) != digest:
-            where = f"the Dask worker with process {getpid()} on {node()}"
+            where = f"the Dask worker with process {os.getpid()} on {node()}"
             problem = f"{name} differs between this machine and {where}; it must be identical"
             raise ConfigError([problem])
 
@@ -196,7 +304,7 @@ def code_digests(backends: Iterable[str]) -> dict[str, str]:
     """
     names = [path.partition(":")[0].partition(".")[0] for path in backends]
     names = [name for name in names if name not in ("like", "attach", "node")]
-    order = [HASH_SEED] if HASH_SEED in environ else []
+    order = [HASH_SEED] if HASH_SEED in os.environ else []
     return {name: _code_digest(name) for name in (*PROJECT_PACKAGES, *names, *order)}
 
 

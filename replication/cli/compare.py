@@ -19,7 +19,7 @@ from rich.text import Text
 
 from replication.analysis.findings import RunFindings, findings_to_json
 from replication.batch import sweeps
-from replication.batch.sweeps import PlannedRun
+from replication.batch.runs import PlannedRun, split_values
 from replication.checker.findings import worst_verdict
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import (
@@ -35,9 +35,9 @@ from replication.cli.options import (
     quiet_option,
     runs_option,
 )
-from replication.cli.overrides import split_values, warn_of_unused_settings
+from replication.cli.overrides import warn_of_unused_settings
 from replication.errors import ConfigError
-from replication.portability import require_linux
+from replication.portability import require_linux, sigterm_interrupts
 from replication.protocol import Family
 from replication.runner.execute import Progress, Stage
 
@@ -66,6 +66,17 @@ run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
     click.option(
         "--control", is_flag=True, help="Also run without the faults, and show both side by side."
     ),
+    click.option("--section", metavar="TITLE", help="Run only this section of a suite."),
+    click.option(
+        "--resume",
+        is_flag=False,
+        flag_value="latest",
+        metavar="[RUN]",
+        help="Finish a suite that ended early; by default, the latest run.",
+    ),
+    click.option(
+        "--keep-runs", is_flag=True, help="Keep all files of every run of a suite, uncompressed."
+    ),
     runs_option,
     format_option(TEXT, JSON, MARKDOWN, CSV),
     full_option,
@@ -86,6 +97,7 @@ def compare_command(**options: Any) -> None:
     \b
     $ replication compare
     $ replication compare failover --leader etcd
+    $ replication compare --resume
     $ replication compare leader-crash
     $ replication compare leader-crash split-writers
     $ replication compare leader-partition --control
@@ -111,6 +123,8 @@ def run_command(side: str | None, **options: Any) -> None:
     $ replication run real-partition --leader attach:shop.toml
     """
     named = [family for family in Family if options[family]]
+    if options["resume"] and side is None and not named:
+        run_if_suite("run", tuple(Family), options)
     if side is None and len(named) != 1:
         raise click.UsageError("Missing option '--side'. Choose from: leader, leaderless")
     _run_on_processes("run", (Family(side) if side else named[0],), options)
@@ -121,42 +135,29 @@ def run_if_suite(command: str, families: Sequence[Family], options: dict[str, An
     from replication.plan.load import find_suite
 
     names = options["scenarios"]
-    if len(names) != 1 or find_suite(names[0]):
+    if len(names) != 1 or find_suite(names[0]) or options["resume"]:
         from replication.cli.suites import run_suite
 
         run_suite(command, families, options)
+    if options["section"]:
+        raise click.UsageError(f"--section needs a suite, and {names[0]} is a scenario")
 
 
 def _run_on_processes(command: str, families: Sequence[Family], options: dict[str, Any]) -> None:
     run_if_suite(command, families, options)
     require_linux()
 
-    from replication import api
     from replication.cluster.execute import check_prerequisites, describe_resource_needs
 
-    chosen = plan_requested_runs(command, families, options)
-    for choice in chosen:
-        check_prerequisites(choice.scenario.plan, choice.families)  # before any run begins
+    planned = plan_requested_runs(command, families, options)
+    plans = [(run.scenario.plan, run.scenario.plan.sides(run.families)) for run in planned]
+    for plan in plans:
+        check_prerequisites(*plan)  # before any run begins
     if not options["quiet"]:
-        plans = ((choice.scenario.plan, choice.families) for choice in chosen)
-        for line in dict.fromkeys(
-            line for plan in plans for line in describe_resource_needs(*plan)
-        ):
+        needs = (line for plan in plans for line in describe_resource_needs(*plan))
+        for line in dict.fromkeys(needs):
             click.echo(line, err=True)
-
-    def run(wave: Sequence[PlannedRun]) -> Iterator[RunFindings]:
-        for choice in wave:
-            with progress_line(Console(stderr=True), options["quiet"]) as on_progress:
-                yield api.run(
-                    choice.scenario,
-                    choice.families,
-                    choice.seed,
-                    options["runs"],
-                    on_progress,
-                    choice.reproduce_command,
-                )
-
-    run_and_report(chosen, run, options)
+    run_and_report(planned, options)
 
 
 def print_findings(
@@ -212,10 +213,10 @@ def plan_requested_runs(
 
     Raises ConfigError if the scenario is invalid or there would be too many runs.
     """
-    from replication import api
-
-    assignments = [override.partition("=") for override in options["overrides"]]
-    values = {path: split_values(text) for path, _, text in assignments}
+    values: dict[str, list[str]] = {}
+    for path, _, text in (override.partition("=") for override in options["overrides"]):
+        values.pop(path, None)  # a repeated setting applies after those in between
+        values[path] = split_values(text)
     for family in Family:
         if options[family]:
             values[f"cluster.{family}"] = options[family].split(",")
@@ -227,12 +228,10 @@ def plan_requested_runs(
     if seed is not None:
         seeds = [seed]
     _check_run_count(prod(map(len, values.values())) * len(seeds or [0]))
-    variants = sweeps.expand_variants(
-        api.load_scenario, options["scenarios"][0], (), values, families
-    )
+    variants = sweeps.expand_variants(options["scenarios"][0], (), values, families)
     runs = sweeps.plan_runs(command, families, variants, seeds)
     if options.get("control"):
-        controls = sweeps.plan_control_runs(api.load_scenario, runs)
+        controls = sweeps.plan_control_runs(runs)
         if not controls:
             click.echo("--control has no effect: this scenario injects no fault", err=True)
         runs += controls
@@ -248,21 +247,22 @@ def _check_run_count(runs: int) -> None:
         )
 
 
-def run_and_report(
-    planned_runs: Sequence[PlannedRun],
-    run: Callable[[Sequence[PlannedRun]], Iterator[RunFindings]],
-    options: dict[str, Any],
-) -> NoReturn:
+def run_and_report(planned: Sequence[PlannedRun], options: dict[str, Any]) -> NoReturn:
     """Execute the runs, write the comparison page, print the results, and exit."""
-    from replication import api
+    from replication.batch.execute import Batch
     from replication.report.run_directory import write_comparison
 
-    warn_of_unused_settings([choice.scenario for choice in planned_runs])
-    results: dict[tuple[int, int, bool], RunFindings] = {}
-    interrupted = False
+    warn_of_unused_settings([run.scenario for run in planned])
+    results: dict[tuple[Any, bool], RunFindings] = {}
+    interrupted, is_quiet = False, options["quiet"] or not planned[0].real
     try:
-        for choice, findings in sweeps.run_sweep(api.load_scenario, planned_runs, run):
-            results[choice.variant, choice.seed, findings.control] = findings
+        with sigterm_interrupts(), progress_line(Console(stderr=True), is_quiet) as on_progress:
+            batch = Batch(options["runs"], options.get("workers"), on_progress)
+            if len(planned) == 1:
+                results[None, False] = batch.execute_one(planned[0])
+            else:
+                for run, findings in batch.execute(planned):
+                    results[run.key, findings.control] = findings
     except KeyboardInterrupt:
         if not results:
             raise

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 from rich.console import Console
 
-from replication.batch.sweeps import format_reproduce_command
+from replication.batch.runs import format_reproduce_command
 from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.options import (
     JSON,

@@ -1,4 +1,4 @@
-"""Lists of values in ``--set``, and warnings about settings that have no effect."""
+"""Warnings about settings that have no effect."""
 
 from collections.abc import Sequence
 
@@ -6,23 +6,6 @@ import click
 
 from replication.plan.scenario import Scenario
 from replication.plan.unused_settings import unused_setting_warnings, used_settings
-
-
-def split_values(text: str) -> list[str]:
-    """Split ``text`` at commas, except at commas inside brackets or quotes."""
-    values, depth, quote = [""], 0, ""
-    for character in text:
-        if quote:
-            quote = "" if character == quote else quote
-        elif character in "\"'":
-            quote = character
-        else:
-            depth += (character in "[{(") - (character in "]})")
-        if character == "," and not depth and not quote:
-            values.append("")
-        else:
-            values[-1] += character
-    return values
 
 
 def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:

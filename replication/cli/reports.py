@@ -1,6 +1,7 @@
 """``runs`` and ``report``: list past runs and print their reports again."""
 
 import json
+import time
 from dataclasses import asdict
 from pathlib import Path
 from typing import NoReturn
@@ -21,15 +22,31 @@ from replication.cli.options import (
 @click.command("runs")
 @runs_option
 @format_option("text", "json")
-def runs_command(runs: Path, output: str) -> None:
+@click.option(
+    "--delete-older-than",
+    "age",
+    metavar="AGE",
+    help="First delete the runs that began more than AGE ago, such as 7d.",
+)
+def runs_command(runs: Path, output: str, age: str | None) -> None:
     """List the runs, newest first.
 
     \b
     $ replication runs
     2026-11-23 21:55:03 UTC  leader-crash  seed 1  valid  runs/20261123T215503Z-leader-crash-1
+    $ replication runs --delete-older-than 7d
     """
-    from replication.report.run_directory import list_runs
+    from replication.plan.units import parse_duration_ns
+    from replication.report.run_directory import delete_runs, find_old_runs, list_runs
 
+    if age is not None:
+        try:
+            old = find_old_runs(runs, time.time_ns() - parse_duration_ns(age))
+        except ValueError as error:
+            raise click.BadParameter(str(error), param_hint="--delete-older-than") from None
+        delete_runs(runs, old)
+        for folder in old:
+            click.echo(f"deleted {folder}", err=True)
     listed = list_runs(runs)
     if output == "json":
         click.echo(json.dumps([asdict(run) for run in listed], indent=2, default=str))
@@ -93,18 +110,30 @@ def report_command(
 
 
 def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None) -> NoReturn:
-    """Print a suite's results again and exit; with ``fresh``, first analyse all its runs again."""
+    """Print a suite's results again and exit. A suite that was killed gets its report first."""
     from replication import api
-    from replication.cli.suites import print_results, write_reports
+    from replication.cli.suites import print_results
+    from replication.history.files import has_history
+    from replication.report.run_directory import PAGE
+    from replication.suite.folder import locked, replace_findings, write_reports
     from replication.suite.results import RUNS, read_results
 
     if svg is not None:
         raise click.UsageError(f"--svg needs a single run, such as one in {folder / RUNS}")
     results = read_results(folder)
     if fresh:
-        for case in results.cases.values():
-            for name in (name for names in case.runs.values() for name in names):
-                api.analyse(folder / RUNS / name)
+        runs = {folder / RUNS / name: run.side.family for name, run in results.runs().items()}
+        with_history = [run for run, side in runs.items() if has_history(run / side)]
+        with locked(folder):
+            for run in with_history:
+                replace_findings(run, api.check_run(run))
+        if unchanged := len(runs) - len(with_history):
+            note = (
+                f"{unchanged} of {len(runs)} runs kept no history, so their findings are unchanged"
+            )
+            click.echo(f"{note}; to repeat them: {results.command}", err=True)
         results = read_results(folder)
-        write_reports(folder, results)
+    if fresh or (results.digest and not (folder / PAGE).is_file()):
+        with locked(folder):
+            write_reports(folder, results)
     print_results(results, folder, output)

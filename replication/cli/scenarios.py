@@ -3,7 +3,6 @@
 import json
 from collections.abc import Iterator, Mapping
 from importlib.util import find_spec
-from itertools import product
 from keyword import iskeyword
 from pathlib import Path
 
@@ -253,7 +252,7 @@ def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None
     for name in files:
         try:
             if path := find_suite(name):
-                click.echo(f"{name}: valid suite: {_validate_suite(path, overrides)}")
+                _validate_suite(name, path, overrides)
                 continue
             scenario = load_scenario(name, overrides)
         except ConfigError as error:
@@ -268,29 +267,16 @@ def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None
         raise ConfigError(problems)
 
 
-def _validate_suite(path: Path, overrides: tuple[str, ...]) -> str:
-    """Return a suite's title; raise ConfigError if the file or a variant's settings are invalid."""
-    from replication.api import load_scenario
-    from replication.protocol import Family
+def _validate_suite(name: str, path: Path, overrides: tuple[str, ...]) -> None:
+    from replication.suite.cases import Request, plan_cases
     from replication.suite.load import load_suite
 
     suite = load_suite(path)
-    problems: list[str] = []
-    for experiment in suite.experiment:
-        choices = [[choice] for choice in experiment.choices] or [[]]
-        for variant, choice in product(experiment.variants, choices):
-            # A variant's settings may exist only in the system that it requires.
-            system = [f"cluster.{variant.side}={variant.requires}"] if variant.requires else []
-            settings = [*experiment.set, *choice, *overrides, *system, *variant.set]
-            try:
-                source = variant.scenario or experiment.scenario
-                load_scenario(source, settings, [Family(variant.side)])
-            except ConfigError as error:
-                place = f"{path.name}: {experiment.name}.{variant.name}"
-                problems += (f"{place}: {problem}" for problem in error.problems)
-    if problems:
-        raise ConfigError([*dict.fromkeys(problems)])
-    return suite.title
+    cases = plan_cases(suite, Request("", False, {}, overrides), f"{path.name}: ")
+    click.echo(f"{name}: valid suite: {suite.title}")
+    for case in cases:
+        if case.scenario is None:
+            click.echo(f"{name}: warning: {case.id} is skipped: {case.unavailable}")
 
 
 @click.command("settings")

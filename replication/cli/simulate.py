@@ -3,13 +3,11 @@
 The scenario runs once for each combination of variant, ``--set`` value and seed.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import click
 
-from replication.analysis.findings import RunFindings
-from replication.batch.sweeps import PlannedRun
 from replication.cli.compare import (
     RUNS_MAX,
     plan_requested_runs,
@@ -57,6 +55,7 @@ def simulate_command(side: str | None, **options: Any) -> None:
     \b
     $ replication simulate
     $ replication simulate failover
+    $ replication simulate comparison --section "Read performance"
     $ replication simulate leader-crash --seed 7
     $ replication simulate leader-crash --set w=1,2,3 --seeds 1-5 --medians
     """
@@ -98,33 +97,20 @@ def simulate_command(side: str | None, **options: Any) -> None:
             err=True,
         )
 
-    from replication import api
-    from replication.simulation.sides import check_plan_supported, uses_external_program
+    from replication.simulation.sides import uses_external_program
 
-    chosen = plan_requested_runs("simulate", families, options)
-    for choice in chosen:
-        check_plan_supported(choice.scenario.plan, choice.families)  # before any run begins
-    nodes = max(len(choice.scenario.plan.nodes) for choice in chosen)
+    planned = plan_requested_runs("simulate", families, options)
+    plans = [(run.scenario.plan, run.scenario.plan.sides(run.families)) for run in planned]
+    nodes = max(len(plan.nodes) for plan, _ in plans)
     if nodes >= MANY_NODES and not options["quiet"]:
         click.echo(f"simulating {nodes:,} nodes takes a minute or more, and about 1 GB", err=True)
-    real = sum(uses_external_program(choice.scenario.plan, choice.families) for choice in chosen)
-    if real and not options["quiet"]:
-        lasts_s = chosen[0].scenario.plan.timing.duration_ns / 1e9
-        click.echo(
-            f"external programs run in real time, so this takes at least {real * lasts_s:g} s",
-            err=True,
-        )
-
-    def run(wave: Sequence[PlannedRun]) -> Iterator[RunFindings]:
-        simulations = [
-            api.SimulationRequest(
-                choice.scenario, choice.seed, choice.families, choice.reproduce_command
-            )
-            for choice in wave
-        ]
-        return api.simulate_each(simulations, options["runs"], options["workers"])
-
-    run_and_report(chosen, run, options)
+    real_ns = sum(
+        plan.timing.duration_ns for plan, sides in plans if uses_external_program(plan, sides)
+    )
+    if real_ns and not options["quiet"]:
+        note = f"external programs run in real time, so this takes at least {real_ns / 1e9:g} s"
+        click.echo(note, err=True)
+    run_and_report(planned, options)
 
 
 def _is_fuzzing_requested(families: Sequence[Family], options: dict[str, Any]) -> bool:

@@ -5,6 +5,7 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -13,23 +14,26 @@ from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn
 
 from replication.analysis.metrics.lookup import metrics_row
-from replication.checker.findings import Verdict
+from replication.batch.runs import split_values
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
-from replication.cli.overrides import split_values, warn_of_unused_settings
+from replication.cli.overrides import warn_of_unused_settings
+from replication.errors import ConfigError, DiskFull, is_disk_full
 from replication.plan.load import find_suite
-from replication.portability import is_linux, shell_join
+from replication.portability import is_linux, shell_join, sigterm_interrupts
 from replication.protocol import Family
 from replication.report import run_directory
-from replication.report.documents.render import to_html, to_markdown
+from replication.report.documents.render import to_markdown
 from replication.report.spreadsheet import rows_as_csv
 from replication.suite import terminal
-from replication.suite.cases import Request, plan_cases
+from replication.suite.cases import Case, Request, plan_cases
 from replication.suite.compose import compose
-from replication.suite.execute import SuiteProgress, execute
+from replication.suite.execute import Execution, SuiteProgress
+from replication.suite.folder import locked, prepare_to_resume, space_for_report, write_reports
 from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
-from replication.suite.results import Results, results_to_json, start_results
+from replication.suite.results import Results, read_results, start_results
 from replication.suite.schema import SEEDS_MAX
+from replication.suite.sections import select_section
 
 HAS_REAL_PROCESSES = is_linux()
 NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the simulator."
@@ -37,18 +41,48 @@ NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the sim
 
 def run_suite(command: str, families: Sequence[Family], options: dict[str, Any]) -> NoReturn:
     """Run the suite or the scenarios that ``options`` names, write the report, print it, exit."""
+    request = _request(command, families, options)
+    prepare = _resume if options["resume"] else _start
+    folder, results, cases = prepare(request, options)
+    if command != "simulate" and not HAS_REAL_PROCESSES:
+        results.warnings.append(NOT_LINUX_WARNING)
+    printer = terminal.SectionPrinter(Console(quiet=options["output"] != TEXT), results)
+    interrupted = False
+    with locked(folder), sigterm_interrupts():
+        if options["resume"]:
+            prepare_to_resume(folder, results)
+        execution = Execution(results, cases, folder)
+        try:
+            with space_for_report(folder), _progress_bar(printer, options["quiet"]) as on_progress:
+                execution.run(options.get("workers"), on_progress)
+        except KeyboardInterrupt:
+            interrupted = True
+            click.echo("interrupted; writing the report of the finished runs", err=True)
+        except (DiskFull, OSError) as error:
+            if isinstance(error, OSError) and not is_disk_full(error):
+                raise
+            execution.errors.append(f"the disk of {folder} is full; the finished runs are kept")
+        if results.missing:
+            resume = shell_join(["replication", command, "--resume", str(folder)])
+            click.echo(f"To finish the suite: {resume}", err=True)
+        write_reports(folder, results)
+    print_results(results, folder, options["output"], printer, execution.errors, interrupted)
+
+
+def _start(request: Request, options: dict[str, Any]) -> tuple[Path, Results, list[Case]]:
+    """Validate a suite, and create its folder."""
     names = options["scenarios"] or (DEFAULT_SUITE,)
     path = find_suite(names[0]) if len(names) == 1 else None
     suite = load_suite(path) if path else suite_of_scenarios(names, options["control"])
-    request = _request(command, families, options)
-    cases = plan_cases(suite, request)
+    cases = plan_cases(suite, request, f"{path.name}: " if path else "")
+    if options["section"]:
+        suite, cases = select_section(suite, cases, options["section"])
+    if cases and not any(case.simulate or case.measure for case in cases):
+        raise ConfigError([f"no experiment can run: {cases[0].unavailable}"])
     if options["full"]:
         click.echo("warning: --full has no effect on a suite; its report has every table", err=True)
     if options["control"] and path:
         click.echo("warning: --control has no effect: a suite defines its control runs", err=True)
-    results = start_results(suite, request.command, cases)
-    if command != "simulate" and not request.real:
-        results.warnings.append(NOT_LINUX_WARNING)
     if request.overrides:
         warn_of_unused_settings(
             [case.scenario for case in cases if case.scenario and not case.fixed_system]
@@ -57,19 +91,28 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
     first_seed = request.seeds[0] if request.seeds else 1
     name = path.stem if path else "scenarios"
     folder = run_directory.create(options["runs"], name, first_seed, time.time_ns())
-    printer = terminal.SectionPrinter(Console(quiet=options["output"] != TEXT), results)
-    errors: list[str] = []
-    interrupted = False
-    try:
-        with _progress_bar(printer, options["quiet"]) as on_progress:
-            errors = execute(results, cases, request, folder, options.get("workers"), on_progress)
-    except KeyboardInterrupt:
-        interrupted = True
-        results.warnings.append("The suite was interrupted, so this report is incomplete.")
-        for case_id, series in results.series.items():
-            results.set_unavailable(case_id, series.unavailable or "the suite was interrupted")
-    write_reports(folder, results)
-    print_results(results, folder, options["output"], printer, errors, interrupted)
+    return folder, start_results(suite, request, cases), cases
+
+
+def _resume(request: Request, options: dict[str, Any]) -> tuple[Path, Results, list[Case]]:
+    """Plan a stored suite again; raise ConfigError if its runs would not match the stored ones."""
+    folder = run_directory.find_run(options["runs"], options["resume"])
+    if not (folder / run_directory.SUITE_FILE).is_file():
+        raise ConfigError([f"{folder} is not a suite, so it cannot be resumed"])
+    stored = read_results(folder)
+    has_arguments = len(request.command.split()) > 2
+    if has_arguments and request.command != stored.command:
+        raise ConfigError([f"{folder} was started with other arguments: {stored.command}"])
+    if not stored.missing:
+        print_results(stored, folder, options["output"])
+    keep_runs = stored.request.keep_runs or request.keep_runs
+    cases = plan_cases(stored.suite, stored.request)
+    results = start_results(stored.suite, replace(stored.request, keep_runs=keep_runs), cases)
+    if results.digest != stored.digest:
+        changed = "a scenario or this software has changed since the suite began"
+        raise ConfigError([f"{folder}: {changed}; start it again: {stored.command}"])
+    results.finished = stored.finished
+    return folder, results, cases
 
 
 def _request(command: str, families: Sequence[Family], options: dict[str, Any]) -> Request:
@@ -92,6 +135,7 @@ def _request(command: str, families: Sequence[Family], options: dict[str, Any]) 
     words += (word for override in options["overrides"] for word in ("--set", override))
     words += ["--seeds", f"{seeds[0]}-{seeds[-1]}"] if seeds else []
     words += ["--seed", str(seed)] if seed is not None else []
+    words += ["--section", options["section"]] if options["section"] else []
     words += ["--control"] if options["control"] else []
     return Request(
         shell_join(words),
@@ -100,6 +144,7 @@ def _request(command: str, families: Sequence[Family], options: dict[str, Any]) 
         overrides=options["overrides"],
         seeds=list(seeds or ([] if seed is None else [seed])),
         sides=families,
+        keep_runs=options["keep_runs"],
     )
 
 
@@ -133,16 +178,6 @@ def _progress_bar(printer: terminal.SectionPrinter, quiet: bool) -> Iterator[Any
         yield on_progress
 
 
-def write_reports(folder: Path, results: Results) -> None:
-    """Write the results, and the report as HTML and as Markdown."""
-    document = compose(results)
-    verdict = json.dumps({"verdict": _verdict(results)}, indent=1)
-    run_directory.write_atomically(folder / run_directory.SUITE_FILE, results_to_json(results))
-    run_directory.write_atomically(folder / run_directory.FINDINGS, verdict + "\n")
-    run_directory.write_atomically(folder / "report.md", to_markdown(document))
-    run_directory.write_page(folder, to_html(document))
-
-
 def print_results(
     results: Results,
     folder: Path,
@@ -164,7 +199,7 @@ def print_results(
         printer.print_conclusion(folder / run_directory.PAGE)
     for error in errors:
         click.echo(f"the run failed: {error}", err=True)
-    raise SystemExit(int(exit_code(_verdict(results), errors, interrupted)))
+    raise SystemExit(int(exit_code(results.verdict, errors, interrupted)))
 
 
 def _rows(results: Results) -> Iterator[dict[str, Any]]:
@@ -174,10 +209,3 @@ def _rows(results: Results) -> Iterator[dict[str, Any]]:
         for run in (*series.measured, *series.simulated, *series.controls):
             identity = {"experiment": experiment, "variant": variant, "provenance": run.provenance}
             yield {**identity, "control": run.side.control, **metrics_row(run.side)}
-
-
-def _verdict(results: Results) -> Verdict:
-    """Return the verdict on the systems' own guarantees; a claim that fails is a result."""
-    if results.violations():
-        return Verdict.VIOLATED
-    return Verdict.UNKNOWN if results.doubts() else Verdict.VALID

@@ -2,12 +2,15 @@
 
 ``history.jsonl`` has a header, then operations and faults in order of completion. ``events.jsonl``
 has the node events in time order, as plain values. The older formats 1 (without guarantees) and 2
-(without transactions) can be read as well.
+(without transactions) can be read as well, and so can files that were compressed with gzip.
 """
 
+import gzip
 import json
+import zlib
 from collections.abc import Iterable, Iterator
 from dataclasses import fields
+from io import BufferedIOBase
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -76,6 +79,17 @@ def _without_defaults(operation: Operation) -> dict[str, Any]:
     return record
 
 
+def has_history(folder: Path) -> bool:
+    """Return whether ``folder`` has a complete history."""
+    return any((folder / name).exists() for name in (HISTORY_FILE, f"{HISTORY_FILE}.gz"))
+
+
+def open_stored(path: Path) -> BufferedIOBase:
+    """Open the file ``path`` for reading, or ``path.gz`` if only that exists."""
+    compressed = path.with_name(f"{path.name}.gz")
+    return gzip.open(compressed) if not path.exists() and compressed.exists() else path.open("rb")
+
+
 def read_history(folder: Path) -> History:
     """Read a stored history; raise ConfigError with the location of any error."""
     lines = _read_lines(folder / HISTORY_FILE)
@@ -101,10 +115,12 @@ def read_history(folder: Path) -> History:
 
 def _read_lines(path: Path) -> Iterator[tuple[str, dict[str, Any]]]:
     try:
-        with path.open("rb") as stream:
+        with open_stored(path) as stream:
             for number, line in enumerate(stream, 1):
                 place = f"{path}:{number}"
                 yield place, parse_record(place, line)
+    except (gzip.BadGzipFile, EOFError, zlib.error) as error:
+        raise ConfigError([f"{path}.gz: {error}"]) from None
     except OSError as error:
         raise ConfigError([f"{path}: {error.strerror}"]) from None
 

@@ -17,8 +17,8 @@ would fail instead of waiting.
 import json
 import sqlite3
 import time
-from collections.abc import Iterable, Iterator
-from contextlib import closing
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import closing, suppress
 from dataclasses import is_dataclass
 from itertools import islice
 from pathlib import Path
@@ -96,6 +96,21 @@ def _import_run(path: Path, run_id: str, run: RunFindings) -> None:
         for name, query in _VIEWS.items():
             database.create_view(name, query, replace=True)
         connection.commit()  # closing without a commit rolls back
+
+
+def delete_rows(path: Path, run_ids: Sequence[str], tables: Collection[str] = ()) -> None:
+    """Delete the rows of some runs from ``tables``, by default from all, and shrink the file."""
+    if not run_ids or not path.is_file():
+        return
+    with closing(_open_database(path)) as connection:
+        connection.execute("BEGIN IMMEDIATE")
+        for table in Database(connection).tables:
+            if "run" in table.columns_dict and (table.name in tables or not tables):
+                query = f'DELETE FROM "{table.name}" WHERE run = ?'
+                connection.executemany(query, [(run_id,) for run_id in run_ids])
+        connection.commit()
+        with suppress(sqlite3.OperationalError):  # it needs free disk space, and no other reader
+            connection.execute("VACUUM")
 
 
 def read_verdicts(path: Path) -> dict[str, str]:

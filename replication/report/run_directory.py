@@ -7,8 +7,10 @@ import json
 import logging
 import os
 import re
+import shutil
 import sqlite3
-from collections.abc import Sequence
+import zlib
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from difflib import get_close_matches
@@ -21,9 +23,16 @@ import msgspec
 from replication.analysis.findings import RunFindings, findings_from_json, findings_to_json
 from replication.checker.findings import Verdict, worst_verdict
 from replication.errors import ConfigError
+from replication.history.files import open_stored
 from replication.history.steps import Trace
 from replication.portability import LATEST as LATEST
-from replication.portability import link_folder, linked_folder, replace_file, reserve_space
+from replication.portability import (
+    link_folder,
+    linked_folder,
+    replace_file,
+    reserve_space,
+    try_lock,
+)
 from replication.report import formats
 from replication.wording.phrases import join_names
 
@@ -34,6 +43,8 @@ FINDINGS = "findings.json"
 UNFINISHED = "unfinished"
 PAGE = "report.html"
 SUITE_FILE = "suite.json"  # only in the folder of a suite, whose runs are in its subfolder "runs"
+LOCK_FILE = ".lock"  # locked while a command writes to the folder of a suite
+RUN_FILE = "run.json"
 TRACE = "trace.json"
 RUNS = "runs"
 _TIME_FORMAT = "%Y%m%dT%H%M%SZ"
@@ -134,7 +145,7 @@ def _list_run_directories(runs: Path) -> list[tuple[Path, re.Match[str]]]:
 def _read_verdict(folder: Path) -> str:
     """Read a run's verdict from its directory; used for runs that are missing in results.db."""
     try:
-        with (folder / FINDINGS).open("rb") as stream:
+        with open_stored(folder / FINDINGS) as stream:
             # Findings are up to megabytes, with the verdict near their end.
             stream.seek(max(0, stream.seek(0, os.SEEK_END) - _END_BYTES))
             if match := _VERDICT.search(stream.read()):
@@ -142,7 +153,7 @@ def _read_verdict(folder: Path) -> str:
     except FileNotFoundError:
         # ``decide`` of an earlier release wrote no findings, and wrote its report last.
         return str(Verdict.VALID) if (folder / PAGE).is_file() else UNFINISHED
-    except OSError:
+    except (OSError, EOFError, zlib.error):
         return UNFINISHED
     return str(_read_raw_findings(folder).get("verdict", UNFINISHED))
 
@@ -154,6 +165,53 @@ def _read_raw_findings(folder: Path) -> dict[str, Any]:
     except (OSError, ValueError):
         return {}
     return record if isinstance(record, dict) else {}
+
+
+def find_old_runs(runs: Path, before_unix_ns: int) -> list[Path]:
+    """Return the runs that began before a time, except for suites that are still running.
+
+    A directory counts as a run only if it has both the name and the files of one.
+    """
+    old, compared = [], set()
+    for folder, match in _list_run_directories(runs):
+        started = datetime.strptime(match[1], _TIME_FORMAT).replace(tzinfo=UTC)
+        if started.timestamp() * formats.SECOND_NS >= before_unix_ns:
+            compared.update(compared_run_names(folder))
+        elif _has_files_of_run(folder) and not _is_locked(folder):
+            old.append(folder)
+    return [folder for folder in old if folder.name not in compared]
+
+
+def _has_files_of_run(folder: Path) -> bool:
+    is_described = (folder / RUN_FILE).is_file() or (folder / SUITE_FILE).is_file()
+    return is_described or is_compressed(folder) or "verdict" in _read_raw_findings(folder)
+
+
+def _is_locked(folder: Path) -> bool:
+    try:
+        with (folder / LOCK_FILE).open("r+b") as lock:
+            return not try_lock(lock)
+    except FileNotFoundError:
+        return False
+
+
+def delete_runs(runs: Path, folders: Sequence[Path]) -> None:
+    """Delete some directories in ``runs``, their rows in ``results.db``, and a link to them."""
+    delete_rows(runs, [folder.name for folder in folders])
+    if linked_folder(runs / LATEST) in folders:
+        (runs / LATEST).unlink()
+    for folder in folders:
+        shutil.rmtree(folder)
+
+
+def delete_rows(runs: Path, names: Sequence[str], tables: Collection[str] = ()) -> None:
+    """Call ``results_db.delete_rows`` for the database in ``runs``; a failure is only logged."""
+    from replication.report import results_db
+
+    try:
+        results_db.delete_rows(runs / DATABASE, names, tables)
+    except (ConfigError, sqlite3.Error) as error:
+        log.warning("could not delete runs from %s: %s", runs / DATABASE, error)
 
 
 def find_run(runs: Path, name: str) -> Path:
@@ -205,28 +263,38 @@ def write_reports(folder: Path, run: RunFindings) -> Path:
     """Write every report of ``run`` into ``folder``, and its rows into ``results.db`` next to it.
 
     Returns the path of the HTML report. Idempotent: files and rows are replaced atomically. The
-    findings are written first, so they survive a failure to write a report. A failed database
-    import is only logged.
+    findings are written first, so they survive a failure to write a report.
     """
-    # Lazy import: listing and finding runs must not wait for templates and a database toolkit.
-    from replication.report import junit, page, results_db
+    write_findings(folder, run)
+    return write_pages(folder, run)
+
+
+def write_findings(folder: Path, run: RunFindings) -> None:
+    """Write ``findings.json``, and import it into ``results.db``; a failed import is logged."""
+    # Lazy imports: listing and finding runs must not wait for a database toolkit and templates.
+    from replication.report import results_db
+
+    write_atomically(folder / FINDINGS, findings_to_json(run))
+    try:
+        results_db.import_run(folder.parent / DATABASE, folder.name, run)
+    except (ConfigError, sqlite3.Error) as error:
+        log.warning("could not add this run to %s: %s", folder.parent / DATABASE, error)
+
+
+def write_pages(folder: Path, run: RunFindings) -> Path:
+    """Write the reports of a run. The HTML report comes last, because it links to the others."""
+    from replication.report import junit, page
     from replication.report.documents.render import to_html, to_markdown
     from replication.report.documents.single_run import reports_of_run
     from replication.report.summary import summarize
 
-    write_atomically(folder / FINDINGS, findings_to_json(run))
     summary = summarize(run)
-    written = write_page(folder, page.render_html_report(summary, read_trace(folder)))
     write_atomically(folder / "report.md", page.render_markdown(summary))
     for stem, document in reports_of_run(run, PAGE):
         write_atomically(folder / f"{stem}.html", to_html(document))
         write_atomically(folder / f"{stem}.md", to_markdown(document))
     write_atomically(folder / "junit.xml", junit.junit_xml(summary))
-    try:
-        results_db.import_run(folder.parent / DATABASE, folder.name, run)
-    except (ConfigError, sqlite3.Error) as error:  # a failed import must not fail the run
-        log.warning("could not add this run to %s: %s", folder.parent / DATABASE, error)
-    return written
+    return write_page(folder, page.render_html_report(summary, read_trace(folder)))
 
 
 def write_trace(folder: Path, trace: Trace) -> None:
@@ -314,6 +382,11 @@ def write_atomically(path: Path, text: str) -> None:
         temporary.unlink(missing_ok=True)
 
 
+def is_compressed(folder: Path) -> bool:
+    """Return whether a run's files are compressed, as in a suite."""
+    return (folder / f"{FINDINGS}.gz").is_file()
+
+
 def read_findings(folder: Path) -> RunFindings:
     """Return the findings that ``write_reports`` left in ``folder``.
 
@@ -321,9 +394,10 @@ def read_findings(folder: Path) -> RunFindings:
     """
     path = folder / FINDINGS
     try:
-        text = path.read_text(encoding="utf-8")
+        with open_stored(path) as stream:
+            text = stream.read().decode()
     except FileNotFoundError:
         raise ConfigError([f"{path} does not exist: the run did not finish"]) from None
-    except (OSError, UnicodeDecodeError) as error:
+    except (OSError, UnicodeDecodeError, EOFError, zlib.error) as error:
         raise ConfigError([f"{path}: {error}"]) from None
     return findings_from_json(text, str(path))

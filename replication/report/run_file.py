@@ -17,9 +17,9 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.portability import shell_join
 from replication.report import run_directory
+from replication.report.run_directory import RUN_FILE
 from replication.version import VERSION, installed_commit
 
-RUN_FILE = "run.json"
 RUN_FORMAT = 2
 
 

@@ -6,10 +6,12 @@
     references  the syntax of a reference to a result, and of a condition on results
     load        finds, reads and validates suite files; builds a suite from a list of scenarios
     cases       what to run for each variant of each experiment, or why it cannot run
+    sections    reduces a suite to one section
     execute     runs the cases, in the simulator and on real processes
     results     the runs of a suite, their file, and the evaluation of conditions
     claims      the verdict on a claim, from its own setup and its counter-experiments
     compose     the report: conclusion, overview table and one section for each topic
+    folder      writes the report, and decides which files of the runs are kept
     terminal    the same results as text, printed as they finish
 
 ``docs/suites.md`` describes the file format.

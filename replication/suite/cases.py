@@ -3,10 +3,10 @@
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from hashlib import sha256
 
-from replication.api import load_scenario
 from replication.backends.registry import load_backend
-from replication.batch.sweeps import CONTROL_OVERRIDE
+from replication.batch.runs import CONTROL_OVERRIDE, load_scenario
 from replication.errors import ConfigError
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
@@ -15,6 +15,9 @@ from replication.promises import Promises
 from replication.protocol import Family
 from replication.simulation.execute import require_simulatable
 from replication.suite.schema import Design, ExperimentTable, Suite, VariantTable
+from replication.version import VERSION, installed_commit
+
+RUNS_MAX = 1_500  # not counting repeats on real processes
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +30,7 @@ class Request:
     overrides: Sequence[str] = ()
     seeds: Sequence[int] = ()  # for all runs; by default the suite's, and one for real processes
     sides: Sequence[str] = tuple(Family)
+    keep_runs: bool = False  # every run keeps all its files
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,33 +54,74 @@ class Case:
     unavailable: str = ""  # why it is neither simulated nor measured
 
 
-def plan_cases(suite: Suite, request: Request) -> list[Case]:
+def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
     """Return a case for every variant, in the order of the file.
 
-    Raises ConfigError if a system or an override is invalid for every experiment.
+    This is the validation of both ``validate`` and a run. It raises ConfigError, with ``place``
+    before each problem, if a variant's settings are invalid or there would be too many runs. A
+    variant is only skipped if the user's choices don't fit a system that is not the default one,
+    unless that affects a whole side.
     """
+    _check_run_count(suite, request, place)
     cases: list[Case] = []
+    problems: list[str] = []
     errors: dict[str, ConfigError] = {}
     for experiment in suite.experiment:
         for variant in experiment.variants:
-            case = Case(
-                f"{experiment.name}.{variant.name}", Family(variant.side), "", variant.label
-            )
             fixed = any(entry.startswith(f"cluster.{variant.side}=") for entry in variant.set)
-            case = replace(case, fixed_system=fixed)
+            case_id = f"{experiment.name}.{variant.name}"
+            case = Case(case_id, Family(variant.side), "", variant.label, fixed_system=fixed)
+            found: Sequence[str] = ()
             try:
-                cases.append(_plan_case(case, experiment, variant, request))
+                case = _plan_case(case, experiment, variant, request)
             except ConfigError as error:
-                errors[case.id] = error
-                cases.append(replace(case, unavailable=_reason(error)))
+                errors[case_id] = error
+                case = replace(case, unavailable=_reason(error))
+                found = () if fixed or variant.side in request.systems else error.problems
+            if not found and (case.scenario is None or case.generic):
+                found = _problems_as_written(experiment, variant)
+            problems += (f"{place}{case_id}: {problem}" for problem in found)
+            cases.append(case)
     for family in request.sides:
         of_side = [case for case in cases if case.family == family and not case.fixed_system]
-        if of_side and all(case.id in errors for case in of_side):
+        is_chosen = request.overrides or family in request.systems
+        if is_chosen and of_side and all(case.id in errors for case in of_side):
             raise errors[of_side[0].id]
-    if not any(case.simulate or case.measure for case in cases):
-        raise ConfigError([f"no experiment can run: {cases[0].unavailable}"])
+    if problems:
+        raise ConfigError([*dict.fromkeys(problems)])
+    if not any(case.scenario for case in cases):
+        raise ConfigError([f"{place}no experiment can run: {cases[0].unavailable}"])
     titles = {case.family: case.system for case in cases if case.system and not case.fixed_system}
     return [replace(c, system=c.system or titles.get(c.family, c.family.title())) for c in cases]
+
+
+def _check_run_count(suite: Suite, request: Request, place: str) -> None:
+    count = 0
+    for experiment in suite.experiment:
+        seeds = len(request.seeds) or suite.seed_count(experiment)
+        variants = sum(variant.side in request.sides for variant in experiment.variants)
+        count += variants * (seeds * (len(experiment.choices) or 1) + experiment.control)
+    if count > RUNS_MAX:
+        problem = f"the suite has {count:,} runs, expected at most {RUNS_MAX:,}; use fewer seeds"
+        raise ConfigError([place + problem])
+
+
+def _problems_as_written(experiment: ExperimentTable, variant: VariantTable) -> Sequence[str]:
+    """Return the errors of a variant without the user's choices, on the system that it requires."""
+    source = variant.scenario or experiment.scenario
+    system = [f"cluster.{variant.side}={variant.requires}"] if variant.requires else []
+    try:
+        for choice in [[choice] for choice in experiment.choices] or [[]]:
+            load_scenario(source, [*experiment.set, *choice, *system, *variant.set], [variant.side])
+    except ConfigError as error:
+        return error.problems
+    return ()
+
+
+def digest_cases(cases: Sequence[Case]) -> str:
+    """Return a hash of the cases' scenarios and of this software's version."""
+    scenarios = [s.plan.scenario for case in cases for s in (case.scenario, *case.choices) if s]
+    return sha256(repr((VERSION, installed_commit(), scenarios)).encode()).hexdigest()
 
 
 def _plan_case(

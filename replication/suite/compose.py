@@ -30,9 +30,10 @@ from replication.report.documents.tables import (
     value_line,
 )
 from replication.suite.claims import Outcome, Trial, claims_about_the_systems, judge_claim
-from replication.suite.references import Reference, parse_condition, parse_text, references_in
+from replication.suite.references import Reference, parse_text, references_in
 from replication.suite.results import Results
 from replication.suite.schema import SIDES, ChartTable, ClaimTable, ResultTable, SectionTable
+from replication.suite.sections import cases_named_by
 
 _PROVENANCE = (
     'A number labelled "measured" comes from real processes on one machine, and "simulated" from '
@@ -273,18 +274,8 @@ def _runs_table(results: Results) -> Table:
 
 def cases_of_section(section: SectionTable, results: Results) -> set[str]:
     """Return the ids of the cases whose results a section shows or tests."""
-    selectors = [
-        *section.of,
-        *(name for result in section.result for name in result.of),
-        *(name for chart in section.chart for name in chart.of),
-    ]
-    references = [
-        *(r for text in (*section.text, *section.note) for r in references_in(text)),
-        *(r for claim in section.claim for t in claim.evidence_texts for r in references_in(t)),
-        *(r for c in section.claim for t in c.conditions for r in parse_condition(t).references),
-    ]
     # A ratio or a shared control run may come from any variant of the same experiment.
-    named = [*selectors, *(reference.case_id for reference in references)]
+    named = cases_named_by(section, results.suite)
     return {*results.suite.case_ids([name.partition(".")[0] for name in named])}
 
 

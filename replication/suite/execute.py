@@ -1,31 +1,29 @@
 """Runs the cases of a suite: first the simulations on all cores, then real processes one by one.
 
-Every run has one side. The leaderless runs of an experiment come last, so that their faults can
-target the same nodes as in its first leader-based run of that seed.
+Every run has one side. The faults of an experiment's leaderless runs target the same nodes as in
+its first leader-based run of that seed.
 
 The two runs of a ratio are measured at the same time if their nodes have CPU shares. The speed of a
 shared machine varies from second to second, and that then affects both alike. Such saturated
 clusters are slow to simulate, so they are simulated only if they cannot be measured.
 """
 
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from itertools import product
 from pathlib import Path
+from typing import NamedTuple
 
-from replication import api
 from replication.analysis.findings import RunFindings
-from replication.batch import sweeps
-from replication.batch.workers import Workers, open_workers, submit_in_order
-from replication.errors import ReplicationError
+from replication.batch.execute import Batch, Outcome, Simulation
+from replication.batch.runs import PlannedRun, format_reproduce_command
 from replication.plan.plan import Plan
-from replication.plan.scenario import Scenario
 from replication.protocol import Family
-from replication.suite.cases import Case, Request
-from replication.suite.results import RUNS, Results, Role
-from replication.suite.schema import Suite
+from replication.report import run_directory
+from replication.suite.cases import Case
+from replication.suite.folder import compress_run, save_without_pages
+from replication.suite.results import RUNS, Results, Role, write_results
+from replication.suite.schema import ExperimentTable
 
 BUSY_WARNING = (
     "This machine was too busy for valid measurements, so the cells labelled "
@@ -35,27 +33,18 @@ _REAL_OVERHEAD_S = 2.5  # of a run on real processes: startup, final reads and a
 _SIMULATION_S = 0.5  # a first estimate of one simulated run's share of the elapsed time
 
 
-@dataclass(frozen=True, slots=True)
-class _Job:
-    """The runs of one experiment with one seed."""
+class _Key(NamedTuple):
+    """The identity of a run within its suite."""
 
-    cases: Sequence[Case]
-    seed: int
+    case_id: str
     real: bool
-    control: bool = False
-    choice: int = 0  # the position in the experiment's choices, if it has any
-    is_pair: bool = False  # its two cases run at the same time
+    control: bool
+    seed: int
+    choice: int  # the position in the experiment's choices, if it has any
 
-    def scenario(self, case: Case) -> Scenario:
-        """Return the scenario that this job runs for one of its cases."""
-        chosen = case.choices[self.choice] if case.choices else case.scenario
-        scenario = case.control if self.control else chosen
-        assert scenario is not None, "only cases with a scenario are in a job"
-        return scenario
-
-    @property
-    def role(self) -> Role:
-        return "controls" if self.control else "measured" if self.real else "simulated"
+    def __str__(self) -> str:
+        kind = ("measured" if self.real else "simulated") + " control" * self.control
+        return f"{self.case_id} {kind} seed {self.seed} choice {self.choice + 1}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +52,7 @@ class SuiteProgress:
     """The state of a suite's execution after a run has finished."""
 
     activity: str  # what runs next
-    done: int  # number of finished runs
+    done: int  # number of finished runs, since the suite was started or resumed
     total: int
     simulations_left: int
     real_seconds_left: float
@@ -75,87 +64,154 @@ class SuiteProgress:
         return self.simulations_left * per_simulation_s + self.real_seconds_left
 
 
-def execute(
-    results: Results,
-    cases: Sequence[Case],
-    request: Request,
-    folder: Path,
-    workers: int | None,
-    on_progress: Callable[[SuiteProgress], None],
-) -> list[str]:
-    """Run all cases, add their runs to ``results``, and return the errors of runs that failed.
+class Execution:
+    """Executes the runs that ``results`` lacks, and updates ``suite.json`` after each.
 
     If the machine is too busy for a valid measurement, the remaining cases that have a simulation
-    are not measured. After KeyboardInterrupt, ``results`` has the runs that had finished.
+    are not measured. A run that fails adds to ``errors``, and the others continue.
     """
-    jobs = list(_jobs(cases, request, results.suite))
-    paired = {case.id for job in jobs if job.is_pair for case in job.cases}
-    fallbacks = [job for job in jobs if not job.real and {c.id for c in job.cases} <= paired]
-    jobs = [job for job in jobs if job.real or not {c.id for c in job.cases} <= paired]
-    tracker = _Tracker([*jobs, *fallbacks], on_progress)
-    errors: list[str] = []
 
-    def record(job: _Job, case: Case, outcome: RunFindings | str) -> None:
-        if isinstance(outcome, str):
-            errors.append(f"{case.id}: {outcome}")
-            results.warnings.append(f"A run of {case.system} failed: {outcome}")
-            results.set_unavailable(case.id, f"the run failed: {outcome}")
-        elif job.real and case.simulate and outcome.sides[case.family].machine.too_busy:
-            results.warnings.append(BUSY_WARNING)
-            tracker.skip_measurements()
-        else:
-            for served in _sharing_control(case, cases) if job.control else [case]:
-                if served.measure or not job.real:
-                    results.add_run(served.id, job.role, Path(outcome.folder or "").name, outcome)
-        tracker.finish(job, case)
+    def __init__(self, results: Results, cases: Sequence[Case], folder: Path) -> None:
+        self.errors: list[str] = []
+        self._results, self._folder = results, folder
+        self._cases = {case.id: case for case in cases}
+        self._keys: dict[PlannedRun, _Key] = {}
+        self._rounds: dict[str, tuple[bool, int, int]] = {}  # by the name of the run's folder
+        simulations = [run for turn in self._plan(real=False) for run in turn]
+        self._turns = [*self._plan(real=True)]  # the runs of a turn are measured at the same time
+        self._paired = {self._case(r).id for turn in self._turns if len(turn) > 1 for r in turn}
+        self._fallbacks = [run for run in simulations if self._case(run).id in self._paired]
+        self._simulations = [run for run in simulations if run not in self._fallbacks]
+        measurements = [run for turn in self._turns for run in turn]
+        self._waiting = dict.fromkeys([*self._simulations, *measurements, *self._fallbacks])
+        self._done = 0
+        self._finished: dict[Hashable, RunFindings] = {}  # before the suite was resumed
+        for run, key in self._keys.items():
+            if name := results.finished.get(str(key)):
+                self._finished[key] = run_directory.read_findings(folder / RUNS / name)
+                self._add(run, name, self._finished[key])
+                self._skip([run])
+        self._store()
 
-    def simulate(simulations: Sequence[_Job]) -> None:
-        with open_workers(workers, len(simulations)) as pool:
-            work = partial(_run_job, runs=folder / RUNS)
-            for job, outcomes in submit_in_order(pool, work, simulations):
-                for case, outcome in zip(job.cases, outcomes.result(), strict=True):
-                    record(job, case, outcome)
+    def run(self, workers: int | None, on_progress: Callable[[SuiteProgress], None]) -> None:
+        """Execute all runs. After any exception, the results have those that had finished."""
+        save = Simulation.save if self._results.request.keep_runs else save_without_pages
+        batch = Batch(self._folder / RUNS, workers, save=save, finished=self._finished)
 
-    simulate([job for job in jobs if not job.real])
-    with open_workers(2, len(paired)) as pool:
-        for job in (job for job in jobs if job.real):
-            wanted = (case for case in job.cases if tracker.is_waiting(job, case))
-            run = partial(_run_at_once, pool) if job.is_pair else _run_cases
-            for case, outcome in run(job, wanted, folder / RUNS):
-                record(job, case, outcome)
-    if all(results.series[case_id].measured for case_id in paired):
-        tracker.skip(fallbacks)
-    else:
-        simulate(fallbacks)
-    return errors
+        def execute(runs: Sequence[PlannedRun], isolated: int = 0) -> None:
+            wanted = [run for run in runs if run in self._waiting or run.key in self._finished]
+            for run, outcome in batch.attempt(wanted, isolated=isolated) if wanted else ():
+                self._record(run, outcome)
+                on_progress(self._progress())
 
+        on_progress(self._progress())
+        execute(self._simulations)
+        for turn in self._turns:
+            execute(turn, isolated=len(turn) if len(turn) > 1 else 0)
+        if all(self._results.series[case_id].measured for case_id in self._paired):
+            self._skip(self._fallbacks)
+            self._store()
+            on_progress(self._progress())
+        execute(self._fallbacks)
 
-def _jobs(cases: Sequence[Case], request: Request, suite: Suite) -> Iterator[_Job]:
-    """Yield all simulations in the order of the experiments, then all runs on real processes."""
-    for real in (False, True):
+    def _case(self, run: PlannedRun) -> Case:
+        return self._cases[self._keys[run].case_id]
+
+    def _plan(self, *, real: bool) -> Iterator[list[PlannedRun]]:
+        """Yield the simulations or the measurements, in the order of the experiments."""
+        suite = self._results.suite
         for experiment in suite.experiment:
-            seed_count = (
-                1 if real else experiment.seeds or (1 if experiment.choices else suite.seeds)
-            )
-            seeds = request.seeds or range(1, seed_count + 1)
-            choices = range(1 if real else len(experiment.choices) or 1)
-            ids = suite.case_ids([experiment.name])
-            chosen = [c for c in cases if c.id in ids and (c.measure if real else c.simulate)]
+            cases = [self._cases[case_id] for case_id in suite.case_ids([experiment.name])]
+            chosen = [case for case in cases if (case.measure if real else case.simulate)]
             chosen.sort(key=lambda case: case.family is Family.LEADERLESS)
             pairs = _pairs(chosen) if real else []
-            single = [case for case in chosen if not any(case in pair for pair in pairs)]
-            # Only runs with faults depend on each other, through the nodes that they target.
-            has_faults = any(case.scenario and case.scenario.plan.faults for case in single)
-            groups = [single] if has_faults else [[case] for case in single]
-            for seed, choice in product(seeds, choices):
-                yield from (_Job(pair, seed, real, choice=choice, is_pair=True) for pair in pairs)
-                yield from (_Job(group, seed, real, choice=choice) for group in groups if group)
+            turns = [*pairs, *([case] for case in chosen if not any(case in p for p in pairs))]
+            seed_count = 1 if real else suite.seed_count(experiment)
+            seeds = self._results.request.seeds or range(1, seed_count + 1)
+            choices = range(1 if real else len(experiment.choices) or 1)
+            for seed, choice, turn in product(seeds, choices, turns):
+                keys = (_Key(case.id, real, False, seed, choice) for case in turn)
+                yield [self._plan_run(experiment, key) for key in keys]
             # A control run is obtained in the same way as the runs that it is compared with.
-            controls = [c for c in chosen if c.control and _sharing_control(c, chosen)[0] is c]
-            yield from (_Job(controls, seeds[0], real, control=True) for _ in controls[:1])
+            for case in chosen:
+                if case.control and _sharing_control(case, chosen)[0] is case:
+                    yield [self._plan_run(experiment, _Key(case.id, real, True, seeds[0], 0))]
+
+    def _plan_run(self, experiment: ExperimentTable, key: _Key) -> PlannedRun:
+        case = self._cases[key.case_id]
+        chosen = case.choices[key.choice] if case.choices else case.scenario
+        scenario, sides = case.control if key.control else chosen, (case.family,)
+        assert scenario is not None, "only cases with a scenario run"
+        verb = "run" if key.real else "simulate"
+        command = format_reproduce_command(verb, scenario, sides, str(key.seed))
+        group = experiment.name, key._replace(case_id="")
+        run = PlannedRun(scenario, key.seed, sides, command, key.real, key=key, group=group)
+        self._keys[run] = key
+        return run
+
+    def _record(self, run: PlannedRun, outcome: Outcome) -> None:
+        case, results = self._case(run), self._results
+        if isinstance(outcome, Exception):
+            self._fail(case, str(outcome))
+        elif (side := outcome.sides[case.family]).interrupted:
+            return
+        elif side.problems:
+            self._fail(case, f"{side.problems[0]} ({outcome.again})")
+        elif run.real and case.simulate and side.machine.too_busy:
+            results.warnings.append(BUSY_WARNING)
+            self._skip([r for r in self._waiting if r.real and self._case(r).simulate])
+        else:
+            self._add(run, Path(outcome.folder or "").name, outcome)
+        self._skip([run])
+        self._done += 1
+        self._store()
+        if not (isinstance(outcome, Exception) or side.problems or results.request.keep_runs):
+            compress_run(Path(outcome.folder or ""))
+
+    def _fail(self, case: Case, error: str) -> None:
+        self.errors.append(f"{case.id}: {error}")
+        self._results.warnings.append(f"A run of {case.system} failed: {error}")
+        self._results.set_unavailable(case.id, f"the run failed: {error}")
+
+    def _add(self, run: PlannedRun, name: str, findings: RunFindings) -> None:
+        """Add a run to its cases, in the order of the seeds: conditions pair runs by position."""
+        key, case = self._keys[run], self._case(run)
+        role: Role = "controls" if key.control else "measured" if key.real else "simulated"
+        self._rounds[name] = key.real, key.seed, key.choice
+        for served in _sharing_control(case, [*self._cases.values()]) if key.control else [case]:
+            if served.measure or not key.real:
+                others = self._results.cases[served.id].runs.get(role, ())
+                position = sum(self._rounds[other] < self._rounds[name] for other in others)
+                self._results.add_run(served.id, role, name, findings, position)
+        self._results.finished[str(key)] = name
+
+    def _skip(self, runs: Sequence[PlannedRun]) -> None:
+        for run in runs:
+            self._waiting.pop(run, None)
+
+    def _store(self) -> None:
+        self._results.missing = len(self._waiting) + len(self.errors)
+        write_results(self._folder, self._results)
+
+    def _progress(self) -> SuiteProgress:
+        activity = "writing the report"
+        for run in [*self._waiting][:1]:
+            case = self._case(run)
+            name = case.id.partition(".")[0]
+            activity = f"measuring {name} on {case.system}" if run.real else f"simulating {name}"
+        real_s = sum(
+            (run.scenario.plan.timing.duration_ns / 1e9 + _REAL_OVERHEAD_S) / len(turn)
+            for turn in self._turns
+            for run in turn
+            if run in self._waiting
+        )
+        simulations = sum(not run.real for run in self._waiting)
+        pending = frozenset(self._case(run).id for run in self._waiting)
+        total = self._done + len(self._waiting)
+        return SuiteProgress(activity, self._done, total, simulations, real_s, pending)
 
 
-def _pairs(cases: Sequence[Case]) -> list[tuple[Case, Case]]:
+def _pairs(cases: Sequence[Case]) -> list[list[Case]]:
     """Return disjoint pairs of a case and one relative to it, with CPU shares and no faults."""
     limited = {
         case.id: case
@@ -163,7 +219,7 @@ def _pairs(cases: Sequence[Case]) -> list[tuple[Case, Case]]:
         if case.scenario and case.scenario.plan.cpu_share < 1 and not case.scenario.plan.faults
     }
     return [
-        (limited.pop(case.relative_to), limited.pop(case.id))
+        [limited.pop(case.relative_to), limited.pop(case.id)]
         for case in cases
         if case.id in limited and case.relative_to in limited
     ]
@@ -180,92 +236,3 @@ def _sharing_control(case: Case, cases: Sequence[Case]) -> list[Case]:
         return identity, replace(plan, name="", title="", scenario={}, omitted_faults=())
 
     return [other for other in cases if without_faults(other) == without_faults(case)]
-
-
-def _run_job(job: _Job, runs: Path) -> list[RunFindings | str]:
-    return [outcome for _, outcome in _run_cases(job, iter(job.cases), runs)]
-
-
-def _run_at_once(
-    pool: Workers, job: _Job, cases: Iterator[Case], runs: Path
-) -> list[tuple[Case, RunFindings | str]]:
-    """Run each case in a worker of its own; return it with its findings or its error message."""
-    started = [(c, pool.executor.submit(_run_job, replace(job, cases=[c]), runs)) for c in cases]
-    return [(case, future.result()[0]) for case, future in started]
-
-
-def _run_cases(
-    job: _Job, cases: Iterator[Case], runs: Path
-) -> Iterator[tuple[Case, RunFindings | str]]:
-    """Yield each case with its findings, or with the error message if its run failed."""
-    affected_nodes: sweeps.FaultTargets = {}
-    for case in cases:
-        scenario, sides = job.scenario(case), (case.family,)
-        verb = "run" if job.real else "simulate"
-        command = sweeps.format_reproduce_command(verb, scenario, sides, str(job.seed))
-        planned = sweeps.PlannedRun(scenario, job.seed, sides, command, 0)
-        try:
-            planned = sweeps.pin_fault_targets(api.load_scenario, planned, affected_nodes)
-            findings = _run(planned, runs, job.real)
-        except ReplicationError as error:
-            yield case, str(error)
-            continue
-        side = findings.sides[case.family]
-        if side.interrupted:
-            raise KeyboardInterrupt
-        if case.family is Family.LEADER and not affected_nodes:
-            affected_nodes = {fault.number: fault.nodes for fault in side.faults}
-        yield case, f"{side.problems[0]} ({findings.again})" if side.problems else findings
-
-
-def _run(planned: sweeps.PlannedRun, runs: Path, real: bool) -> RunFindings:
-    scenario, seed, command = planned.scenario, planned.seed, planned.reproduce_command
-    if real:
-        return api.run(scenario, planned.families, seed, runs, again=command)
-    request = api.SimulationRequest(scenario, seed, planned.families, command, trace=False)
-    [findings] = api.simulate_each([request], runs)
-    return findings
-
-
-class _Tracker:
-    """Keeps the list of runs that have not finished, and reports progress."""
-
-    def __init__(self, jobs: Sequence[_Job], on_progress: Callable[[SuiteProgress], None]) -> None:
-        self._waiting = [(job, case) for job in jobs for case in job.cases]
-        self._done = 0
-        self._on_progress = on_progress
-        self._report()
-
-    def is_waiting(self, job: _Job, case: Case) -> bool:
-        """Return whether this run has neither finished nor been skipped."""
-        return any(job is other and case is waiting for other, waiting in self._waiting)
-
-    def skip_measurements(self) -> None:
-        """Drop the runs on real processes of all cases that have a simulation."""
-        self._waiting = [(j, case) for j, case in self._waiting if not (j.real and case.simulate)]
-
-    def skip(self, jobs: Sequence[_Job]) -> None:
-        """Drop the runs of ``jobs``."""
-        self._waiting = [(j, case) for j, case in self._waiting if not any(j is k for k in jobs)]
-        self._report()
-
-    def finish(self, job: _Job, case: Case) -> None:
-        """Count one run as finished."""
-        self._waiting = [(j, c) for j, c in self._waiting if not (j is job and c is case)]
-        self._done += 1
-        self._report()
-
-    def _report(self) -> None:
-        activity = "writing the report"
-        for job, case in self._waiting[:1]:
-            name = case.id.partition(".")[0]
-            activity = f"measuring {name} on {case.system}" if job.real else f"simulating {name}"
-        real_s = sum(
-            (case.scenario.plan.timing.duration_ns / 1e9 + _REAL_OVERHEAD_S) / (1 + job.is_pair)
-            for job, case in self._waiting
-            if job.real and case.scenario
-        )
-        left = Counter(job.real for job, _ in self._waiting)
-        pending = frozenset(case.id for _, case in self._waiting)
-        total = self._done + len(self._waiting)
-        self._on_progress(SuiteProgress(activity, self._done, total, left[False], real_s, pending))

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from replication.analysis.metrics.lookup import measure_problem
-from replication.api import load_scenario
+from replication.batch.runs import load_scenario
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.plan.load import find_suite

@@ -2,7 +2,7 @@
 
 import json
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Literal
@@ -12,12 +12,14 @@ from replication.errors import ConfigError, check_format
 from replication.plan.quantity import Quantity
 from replication.report import run_directory
 from replication.report.documents.series import Figure, Run, Series
-from replication.suite.cases import Case
+from replication.suite.cases import Case, Request, digest_cases
 from replication.suite.references import Reference, parse_condition
 from replication.suite.schema import Suite
+from replication.wording.phrases import pluralize
 
 FORMAT = 2
 RUNS = "runs"  # the subfolder that holds the individual runs
+COMMANDS_PAGE = "reproduce.html"  # has the command of each run that has no page
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
 
 
@@ -41,9 +43,13 @@ class Results:
     """A suite and the runs that have finished so far."""
 
     suite: Suite
-    command: str
+    request: Request
     cases: dict[str, StoredCase]
     warnings: list[str] = field(default_factory=list)
+    # The remaining fields are for resuming the suite.
+    missing: int = 0  # runs that failed or have not finished
+    finished: dict[str, str] = field(default_factory=dict)  # identity of a run -> its folder's name
+    digest: str = ""  # see ``digest_cases``
     series: dict[str, Series] = field(init=False)
 
     def __post_init__(self) -> None:
@@ -58,12 +64,44 @@ class Results:
                 series.redundancy = self.cases[case_id].redundancy
                 series.relative_to = self.series.get(f"{experiment.name}.{variant.relative_to}")
 
-    def add_run(self, case_id: str, role: Role, folder_name: str, findings: RunFindings) -> None:
-        """Add a finished run of one side."""
+    @property
+    def command(self) -> str:
+        """The command line that repeats the suite."""
+        return self.request.command
+
+    @property
+    def verdict(self) -> Verdict:
+        """The verdict on the systems' own guarantees; a claim that fails is a result."""
+        if self.violations():
+            return Verdict.VIOLATED
+        return Verdict.UNKNOWN if self.doubts() else Verdict.VALID
+
+    def add_run(
+        self, case_id: str, role: Role, folder_name: str, findings: RunFindings, position: int
+    ) -> None:
+        """Insert a finished run of one side into a list of its case."""
         [side] = findings.sides.values()
-        self.cases[case_id].runs.setdefault(role, []).append(folder_name)
-        run = Run(side, f"{RUNS}/{folder_name}/{run_directory.PAGE}", findings.again)
-        getattr(self.series[case_id], role).append(run)
+        self.cases[case_id].runs.setdefault(role, []).insert(position, folder_name)
+        run = Run(side, _page_of(folder_name), findings.again)
+        getattr(self.series[case_id], role).insert(position, run)
+
+    def runs(self) -> dict[str, Run]:
+        """Return all runs by the names of their folders."""
+        return {
+            name: run
+            for case_id, case in self.cases.items()
+            for role, names in case.runs.items()
+            for name, run in zip(names, getattr(self.series[case_id], role), strict=True)
+        }
+
+    def link_runs(self, without_page: Collection[str]) -> None:
+        """Link each run to its page, or to its command if its name is in ``without_page``."""
+        for case_id, case in self.cases.items():
+            for role, names in case.runs.items():
+                runs = getattr(self.series[case_id], role)
+                for position, name in enumerate(names):
+                    href = f"{COMMANDS_PAGE}#{name}" if name in without_page else _page_of(name)
+                    runs[position] = replace(runs[position], href=href)
 
     def set_unavailable(self, case_id: str, reason: str) -> None:
         """Record why a case has no result, in case none of its runs finishes."""
@@ -128,6 +166,9 @@ class Results:
             if all(side.verdict is Verdict.UNKNOWN for side in own):
                 reason = own[0].inconclusive_reason or "no check reached a verdict"
                 doubts.append(f"{own[0].title} could not be checked: {reason}.")
+        if self.missing:
+            runs = pluralize(self.missing, "run")
+            doubts.insert(0, f"The suite lacks {runs}, so this report is incomplete.")
         return [*dict.fromkeys(doubts)] if ran else ["No run finished."]
 
     def evaluate(self, conditions: Sequence[str]) -> list[bool] | None:
@@ -138,7 +179,7 @@ class Results:
         """
         parsed = [parse_condition(condition) for condition in conditions]
         references = [reference for condition in parsed for reference in condition.references]
-        if not all(map(self.figure, references)):
+        if not all(self.figure(r) and self.series[r.case_id].runs for r in references):
             return None
         involved = [self.series[reference.case_id] for reference in references]
         rounds = [
@@ -170,7 +211,11 @@ class Results:
         return [holds(*each_round) for each_round in rounds]
 
 
-def start_results(suite: Suite, command: str, cases: Sequence[Case]) -> Results:
+def _page_of(folder_name: str) -> str:
+    return f"{RUNS}/{folder_name}/{run_directory.PAGE}"
+
+
+def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Results:
     """Return the results of a suite before its first run."""
     stored = {
         case.id: StoredCase(
@@ -185,19 +230,25 @@ def start_results(suite: Suite, command: str, cases: Sequence[Case]) -> Results:
         )
         for case in cases
     }
-    return Results(suite, command, stored)
+    return Results(suite, request, stored, digest=digest_cases(cases))
 
 
-def results_to_json(results: Results) -> str:
-    """Return the content of ``suite.json``."""
+def write_results(folder: Path, results: Results) -> None:
+    """Write ``suite.json``."""
+    request = asdict(results.request)
     record = {
         "format": FORMAT,
-        "command": results.command,
+        "command": request.pop("command"),
+        "request": request,
+        "missing": results.missing,
+        "finished": results.finished,
+        "digest": results.digest,
         "warnings": results.warnings,
         "cases": {case_id: asdict(case) for case_id, case in results.cases.items()},
         "suite": results.suite.model_dump(exclude_defaults=True),
     }
-    return json.dumps(record, indent=1) + "\n"
+    text = json.dumps(record, indent=1) + "\n"
+    run_directory.write_atomically(folder / run_directory.SUITE_FILE, text)
 
 
 def read_results(folder: Path) -> Results:
@@ -211,13 +262,17 @@ def read_results(folder: Path) -> Results:
         for case in stored.values():
             case.runs = {}
         suite = Suite.model_validate(record["suite"])
-        results = Results(suite, record["command"], stored, record["warnings"])
+        # Format 1 has no request and cannot be resumed. Its runs kept all their files.
+        choices = record.get("request", {"real": False, "systems": {}, "keep_runs": True})
+        resumable = {key: record[key] for key in ("missing", "finished", "digest") if key in record}
+        request = Request(record["command"], **choices)
+        results = Results(suite, request, stored, record["warnings"], **resumable)
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise ConfigError([f"{path} cannot be read: {error}"]) from None
     for case_id, by_role in names.items():
         for role, folder_names in by_role.items():
-            for name in folder_names:
-                results.add_run(
-                    case_id, role, name, run_directory.read_findings(folder / RUNS / name)
-                )
+            for position, name in enumerate(folder_names):
+                findings = run_directory.read_findings(folder / RUNS / name)
+                results.add_run(case_id, role, name, findings, position)
+    results.link_runs({name for name in results.runs() if not (folder / _page_of(name)).is_file()})
     return results

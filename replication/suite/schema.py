@@ -131,6 +131,10 @@ class Suite(Section):
     conclusion: list[ConclusionTable] = Field(default_factory=list)
     section: list[SectionTable] = Field(default_factory=list)
 
+    def seed_count(self, experiment: ExperimentTable) -> int:
+        """Return with how many seeds an experiment is simulated, unless the user chooses seeds."""
+        return experiment.seeds or (1 if experiment.choices else self.seeds)
+
     def case_ids(self, selectors: list[str]) -> list[str]:
         """Return the ids ("experiment.variant") that experiment names or ids select."""
         known = [f"{e.name}.{variant.name}" for e in self.experiment for variant in e.variants]

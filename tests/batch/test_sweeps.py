@@ -1,13 +1,14 @@
 """Sweeps from Python: the rows that they return and the files that they write."""
 
-from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 
 from replication import ConfigError, ReplicationError, api, load_scenario, simulate, sweep
 from replication.analysis.metrics.lookup import metric_value
+from replication.batch import sweeps
 from replication.plan.metrics import METRICS
+from replication.protocol import Family
 
 SHORT = ("run.duration=1s", "run.warmup=0s", "expect=[]")
 CRASH = (*SHORT, "fault[1].at=300ms", "fault[1].for=300ms")
@@ -36,19 +37,10 @@ def test_each_value_and_seed_has_a_row_for_each_side_and_nothing_is_written(fold
     assert {**rows[0], "w": 3} == rows[4]
 
 
-@pytest.mark.long
-def test_sides_with_equal_plans_run_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    requested: list[tuple[str, ...]] = []
-    simulate_each = api.simulate_each
-
-    def counted(wanted: Sequence[api.SimulationRequest], *rest: object) -> object:
-        requested.extend(tuple(virtual.families) for virtual in wanted)
-        return simulate_each(wanted, *rest)  # type: ignore[arg-type]
-
-    monkeypatch.setattr(api, "simulate_each", counted)
-    rows = sweep(load_scenario("steady", SHORT), {"w": [1, 2, 3]}, workers=1)
-    assert len(rows) == 6
-    assert requested == [("leader", "leaderless"), ("leaderless",), ("leaderless",)]
+def test_sides_with_equal_plans_run_once() -> None:
+    variants = sweeps.expand_variants("steady", SHORT, {"w": [1, 2, 3]}, tuple(Family))
+    planned = [run.families for run in sweeps.plan_runs("simulate", tuple(Family), variants)]
+    assert planned == [("leader", "leaderless"), ("leaderless",), ("leaderless",)]
 
 
 def test_systems_and_variants_can_be_swept() -> None:

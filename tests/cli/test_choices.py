@@ -6,8 +6,9 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from replication.batch.runs import PlannedRun
 from replication.cli import main
-from replication.cli.compare import PlannedRun, plan_requested_runs
+from replication.cli.compare import plan_requested_runs
 from replication.errors import ConfigError
 from replication.protocol import Family
 from replication.report.run_directory import find_run, find_single_run, read_all_findings

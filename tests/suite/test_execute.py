@@ -1,14 +1,14 @@
 """Running a suite on real processes: labels, a busy machine, other platforms and Ctrl-C.
 
-``api.run`` is replaced by a simulation whose findings are marked as measured.
+``run_on_processes`` is replaced by a simulation whose findings are marked as measured.
 """
 
 import pytest
 
 from replication import api
+from replication.batch import execute
 from replication.batch.workers import open_workers
 from replication.cli import suites
-from replication.suite import execute
 from replication.suite.execute import BUSY_WARNING
 from replication.suite.results import read_results
 from tests.support.harness.small_suite import invoke
@@ -31,15 +31,16 @@ def compare(suite_file, monkeypatch, change=lambda side: None):
     """Return the command's result, and the systems that were started as real processes."""
     started = []
 
-    def run(scenario, families, seed, runs, again):
-        findings = api.simulate(scenario, seed, runs, again, families)
+    def run(planned, runs, on_progress):
+        command = planned.reproduce_command
+        findings = api.simulate(planned.scenario, planned.seed, runs, command, planned.families)
         [side] = findings.sides.values()
         side.simulated = False
         change(side)
         started.append(side.title)
         return findings
 
-    monkeypatch.setattr(api, "run", run)
+    monkeypatch.setattr(execute, "run_on_processes", run)
     monkeypatch.setattr("replication.batch.workers.cpu_count", lambda: 1)
     suite_file.write_text(suite_file.read_text().replace("seeds = 2", "seeds = 1"))
     return invoke("compare", suite_file, "--out", suite_file.parent / "runs"), started
@@ -102,19 +103,18 @@ def test_a_pair_with_cpu_shares_is_simulated_only_if_it_cannot_be_measured(
     suite_file, monkeypatch, is_busy
 ):
     suite_file.write_text(PAIR)
-    pairs, run_at_once = [], execute._run_at_once
+    at_once = []
 
-    def run_inline(_, job, cases, runs):
-        pairs.append([case.id for case in job.cases])
-        with open_workers(1, 1) as inline:
-            return run_at_once(inline, job, cases, runs)
+    def open_inline(workers, jobs, backends=(), isolated=False):
+        at_once.extend([workers] * isolated)
+        return open_workers(1, 1)
 
     def load(side):
         side.machine.nodes_waited_share = float(is_busy)
 
-    monkeypatch.setattr(execute, "_run_at_once", run_inline)
+    monkeypatch.setattr(execute, "open_workers", open_inline)
     assert compare(suite_file, monkeypatch, load)[0].exit_code == 0
     series = read_results(suite_file.parent / "runs/latest").series["size.five"]
-    assert pairs == [["size.three", "size.five"]]
+    assert at_once == [2]
     assert (len(series.measured), len(series.simulated)) == ((0, 1) if is_busy else (1, 0))
     assert series.figure("ratio.throughput").median.value > 0

@@ -1,6 +1,6 @@
 """One value, one median and one comparison, wherever a scenario runs."""
 
-import json
+from itertools import product
 from statistics import median
 
 import pytest
@@ -68,19 +68,21 @@ def test_a_scenario_has_the_same_figures_alone_in_a_sweep_and_in_a_suite(
     folder = tmp_path_factory.mktemp("figures")
     suite, scenario = write_suite(folder), folder / "crash.toml"
     seeds, override = range(first, first + count), f"rate={rate}/s"
-    options = ["--seeds", f"{first}-{seeds[-1]}", "--set", override, "--side", "leader"]
-    options += ["--out", folder / "runs", "--workers", 1, "--format", "json"]
+    options = ["--seeds", f"{first}-{seeds[-1]}", "--set", override]
+    options += ["--out", folder / "runs", "--workers", 1]
     loaded = api.load_scenario(scenario, [override])
-    alone = [
-        api.simulate(loaded, seed, folder / "alone", families=["leader"]).sides["leader"]
-        for seed in seeds
-    ]
-    invoke("simulate", scenario, "--medians", *options)
-    swept = [run.sides["leader"] for run in read_all_findings(find_run(folder / "runs", "latest"))]
-    assert json.loads(invoke("simulate", suite, *options).stdout)
-    series = read_results(folder / "runs" / "latest").series["crash.leader"]
-    for name in (metric.name for metric in METRICS):
-        values = [value for side in alone if (value := metric_value(side, name)) is not None]
-        expected, figure = median(values) if values else None, series.figure(name)
-        assert metric_value(combine_seeds(swept), name) == expected, name
-        assert (figure and figure.median.value) == expected, name
+    alone = [api.simulate(loaded, seed, folder / "alone") for seed in seeds]
+    # The second value runs without a leader-based side, as the suite's leaderless runs do.
+    invoke("simulate", scenario, "--medians", "--set", "w=3,2", *options)
+    sweep = read_all_findings(find_run(folder / "runs", "latest"))
+    invoke("simulate", suite, *options)
+    results = read_results(folder / "runs" / "latest")
+    sides = [("leader", "leader", sweep[:count]), ("leaderless", "w2", sweep[count:])]
+    for (side, variant, swept), name in product(sides, (metric.name for metric in METRICS)):
+        values = [metric_value(run.sides[side], name) for run in alone]
+        known = [value for value in values if value is not None]
+        expected = median(known) if known else None
+        figure = results.series[f"crash.{variant}"].figure(name)
+        assert (figure and figure.median.value) == expected, (side, name)
+        medians = combine_seeds([run.sides[side] for run in swept])
+        assert metric_value(medians, name) == expected, (side, name)

@@ -6,6 +6,7 @@ from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.plan.load import find_suite
 from replication.plan.redundancy import redundancy
+from replication.suite.cases import Request
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
 from replication.suite.load import load_suite
 from replication.suite.references import parse_condition
@@ -90,7 +91,7 @@ def test_a_setting_changes_the_verdict(claim, start, tmp_path):
 )
 def test_a_system_is_tested_only_against_claims_about_its_design(systems, kept, left_out):
     suite = part_of_suite("comparison", ["idle"])
-    results = start_results(suite, "", plan_suite(suite, **systems))
+    results = start_results(suite, Request("", False, {}), plan_suite(suite, **systems))
     texts = [claim.text for claim in claims_about_the_systems(CLAIMS, results)]
     assert any(text.startswith(kept) for text in texts)
     assert left_out is None or not any(text.startswith(left_out) for text in texts)

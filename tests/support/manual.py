@@ -42,7 +42,7 @@ from replication.analysis.headline import template
 from replication.backends import measured
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE, installed_backends, load_backend
-from replication.batch.sweeps import CONTROL_OVERRIDE
+from replication.batch.runs import CONTROL_OVERRIDE
 from replication.checker.formats.columns import ROLES
 from replication.cli import GROUPS, main
 from replication.fuzz import campaign

@@ -4,7 +4,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 from replication.addons.decide.candidates import Candidate, candidates
@@ -22,22 +22,15 @@ from replication.addons.decide.trials import (
     summarize_metric,
     trial_names,
 )
-from replication.analysis.analyse import RunHeader, analyse_run
-from replication.analysis.findings import RunFindings
-from replication.api import load_scenario, run
 from replication.backends.registry import backend_path
-from replication.batch.workers import Workers, WorkerSpec, open_workers, submit_in_order
+from replication.batch.execute import Batch, Simulation
+from replication.batch.runs import PlannedRun, load_scenario
+from replication.batch.workers import Workers, WorkerSpec, open_workers
 from replication.compat import with_old_keywords
-from replication.history import History
-from replication.history.files import write_history
-from replication.plan.plan import Plan
-from replication.plan.scenario import Scenario, make_plan
 from replication.plan.units import to_toml
 from replication.portability import shell_join
-from replication.protocol import Family
 from replication.report import run_directory
-from replication.report.run_file import installed_versions, make_folder, make_header, write_json
-from replication.simulation.execute import simulate
+from replication.report.run_file import write_json
 
 
 @with_old_keywords
@@ -86,24 +79,6 @@ def decide(
     return advice, run_directory.write_page(folder, render_page(advice))
 
 
-@dataclass(frozen=True, slots=True)
-class _Job:
-    """One run of a test scenario with one seed."""
-
-    trial: str
-    plan: Plan
-    family: Family
-    header: RunHeader
-
-
-def _simulate(job: _Job) -> tuple[History, RunFindings]:
-    """Simulate and analyse one run, without the replica comparisons that the advice doesn't use."""
-    # Only the partition trial counts lost writes, which needs the final reads.
-    load_only = job.trial != PARTITION
-    history = simulate(job.plan, job.family, invariants=False, load_only=load_only).history
-    return history, analyse_run(job.header, {job.family.value: history}, time.perf_counter)
-
-
 class _TrialRunner:
     """Runs test scenarios, each at most once, and saves their files in ``folder``.
 
@@ -113,37 +88,38 @@ class _TrialRunner:
     def __init__(
         self, folder: Path, on_progress: Callable[[str], None], pool: Workers | None, seed: int
     ) -> None:
-        self._folder, self._on_progress, self._pool = folder, on_progress, pool
+        self._folder, self._on_progress, self._is_real = folder, on_progress, pool is None
+        self._batch = Batch(folder, pool, save=self._postpone_saving)
         self._first_seed = seed
-        self._versions = installed_versions()
         self._trials: dict[str, list[Trial]] = {}  # by the text of the scenario file
         self._file_stems: Counter[str] = Counter()
-        self._unsaved: dict[int, tuple[_Job, History]] = {}  # by the id of the findings
+        self._unsaved: dict[int, Simulation] = {}  # by the id of the findings
 
     def run_trials(
         self, stage: str, needs: Needs, wanted: Sequence[Candidate], names: Sequence[str]
     ) -> Trials:
         """Return the trials ``names`` of each ``wanted`` design, running those that are new."""
         texts = {
-            (candidate, name): to_toml(
-                scenario_tables(needs, candidate, name, real=self._pool is None)
-            )
+            (candidate, name): to_toml(scenario_tables(needs, candidate, name, real=self._is_real))
             for name in names
             for candidate in wanted
         }
-        planned: list[tuple[str, Scenario, _Job]] = []
+        new: dict[str, tuple[str, list[PlannedRun]]] = {}
         for (candidate, name), text in texts.items():
-            if text not in self._trials:
-                self._trials[text] = []
-                planned += [(text, *job) for job in self._plan_jobs(candidate, name, text)]
-        results = self._execute([(scenario, job) for _, scenario, job in planned])
-        for done, (text, _, job) in enumerate(planned):
-            self._on_progress(f"{stage}: run {done + 1} of {len(planned)}")
-            findings = next(results)
-            side = findings.sides[job.family.value]
-            if side.interrupted:
-                raise KeyboardInterrupt
-            self._trials[text].append(Trial(job.trial, findings, side))
+            if text not in self._trials and text not in new:
+                new[text] = name, [*self._plan_runs(candidate, name, text)]
+        planned = [run for _, runs in new.values() for run in runs]
+        finished = {}
+        if planned:
+            self._on_progress(f"{stage}: run 1 of {len(planned)}")
+        for run, findings in self._batch.execute(planned):
+            finished[run] = findings
+            if len(finished) < len(planned):
+                self._on_progress(f"{stage}: run {len(finished) + 1} of {len(planned)}")
+        for text, (name, runs) in new.items():
+            self._trials[text] = [
+                Trial(name, finished[run], finished[run].sides[run.families[0]]) for run in runs
+            ]
         return {
             candidate: [trial for name in names for trial in self._trials[texts[candidate, name]]]
             for candidate in wanted
@@ -151,19 +127,16 @@ class _TrialRunner:
 
     def save_reports(self, trials: Sequence[Trial]) -> None:
         """Write the histories and reports of ``trials``, unless they are already on disk."""
-        unsaved = {id(trial.run): trial.run for trial in trials if id(trial.run) in self._unsaved}
-        for done, (key, findings) in enumerate(unsaved.items()):
+        unsaved = dict.fromkeys(id(trial.run) for trial in trials if id(trial.run) in self._unsaved)
+        for done, key in enumerate(unsaved):
             self._on_progress(f"writing the reports: {done + 1} of {len(unsaved)}")
-            job, history = self._unsaved.pop(key)
-            folder = make_folder(job.plan, job.header, self._folder)
-            (folder / job.family.value).mkdir()
-            write_history(history, folder / job.family.value)
-            findings.folder = folder.as_posix()
-            run_directory.write_reports(folder, findings)
+            self._unsaved.pop(key).save(self._folder)
 
-    def _plan_jobs(
-        self, candidate: Candidate, name: str, text: str
-    ) -> Iterator[tuple[Scenario, _Job]]:
+    def _postpone_saving(self, simulation: Simulation, _: Path) -> None:
+        # Only the runs that the report links to get a folder.
+        self._unsaved[id(simulation.findings)] = simulation
+
+    def _plan_runs(self, candidate: Candidate, name: str, text: str) -> Iterator[PlannedRun]:
         """Write the scenario file ``text``, and yield its run for each seed."""
         stem = f"{name}-{candidate.key}"
         self._file_stems[stem] += 1
@@ -171,22 +144,15 @@ class _TrialRunner:
         path = self._folder / f"{stem}{suffix}.toml"
         path.write_text(text, encoding="utf-8")
         scenario = load_scenario(path)
-        command = "compare" if self._pool is None else "simulate"
-        seeds = 1 if self._pool is None else seed_count(name)
+        command, seeds = ("compare", 1) if self._is_real else ("simulate", seed_count(name))
         for seed in range(self._first_seed, self._first_seed + seeds):
-            plan = make_plan(scenario, seed)
-            reproduce = shell_join(["replication", command, str(path), "--seed", str(seed)])
-            header = make_header(plan, self._versions, reproduce, command)
-            yield scenario, _Job(name, plan, Family(candidate.side), header)
-
-    def _execute(self, planned: Sequence[tuple[Scenario, _Job]]) -> Iterator[RunFindings]:
-        if self._pool is None:
-            for scenario, job in planned:
-                yield run(
-                    scenario, [job.family], job.plan.seed, self._folder, again=job.header.again
-                )
-            return
-        for job, result in submit_in_order(self._pool, _simulate, (job for _, job in planned)):
-            history, findings = result.result()
-            self._unsaved[id(findings)] = job, history
-            yield findings
+            yield PlannedRun(
+                scenario,
+                seed,
+                [candidate.side],
+                shell_join(["replication", command, str(path), "--seed", str(seed)]),
+                real=self._is_real,
+                # Only the partition trial counts lost writes, which needs the final reads.
+                load_only=name != PARTITION,
+                detailed=False,
+            )

@@ -4,7 +4,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from math import ceil, inf
-from statistics import median_low
 from typing import Any
 
 from replication.addons.decide.candidates import (
@@ -29,6 +28,7 @@ from replication.plan.schema import KEYS_MAX
 from replication.plan.settings import parse_settings
 from replication.promises import Promises
 from replication.protocol import MILLISECOND_NS
+from replication.report.documents.series import Series
 
 SEEDS = 3  # without faults: the median latencies of different seeds are within a few percent
 FAULT_SEEDS = 3
@@ -86,11 +86,7 @@ class MetricSummary:
     measure: str
     values: Sequence[float]
     trial: Trial  # the run with the median value
-
-    @property
-    def value(self) -> float | None:
-        """The median of the metric across the seeds, or None if there are no values."""
-        return median_low(self.values) if self.values else None
+    value: float | None = None  # the median
 
     @property
     def worst(self) -> float | None:
@@ -100,14 +96,13 @@ class MetricSummary:
 def summarize_metric(trials: Sequence[Trial], trial: str, name: str) -> MetricSummary:
     """Collect the metric ``name`` from the runs of the test scenario called ``trial``."""
     runs = [run for run in trials if run.name == trial]
-    results = [(value, run) for run in runs if (value := metric_value(run.side, name)) is not None]
-    if len(results) < len(runs) or (
-        trial == FAULT_FREE and not all(run.sustained_planned_rate for run in runs)
-    ):
+    values = [value for run in runs if (value := metric_value(run.side, name)) is not None]
+    figure = Series.of([run.side for run in runs]).figure(name)
+    is_overloaded = trial == FAULT_FREE and not all(run.sustained_planned_rate for run in runs)
+    if figure is None or len(values) < len(runs) or is_overloaded:
         return MetricSummary(name, (), runs[0])
-    values = [value for value, _ in results]
-    middle = median_low(values)
-    return MetricSummary(name, values, next(run for value, run in results if value == middle))
+    typical = next(run for run in runs if run.side is figure.median.run.side)
+    return MetricSummary(name, values, typical, figure.median.value)
 
 
 def regional_latencies_ms(needs: Needs, trials: Sequence[Trial], kind: str) -> dict[str, float]:

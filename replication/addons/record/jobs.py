@@ -1,31 +1,23 @@
 """Finds the runs that the database results lack, and executes each in a process of its own."""
 
-import os
-import signal
-from collections import deque
 from collections.abc import Generator, Iterable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from multiprocessing import get_context
-from multiprocessing.connection import Connection, wait
-from multiprocessing.process import BaseProcess
 from pathlib import Path
-from time import monotonic
 
 from replication.addons.record.databases import Row
 from replication.addons.record.experiments import LOST, OUTAGE, POWER_LOSS, Experiment
 from replication.addons.record.recount import recount
 from replication.addons.record.runs import Run, RunKey, parse_release
-from replication.analysis.findings import METRIC_DEFINITIONS, SideFindings, Verdict
+from replication.analysis.findings import METRIC_DEFINITIONS, RunFindings, SideFindings, Verdict
 from replication.analysis.metrics.lookup import metric_value
-from replication.api import load_scenario, run
+from replication.batch.execute import Batch
+from replication.batch.runs import PlannedRun, load_scenario
 from replication.errors import ReplicationError
 from replication.plan.plan import Plan
-from replication.portability import die_with_launcher
 
 ATTEMPTS_MAX = 2  # attempts at a run with incomplete results, for example on an overloaded machine
-STOP_TIMEOUT_S = 5.0  # for an interrupted run to stop its nodes, before it is killed
 FAILOVER_MARGIN_NS = 500_000_000  # an outage that ends this close to the end of the load is cut off
 WITNESS_CHECKS = "durability", "linearizability"
 
@@ -87,23 +79,18 @@ def missing_jobs(
     return [job for job in jobs if job.key not in existing or not job.is_done_by(existing[job.key])]
 
 
-def execute_job(job: Job) -> Run:
-    """Run one job's scenario, and return its results.
-
-    If the run fails on this machine, the result has no metrics and its ``doubt`` field gives the
-    reason. The run's folder is kept in ``runs/``, because only the node logs can explain a rare
-    anomaly.
-    """
+def _plan_run(job: Job) -> PlannedRun:
     row, experiment = job.row, job.experiment
     overrides = [f"cluster.{row.side}={row.system}", *row.overrides(experiment)]
+    scenario = load_scenario(experiment.scenario, overrides, [row.side])
     command = f"{row.command(experiment)} --seed {job.seed}"
-    try:
-        scenario = load_scenario(experiment.scenario, overrides, [row.side])
-        findings = run(scenario, [row.side], job.seed, again=command)
-    except (ReplicationError, OSError) as error:
-        return job.empty_result(str(error))
+    return PlannedRun(scenario, job.seed, [row.side], command, real=True)
+
+
+def _result(job: Job, plan: Plan, findings: RunFindings) -> Run:
+    row, experiment = job.row, job.experiment
     side, engine = findings.sides[row.side], row.engine(experiment)
-    doubt = _inconclusive_reason(side) or _missing_failover(side, experiment, scenario.plan)
+    doubt = _inconclusive_reason(side) or _missing_failover(side, experiment, plan)
     if experiment == POWER_LOSS and side.machine.too_busy and not metric_value(side, LOST):
         # The nodes then stop one after another, and the last one has time to sync.
         doubt = doubt or "the machine was too busy for all nodes to lose power at once"
@@ -128,10 +115,7 @@ def execute_job(job: Job) -> Run:
 
 
 def _inconclusive_reason(side: SideFindings) -> str:
-    """Return why a run is inconclusive, or "" if it is conclusive.
-
-    One possible reason is an injected fault that had no confirmed effect.
-    """
+    """Return why a run is inconclusive, or "" if it is conclusive."""
     ineffective = [
         f"fault {fault.number} had no effect" for fault in side.faults if not fault.effective
     ]
@@ -148,62 +132,34 @@ def _missing_failover(side: SideFindings, experiment: Experiment, plan: Plan) ->
     return "no failover happened before the fault ended" if is_unfinished else ""
 
 
-def _execute_in_child(job: Job, results: Connection) -> None:
-    die_with_launcher()
-    os.setsid()  # the parent handles Ctrl-C, and sends SIGTERM
-    result = execute_job(job)
-    with suppress(BrokenPipeError):  # the parent was killed
-        results.send(result)
-
-
-def execute_jobs(jobs: Iterable[Job], workers: int) -> Generator[tuple[Job, Run], None, None]:
+def execute_jobs(jobs: Sequence[Job], workers: int) -> Generator[tuple[Job, Run], None, None]:
     """Execute up to ``workers`` jobs at a time, and yield each with its result as it ends.
 
-    Each run has its own process, so that leftover state cannot affect the next one. A job without a
-    valid result gets ``ATTEMPTS_MAX`` attempts. If the caller stops early, as after Ctrl-C, the
-    running jobs are stopped and no further job starts.
+    If a run fails on this machine, its result has no metrics and ``doubt`` gives the reason. A job
+    without a valid result gets ``ATTEMPTS_MAX`` attempts. Each run's folder is kept in ``runs/``,
+    because only the node logs can explain a rare anomaly.
     """
-    context, waiting = get_context("spawn"), deque(jobs)
-    running: dict[Connection, tuple[Job, BaseProcess]] = {}
-    try:
-        while waiting or running:
-            while waiting and len(running) < workers:
-                job, (receiver, sender) = waiting.popleft(), context.Pipe(duplex=False)
-                child = context.Process(target=_execute_in_child, args=(job, sender))
-                with sender:
-                    child.start()
-                running[receiver] = job, child
-            ready = wait(running)
-            for receiver in [receiver for receiver in running if receiver in ready]:
-                job, result = running[receiver][0], _receive(receiver, *running[receiver])
-                del running[receiver]
+    while jobs:
+        repeats = []
+        with closing(_attempt(jobs, workers)) as results:
+            for job, result in results:
                 if not job.is_done_by(result) and job.attempt < ATTEMPTS_MAX:
-                    waiting.append(replace(job, attempt=job.attempt + 1))
+                    repeats.append(replace(job, attempt=job.attempt + 1))
                 yield job, result
-    finally:
-        _stop([process for _, process in running.values()])
+        jobs = repeats
 
 
-def _receive(receiver: Connection, job: Job, process: BaseProcess) -> Run:
-    """Return the result of a job whose process has sent it or has died."""
-    with receiver:
+def _attempt(jobs: Sequence[Job], workers: int) -> Generator[tuple[Job, Run], None, None]:
+    planned: dict[PlannedRun, Job] = {}
+    for job in jobs:
         try:
-            result: Run | None = receiver.recv()
-        except EOFError:
-            result = None
-    process.join()
-    return result or job.empty_result(f"the run's process exited with code {process.exitcode}")
-
-
-def _stop(processes: Sequence[BaseProcess]) -> None:
-    """Interrupt the runs in ``processes``, and kill those that do not end in time."""
-    previous = signal.signal(signal.SIGINT, signal.SIG_IGN) if processes else None
-    for process in processes:
-        process.terminate()
-    deadline_s = monotonic() + STOP_TIMEOUT_S
-    for process in processes:
-        process.join(max(0.0, deadline_s - monotonic()))
-        process.kill()
-        process.join()
-    if previous is not None:
-        signal.signal(signal.SIGINT, previous)
+            planned[_plan_run(job)] = job
+        except ReplicationError as error:
+            yield job, job.empty_result(str(error))
+    with closing(Batch(Path("runs")).attempt([*planned], isolated=workers)) as outcomes:
+        for run, outcome in outcomes:
+            job = planned[run]
+            if isinstance(outcome, Exception):
+                yield job, job.empty_result(str(outcome))
+            else:
+                yield job, _result(job, run.scenario.plan, outcome)

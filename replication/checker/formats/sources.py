@@ -22,7 +22,7 @@ RECORD_BYTES_MAX = 32 * 1024**2
 UNPACKED_BYTES_MAX = 1024**3  # of a gzip file or standard input; a plain file's size is known
 _RECORD_ENDS = (b"\n", b"}", b"\r")
 _BLOCK_BYTES = 1 << 18
-_RUN_FILES = ("run.json", "plan.json")
+_RUN_FILES = ("findings.json.gz", "run.json", "plan.json")
 _GZIP = b"\x1f\x8b"
 _BINARY = (
     (b"JEPSEN", "Jepsen's binary test.jepsen"),

@@ -93,7 +93,7 @@ def test_run_is_counted_twice_and_keeps_its_logs_and_its_command(tmp_path, monke
     job = jobs.Job(
         Row("raft", "raft", set=short), replace(FAILURE, awaits_failover=False), 3, {"raft": "1"}
     )
-    result = jobs.execute_job(job)
+    *_, (_, result) = jobs.execute_jobs([job], 1)
     assert (result.figures["lost-writes"], result.recount[MISSING]) == (0, 0)
     assert result.evidence[1].endswith("(the target of the previous fault)")
     folder = tmp_path / "runs" / "latest"

@@ -33,7 +33,7 @@ SUBSTITUTES = {
 
 
 def can_be_simulated(name):
-    variants = sweeps.expand_variants(api.load_scenario, name, (), {}, BOTH)
+    variants = sweeps.expand_variants(name, (), {}, BOTH)
     choices = [choice for v in variants for choice in v.scenario.plan.backends.values()]
     return name not in SUBSTITUTES and not any(load_backend(c.path).engine for c in choices)
 
@@ -41,19 +41,11 @@ def can_be_simulated(name):
 def simulate(name, overrides=(), seeds=None, *, control=False):
     """Return the findings of every variant and seed, and then those of their control runs."""
     overrides = [*SUBSTITUTES.get(name.partition(":")[0], ()), *overrides]
-    variants = sweeps.expand_variants(api.load_scenario, name, overrides, {}, BOTH)
+    variants = sweeps.expand_variants(name, overrides, {}, BOTH)
     chosen = sweeps.plan_runs("simulate", BOTH, variants, seeds)
     if control:
-        chosen += sweeps.plan_control_runs(api.load_scenario, chosen)
-
-    def run(wave):
-        wanted = [
-            api.SimulationRequest(c.scenario, c.seed, c.families, c.reproduce_command) for c in wave
-        ]
-        return api.simulate_each(wanted, runs=None, workers=1)
-
-    found = [findings for _, findings in sweeps.run_sweep(api.load_scenario, chosen, run)]
-    return sorted(found, key=lambda findings: findings.control)
+        chosen += sweeps.plan_control_runs(chosen)
+    return api.simulate_each(chosen, runs=None, workers=1)
 
 
 def main(seeds, names):

@@ -3,11 +3,10 @@
 from dataclasses import replace
 
 from replication.plan.load import find_suite
-from replication.report.run_directory import SUITE_FILE
 from replication.suite.cases import Request, plan_cases
-from replication.suite.execute import execute
+from replication.suite.execute import Execution
 from replication.suite.load import load_suite
-from replication.suite.results import results_to_json, start_results
+from replication.suite.results import start_results
 
 
 def part_of_suite(name, selectors):
@@ -29,12 +28,14 @@ def plan_suite(suite, overrides=(), **systems):
 
 def run_suite(suite, folder, overrides=(), seeds=(), measure_only=False, **systems):
     """Simulate a suite in this process, or only measure it; store and return its results."""
-    request = Request("", measure_only, systems, overrides, seeds)
+    request = Request("", measure_only, systems, overrides, seeds, keep_runs=measure_only)
     cases = [
         replace(case, simulate=case.simulate and not measure_only)
         for case in plan_cases(suite, request)
     ]
-    results = start_results(suite, request.command, cases)
-    assert execute(results, cases, request, folder, 1, lambda progress: None) == []
-    (folder / SUITE_FILE).write_text(results_to_json(results), encoding="utf-8")
+    results = start_results(suite, request, cases)
+    folder.mkdir(parents=True, exist_ok=True)
+    execution = Execution(results, cases, folder)
+    execution.run(1, lambda progress: None)
+    assert execution.errors == []
     return results

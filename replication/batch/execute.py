@@ -1,0 +1,238 @@
+"""Executes planned runs: simulations on workers, and runs in real time one after another."""
+
+import signal
+import time
+from collections.abc import Callable, Generator, Hashable, Iterator, Mapping, Sequence
+from concurrent.futures import Future
+from contextlib import AbstractContextManager, closing, nullcontext
+from dataclasses import dataclass, field
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NoReturn
+
+from replication.analysis.analyse import RunHeader, analyse_run
+from replication.analysis.findings import RunFindings
+from replication.batch.runs import FaultTargets, PlannedRun, pin_fault_targets
+from replication.batch.workers import Workers, WorkerSpec, first_finished, open_workers
+from replication.errors import DiskFull, ReplicationError, is_disk_full
+from replication.history import History
+from replication.plan.plan import Plan
+from replication.plan.scenario import make_plan
+from replication.portability import require_linux
+from replication.protocol import Family
+from replication.report import run_directory
+from replication.report.run_file import installed_versions, make_folder, make_header
+from replication.runner.disk_space import save_histories, writing_reports
+from replication.runner.execute import ProgressCallback
+from replication.simulation.execute import simulate, simulate_both
+from replication.simulation.sides import check_plan_supported, execute_sides, uses_external_program
+from replication.trace.rerun import add_trace_to_report
+
+Outcome = RunFindings | ReplicationError | OSError
+_JOBS_PER_WORKER = 2  # one waits, so that the worker is busy while this process saves a run
+
+
+@dataclass(frozen=True, slots=True)
+class Simulation:
+    """A finished simulation that has no folder yet."""
+
+    plan: Plan
+    header: RunHeader
+    histories: Mapping[Family, History]
+    findings: RunFindings
+
+    def save(self, runs: Path) -> None:
+        """Write the histories and all reports into a new folder below ``runs``."""
+        folder = make_folder(self.plan, self.header, runs)
+        save_histories(self.histories.values(), folder)
+        _write_reports(folder, self.findings)
+
+
+@dataclass(slots=True)
+class Batch:
+    """Executes runs, and gives each a folder below ``runs``; if that is None, nothing is written.
+
+    ``workers`` is a process count (default: one per core), the address of a Dask scheduler, or a
+    pool that is already open.
+    """
+
+    runs: Path | None
+    workers: WorkerSpec | Workers = None
+    on_progress: ProgressCallback | None = None  # within a run on real processes
+    save: Callable[[Simulation, Path], None] = Simulation.save
+    finished: Mapping[Hashable, RunFindings] = field(default_factory=dict)  # skipped, by their key
+    _fault_targets: dict[Hashable, FaultTargets] = field(default_factory=dict, init=False)
+
+    def execute_one(self, run: PlannedRun) -> RunFindings:
+        """Return the findings of one run, even if it was interrupted.
+
+        A simulation that fails is replayed, to add a trace to its report. For many runs that would
+        triple the cost.
+        """
+        _, findings = next(self.execute([run]))
+        if findings.folder and not run.real:
+            add_trace_to_report(Path(findings.folder), findings)
+        return findings
+
+    def execute(self, planned: Sequence[PlannedRun]) -> Iterator[tuple[PlannedRun, RunFindings]]:
+        """Yield what ``attempt`` does, but raise the error of the first run that fails."""
+        with closing(self.attempt(planned)) as outcomes:
+            for run, outcome in outcomes:
+                if isinstance(outcome, Exception):
+                    raise outcome
+                yield run, outcome
+
+    def attempt(
+        self, planned: Sequence[PlannedRun], *, isolated: int = 0
+    ) -> Generator[tuple[PlannedRun, Outcome], None, None]:
+        """Yield each run with its findings or its error, as soon as it has ended and is saved.
+
+        Runs in real time need the whole machine, so they take turns in this process, unless
+        ``isolated`` says how many may run at once, each in a process of its own.
+
+        Raises KeyboardInterrupt after yielding a run that was interrupted. A full disk is raised
+        too. Any early end stops the runs in progress.
+        """
+        target_sources: dict[Hashable, PlannedRun] = {}
+        for run in planned:
+            if run.group is not None and Family.LEADER in run.families and run.scenario.plan.faults:
+                target_sources.setdefault(run.group, run)
+        for run in [run for run in target_sources.values() if run.key in self.finished]:
+            self._note_fault_targets(target_sources.pop(run.group), self.finished[run.key])
+        waiting = [run for run in planned if run.key not in self.finished]
+        running: dict[Future[Simulation | RunFindings], PlannedRun] = {}
+        with self._open_workers(waiting, isolated) as pool:
+            while waiting or running:
+                ready = [
+                    run
+                    for run in waiting
+                    if Family.LEADER in run.families or run.group not in target_sources
+                ]
+                for run in ready[: max(0, _JOBS_PER_WORKER * max(pool.count(), 1) - len(running))]:
+                    waiting.remove(run)
+                    running[self._submit(pool, run)] = run
+                future = first_finished(running)
+                run = running.pop(future)
+                outcome = self._collect(future)
+                if target_sources.get(run.group) is run:
+                    self._note_fault_targets(target_sources.pop(run.group), outcome)
+                yield run, outcome
+                sides = outcome.sides.values() if isinstance(outcome, RunFindings) else ()
+                if any(side.interrupted for side in sides):
+                    raise KeyboardInterrupt
+
+    def _open_workers(
+        self, planned: Sequence[PlannedRun], isolated: int
+    ) -> AbstractContextManager[Workers]:
+        """Check that the runs can begin, and return the workers for them."""
+        plans = [(run.scenario.plan, run.families) for run in planned if not run.real]
+        simulated = [(plan, plan.sides(families)) for plan, families in plans]
+        for plan, families in simulated:
+            check_plan_supported(plan, families)
+        if self.runs is not None:
+            run_directory.require_disk_space(self.runs)
+        if isolated:
+            return open_workers(isolated, len(planned), isolated=True)
+        if len(simulated) < len(planned) or any(uses_external_program(*run) for run in simulated):
+            return open_workers(1, 1)
+        if isinstance(self.workers, Workers):
+            return nullcontext(self.workers)
+        backends = {choice.path for plan, _ in simulated for choice in plan.backends.values()}
+        return open_workers(self.workers, len(planned), backends)
+
+    def _submit(self, pool: Workers, run: PlannedRun) -> "Future[Simulation | RunFindings]":
+        try:
+            run = pin_fault_targets(run, self._fault_targets.get(run.group, {}))
+        except ReplicationError as error:
+            return pool.executor.submit(_raise, error)
+        if run.real:
+            assert self.runs is not None, "real nodes need a folder"
+            return pool.executor.submit(run_on_processes, run, self.runs, self.on_progress)
+        plan = make_plan(run.scenario, run.seed)
+        header = make_header(plan, installed_versions(), run.reproduce_command, "simulate")
+        if uses_external_program(plan, plan.sides(run.families)):
+            return pool.executor.submit(_run_external_programs, run, plan, header, self.runs)
+        return pool.executor.submit(_simulate, run, plan, header, self.runs is not None)
+
+    def _collect(self, future: "Future[Simulation | RunFindings]") -> Outcome:
+        try:
+            result = future.result()
+        except (ReplicationError, OSError) as error:
+            if isinstance(error, DiskFull) or (isinstance(error, OSError) and is_disk_full(error)):
+                raise
+            return error
+        if isinstance(result, RunFindings):
+            return result
+        if self.runs is not None:
+            self.save(result, self.runs)
+        return result.findings
+
+    def _note_fault_targets(self, run: PlannedRun, outcome: Outcome) -> None:
+        if isinstance(outcome, RunFindings):
+            side = outcome.sides.get(Family.LEADERLESS) or outcome.sides[Family.LEADER]
+            targets = {fault.number: fault.nodes for fault in side.faults}
+            self._fault_targets.setdefault(run.group, targets)
+
+
+def analyse_histories(header: RunHeader, histories: Mapping[Family, History]) -> RunFindings:
+    """Return the findings of a run, with the time that each check took."""
+    by_side = {family.value: history for family, history in histories.items()}
+    return analyse_run(header, by_side, time.perf_counter)
+
+
+def run_on_processes(
+    run: PlannedRun, runs: Path, on_progress: ProgressCallback | None
+) -> RunFindings:
+    """Execute a run on real processes, in a new folder below ``runs``."""
+    require_linux()
+    from replication.cluster.execute import check_prerequisites, execute_plan
+
+    plan = make_plan(run.scenario, run.seed)
+    families = plan.sides(run.families)
+    check_prerequisites(plan, families)
+    run_directory.require_disk_space(runs)
+    versions = installed_versions()
+    header = make_header(plan.for_real_processes(), versions, run.reproduce_command, "compare")
+    folder = make_folder(plan, header, runs)
+    handler = signal.getsignal(signal.SIGTERM)
+    try:
+        histories = execute_plan(plan, families, folder, on_progress)
+    finally:
+        # The event loop has replaced the handler. None means that Python did not install it.
+        signal.signal(signal.SIGTERM, handler or signal.SIG_DFL)
+    return _write_reports(folder, analyse_histories(header, histories))
+
+
+def _run_external_programs(
+    run: PlannedRun, plan: Plan, header: RunHeader, runs: Path | None
+) -> RunFindings:
+    with TemporaryDirectory() as scratch:
+        folder = Path(scratch) if runs is None else make_folder(plan, header, runs)
+        histories = execute_sides(plan, plan.sides(run.families), folder, load_only=run.load_only)
+        findings = analyse_histories(header, histories)
+        if runs is not None:
+            save_histories(histories.values(), folder)
+            _write_reports(folder, findings)
+    return findings
+
+
+def _simulate(run: PlannedRun, plan: Plan, header: RunHeader, keep_histories: bool) -> Simulation:
+    families, load_only = plan.sides(run.families), run.load_only
+    if run.detailed:
+        sides = simulate_both(plan, families=families, load_only=load_only)
+    else:
+        sides = {f: simulate(plan, f, invariants=False, load_only=load_only) for f in families}
+    histories = {family: side.history for family, side in sides.items()}
+    findings = analyse_histories(header, histories)
+    return Simulation(plan, header, histories if keep_histories else {}, findings)
+
+
+def _write_reports(folder: Path, findings: RunFindings) -> RunFindings:
+    findings.folder = folder.as_posix()
+    with writing_reports(folder):
+        run_directory.write_reports(folder, findings)
+    return findings
+
+
+def _raise(error: Exception) -> NoReturn:
+    raise error

@@ -1,0 +1,131 @@
+"""A planned run: its scenario, the nodes that its faults target, and its reproduce command."""
+
+import json
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from replication.analysis.analyse import known_checks
+from replication.analysis.metrics.lookup import measure_problem
+from replication.plan.faults import ALL_TARGETS, TargetRole, parse_target
+from replication.plan.load import load_scenario as load_any_scenario
+from replication.plan.scenario import Scenario
+from replication.plan.units import parse_duration_ns, toml_value
+from replication.portability import shell_join
+from replication.protocol import Family, NodeId
+
+FaultTargets = Mapping[int, Sequence[NodeId]]  # affected nodes by fault number
+
+SYSTEM_OVERRIDES = {f"cluster.{family}": family.value for family in Family}
+CONTROL_OVERRIDE = "run.control=true"
+_RANDOM_WITHOUT_LEADER = (TargetRole.LEADER, TargetRole.FOLLOWER, TargetRole.MINORITY)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class PlannedRun:
+    """One run of a scenario, with one or both sides."""
+
+    scenario: Scenario
+    seed: int | None = None  # by default the scenario's
+    families: Sequence[str] = tuple(Family)
+    reproduce_command: str | None = None
+    real: bool = False  # on real processes instead of in the simulator
+    load_only: bool = False  # stop after the workload: no final reads, so no loss is detected
+    # If false, a simulation checks no invariants and compares no replicas during the workload.
+    detailed: bool = True
+    key: Hashable = None  # identifies the run for the caller
+    # The leaderless runs of a group inject their faults into the same nodes as its first run with
+    # a leader-based side and faults.
+    group: Hashable = None
+
+
+def load_scenario(
+    name_or_path: str | Path,
+    overrides: Sequence[str] = (),
+    families: Sequence[str] = tuple(Family),
+) -> Scenario:
+    """Load a scenario by name or from a file, and apply the ``path=value`` overrides.
+
+    ``families`` are the sides that will run: leader, leaderless or both. The requirements of a side
+    that will not run are not checked. Raises ConfigError listing every problem, including unknown
+    checks and metrics in expectations.
+    """
+    return load_any_scenario(
+        name_or_path,
+        overrides,
+        families,
+        known_checks=known_checks(),
+        measure_problem=measure_problem,
+    )
+
+
+def renamed(scenario: Scenario, name: str) -> Scenario:
+    """Return the scenario under another name."""
+    return replace(scenario, name=name, plan=replace(scenario.plan, name=name))
+
+
+def split_values(text: str) -> list[str]:
+    """Split ``text`` at commas, except at commas inside brackets or quotes."""
+    values, depth, quote, is_escaped = [""], 0, "", False
+    for character in text:
+        if is_escaped or (quote == '"' and character == "\\"):
+            is_escaped = not is_escaped
+        elif quote:
+            quote = "" if character == quote else quote
+        elif character in "\"'":
+            quote = character
+        else:
+            depth += (character in "[{(") - (character in "]})")
+        if character == "," and not depth and not quote:
+            values.append("")
+        else:
+            values[-1] += character
+    return values
+
+
+def format_reproduce_command(
+    command: str,
+    scenario: Scenario,
+    families: Sequence[str],
+    seed: str,
+    option: str = "--seed",
+) -> str:
+    """Return the command line that reproduces a run."""
+    arguments = ["replication", command, scenario.source, option, seed]
+    if len(families) == 1:
+        arguments += ["--side", families[0]]
+    settings = []
+    for override in scenario.overrides:
+        path, _, value = override.partition("=")
+        if path in SYSTEM_OVERRIDES:
+            arguments += [f"--{SYSTEM_OVERRIDES[path]}", value.strip("\"'")]
+        elif len(split_values(value)) > 1:
+            # Without quotes, the command line would take the value for a list to sweep.
+            settings += ["--set", f"{path}={toml_value(value.strip())}"]
+        else:
+            settings += ["--set", override]
+    return shell_join([*arguments, *settings])
+
+
+def pin_fault_targets(run: PlannedRun, affected_nodes: FaultTargets) -> PlannedRun:
+    """Return ``run`` with its faults aimed at ``affected_nodes``.
+
+    Only a run with just the leaderless side is changed. In such a run a target like "leader" would
+    be a random node, so variants would differ in more than their settings.
+    """
+    scenario, plan = run.scenario, run.scenario.plan
+    if not affected_nodes or not plan.faults or Family.LEADER in run.families:
+        return run
+    tables = list(enumerate(plan.scenario.get("fault", ()), 1))
+    tables.sort(key=lambda table: parse_duration_ns(table[1]["at"]))  # faults are numbered by time
+    pins = []
+    for fault, (place, _) in zip(plan.faults, tables, strict=True):
+        role = parse_target(fault.targets.get(Family.LEADERLESS, ALL_TARGETS)).role
+        nodes = list(affected_nodes.get(fault.number, ()))
+        if nodes and fault.shared_target and role in _RANDOM_WITHOUT_LEADER:
+            target = nodes if role is TargetRole.MINORITY else nodes[:1]
+            pins.append(f"fault[{place}].target={json.dumps(target)}")
+    pinned = load_scenario(scenario.source, [*scenario.overrides, *pins], plan.families)
+    options = shell_join(word for pin in pins for word in ("--set", pin))
+    command = f"{run.reproduce_command} {options}".rstrip()
+    return replace(run, scenario=renamed(pinned, plan.name), reproduce_command=command)

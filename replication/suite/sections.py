@@ -1,0 +1,77 @@
+"""Reduces a suite to one of its sections, and to the cases that this section needs."""
+
+from collections.abc import Iterable, Sequence
+
+from replication.errors import ConfigError
+from replication.plan.problems import did_you_mean
+from replication.protocol import Family
+from replication.suite.cases import Case
+from replication.suite.references import parse_condition, references_in
+from replication.suite.schema import SectionTable, Suite
+
+
+def cases_named_by(section: SectionTable, suite: Suite) -> set[str]:
+    """Return the ids of the cases that a section shows or tests."""
+    selectors = [
+        *section.of,
+        *(name for part in (*section.result, *section.chart) for name in part.of),
+    ]
+    texts = [*section.text, *section.note, *(t for c in section.claim for t in c.evidence_texts)]
+    conditions = [condition for claim in section.claim for condition in claim.conditions]
+    return {*suite.case_ids(selectors), *_referenced_cases(texts, conditions)}
+
+
+def _referenced_cases(texts: Iterable[str], conditions: Iterable[str] = ()) -> set[str]:
+    references = [reference for text in texts for reference in references_in(text)]
+    references += (r for condition in conditions for r in parse_condition(condition).references)
+    return {reference.case_id for reference in references}
+
+
+def select_section(suite: Suite, cases: Sequence[Case], title: str) -> tuple[Suite, list[Case]]:
+    """Return the suite with only one section, and its cases; their figures stay the same.
+
+    ``title`` may be the beginning of a title, in any case. Raises ConfigError unless it selects
+    one section. A conclusion is kept if it needs no other case.
+    """
+    section = _find_section(suite, title)
+    needed = cases_named_by(section, suite)
+    needed |= {case.relative_to for case in cases if case.id in needed}
+    experiments = []
+    for experiment in suite.experiment:
+        ids = suite.case_ids([experiment.name])
+        with_faults = [c for c in cases if c.id in ids and c.scenario and c.scenario.plan.faults]
+        if any(case.id in needed and case.family is Family.LEADERLESS for case in with_faults):
+            # The first leader-based run determines which leaderless nodes the faults target.
+            needed.update([case.id for case in with_faults if case.family is Family.LEADER][:1])
+        variants = [
+            variant
+            for variant, case_id in zip(experiment.variants, ids, strict=True)
+            if case_id in needed
+        ]
+        if variants:
+            experiments.append(experiment.model_copy(update={"variant": variants}))
+    has_introduction = _referenced_cases([suite.introduction]) <= needed
+    reduced = {
+        "introduction": suite.introduction if has_introduction else "",
+        "experiment": experiments,
+        "conclusion": [
+            conclusion
+            for conclusion in suite.conclusion
+            if _referenced_cases([conclusion.text, conclusion.otherwise], conclusion.when) <= needed
+        ],
+        "section": [section],
+    }
+    return suite.model_copy(update=reduced), [case for case in cases if case.id in needed]
+
+
+def _find_section(suite: Suite, title: str) -> SectionTable:
+    wanted = title.casefold()
+    matches = [section for section in suite.section if section.title.casefold() == wanted]
+    matches = matches or [s for s in suite.section if s.title.casefold().startswith(wanted)]
+    if len(matches) == 1:
+        return matches[0]
+    titles = [section.title for section in matches or suite.section]
+    hint = "" if matches else did_you_mean(title, titles)
+    hint = hint or f", expected one of: {'; '.join(titles)}"
+    problem = "several sections begin with" if matches else "the suite has no section"
+    raise ConfigError([f'--section: {problem} "{title}"{hint}'])

@@ -1,0 +1,120 @@
+"""What a suite keeps of its runs, one section alone, and the deletion of old runs."""
+
+import re
+import shlex
+import shutil
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from replication.report.run_directory import list_runs, read_findings
+from replication.suite import folder as suite_folder
+from replication.suite.results import read_results
+from tests.support.harness.small_suite import SUITE, invoke
+
+SECTION = """
+[[section]]
+title = "Only the quorum"
+result = [{ metric = "write-p99", of = ["crash.w2"] }]
+"""
+
+
+def simulate(suite_file, *options):
+    runs = suite_file.parent / "runs"
+    result = invoke("simulate", suite_file, "--out", runs, "--workers", 1, *options)
+    assert result.exit_code == 0, result.output
+    return (runs / "latest").resolve()
+
+
+def runs_in(database, table="runs"):
+    with closing(sqlite3.connect(database)) as connection:
+        return {run for (run,) in connection.execute(f"SELECT run FROM {table}")}
+
+
+def assert_no_dead_link(folder):
+    for page in [*folder.glob("*.html"), *folder.glob("runs/2*/*.html")]:
+        for path, anchor in set(re.findall(r'href="([^":#]+)#?([^"]*)"', page.read_text())):
+            assert not anchor or f'id="{anchor}"' in (page.parent / path).read_text()
+            assert (page.parent / path).is_file()
+
+
+def test_a_run_without_a_page_keeps_only_its_findings_and_its_command(suite_file, monkeypatch):
+    monkeypatch.setattr(suite_folder, "PAGES_MAX", 1)
+    folder = simulate(suite_file, "--seed", 1, "--side", "leader")
+    [linked, reduced] = (folder / "runs" / name for name in read_results(folder).runs())
+    assert invoke("check", linked).exit_code == 0
+    assert [path.name for path in reduced.iterdir()] == ["findings.json.gz"]
+    assert read_findings(reduced).again in invoke("check", reduced).stderr
+    assert runs_in(folder / "runs/results.db", "measures") == {linked.name, reduced.name}
+    assert_no_dead_link(folder)
+
+    files, report = sorted(folder.rglob("*")), (folder / "report.md").read_text()
+    assert invoke("report", folder, "--fresh").exit_code == 0
+    assert (sorted(folder.rglob("*")), (folder / "report.md").read_text()) == (files, report)
+
+
+@pytest.mark.long
+def test_every_run_keeps_its_files_on_request(suite_file, monkeypatch):
+    monkeypatch.setattr(suite_folder, "PAGES_MAX", 1)
+    folder = simulate(suite_file, "--seed", 1, "--keep-runs")
+    for pattern in ("report.html", "findings.json", "*/history.jsonl"):
+        assert len([*folder.glob(f"runs/2*/{pattern}")]) == 4
+
+
+@pytest.mark.long
+def test_a_section_alone_runs_only_its_cases_and_has_the_same_figures(suite_file, finished):
+    unneeded = '[[experiment]]\nname = "other"\nscenario = "steady"\n'
+    suite_file.write_text(SUITE + SECTION + unneeded)
+    results = read_results(simulate(suite_file, "--section", "only the"))
+    assert [section.title for section in results.suite.section] == ["Only the quorum"]
+    assert [*results.cases] == ["crash.leader", "crash.w2"], "the leader's node is the target"
+    whole = read_results(finished[1]).series["crash.w2"]
+    writes = [[run.side.writes for run in s.runs] for s in (results.series["crash.w2"], whole)]
+    assert writes[0] == writes[1]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "options"),
+    [
+        ("dynamo.w=2", "dynamo.ww=2", ()),
+        ("dynamo.w=2", "dynamo.w=2", ("--set", "raft.hartbeat=20ms")),
+        ("seeds = 2", 'introduction = "It took {crash.raft.write-outage}."', ()),
+        ("seeds = 2", 'introduction = "The nodes {n1, n2} fail."', ()),
+        ("control = true", f"control = true\nseeds = 20\nchoices = {['rate=9/s'] * 20}", ()),
+    ],
+)
+def test_validate_and_a_run_reject_the_same(suite_file, old, new, options):
+    variants = "".join(f'[[experiment.variant]]\nname = "v{n}"\nside = "leader"\n' for n in "12")
+    text = SUITE.replace("[[conclusion]]", f"{variants}[[conclusion]]", 1)
+    suite_file.write_text(text.replace(old, new))
+    runs = suite_file.parent / "runs"
+    validated = invoke("validate", suite_file, *options)
+    simulated = invoke("simulate", suite_file, "--out", runs, *options)
+    assert (validated.exit_code, simulated.exit_code, runs.exists()) == (2, 2, False)
+    assert validated.stderr == simulated.stderr
+
+
+@pytest.mark.long
+def test_the_command_of_a_run_reproduces_settings_with_commas(suite_file, tmp_path):
+    settings = ["cluster.leader=primary_backup", "priority=n2, n1", "rate=1,200/m", "fault=[]"]
+    experiment = f'name = "a"\nscenario = "crash.toml"\nset = {settings}'
+    suite_file.write_text(f"suite = 1\nseeds = 1\n[[experiment]]\n{experiment}\n")
+    [run] = read_results(simulate(suite_file, "--side", "leader")).runs().values()
+    invoke(*shlex.split(run.command)[1:], "--out", tmp_path / "again")
+    [again] = list_runs(tmp_path / "again")
+    side = read_findings(again.folder).sides["leader"]
+    assert (side.settings, side.writes) == (run.side.settings, run.side.writes)
+
+
+def test_only_old_runs_of_this_tool_are_deleted_with_their_rows(finished, tmp_path):
+    runs = shutil.copytree(finished[1] / "runs", tmp_path / "runs", symlinks=True)
+    foreign = runs / "20200101T000000Z-notes-1"
+    foreign.mkdir()
+    (foreign / "notes.txt").write_text("mine")
+    invoke("runs", "--delete-older-than", "1d", "--out", runs)
+    assert (len(list_runs(runs)), len(runs_in(runs / "results.db"))) == (7, 6)
+    assert invoke("runs", "--delete-older-than", "7", "--out", runs).exit_code == 2
+    invoke("runs", "--delete-older-than", "0s", "--out", runs)
+    assert {path.name for path in runs.iterdir()} == {foreign.name, "results.db"}
+    assert runs_in(runs / "results.db") == runs_in(runs / "results.db", "measures") == set()

@@ -57,11 +57,7 @@ class FailureReport:
 def format_text_report(
     campaign: "Campaign", failures: Sequence[FailureReport], *, markdown: bool
 ) -> str:
-    """Return the report of a fuzzing campaign as plain text or Markdown.
-
-    The report has a summary, a table row per cluster, and each failure with the command that
-    reproduces it.
-    """
+    """Return a campaign's summary, a table row per cluster, and how to reproduce each failure."""
     title = [f"## {campaign.name}, simulated", ""] if markdown else []
     lines = [*title, _format_summary(campaign), "", *_table_lines(campaign, markdown), ""]
     for failure in failures:
@@ -166,10 +162,8 @@ def _failure_lines(report: FailureReport) -> Iterator[str]:
             f"    Shrunk to: {report.file} ({faults} faults and {operations} operations, after "
             f"{simulations:,} simulations)"
         )
-        side = result.family.value
-        yield (
-            f"               {shell_join(('replication', 'simulate', report.file, '--side', side))}"
-        )
+        simulate = ("replication", "simulate", report.file, "--side", result.family.value)
+        yield f"               {shell_join(simulate)}"
         if not report.needs_simulation:
             yield f"               {shell_join(('replication', 'compare', report.file))}"
     if report.timeline:
@@ -279,11 +273,11 @@ def run_fuzzer(
         interrupted = _shrink_distinct_failures(failures, scenario, options)
     elif campaign.size == 1 and failures:
         failures[0].timeline = _failure_timeline(failures[0].result, scenario)
-    match options["output"]:
-        case output if output == JSON:
-            sys.stdout.write(format_json_report(campaign, interrupted, failures))
-        case output:
-            sys.stdout.write(format_text_report(campaign, failures, markdown=output == MARKDOWN))
+    output = options["output"]
+    if output == JSON:
+        sys.stdout.write(format_json_report(campaign, interrupted, failures))
+    else:
+        sys.stdout.write(format_text_report(campaign, failures, markdown=output == MARKDOWN))
     if interrupted:
         message = "interrupted: these are the results so far; run the same command to resume"
         exit_with_error(message, ExitCode.INTERRUPTED)
@@ -346,10 +340,7 @@ def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: dict[str,
 
 
 def _journal_path(campaign: "Campaign", raw: Mapping[str, Any], runs: Path) -> Path:
-    """Return the path of the file in which a fuzzing campaign saves its progress.
-
-    The same command always gets the same path, so that it can resume after an interruption.
-    """
+    """Return the campaign's journal. It is the same for the same command, which can so resume."""
     seeds = [campaign.seeds[0], campaign.seeds[-1]]
     parameters = [campaign.families, campaign.keep_going, campaign.variations]
     digest = sha256(json.dumps([raw, seeds, parameters], sort_keys=True).encode()).hexdigest()[:8]
@@ -389,8 +380,8 @@ def _shrink_distinct_failures(
                 result.seed,
                 result.family,
                 progress=lambda tried, faults, operations: live.update(
-                    f"shrinking: {faults} faults and {operations} operations after {tried:,} "
-                    "simulations"
+                    f"shrinking: {faults} faults and {operations} operations "
+                    f"after {tried:,} simulations"
                 ),
             )
         assert shrunk is not None, "a failure is reproducible from its seed"

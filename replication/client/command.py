@@ -17,10 +17,7 @@ RETRY_PAUSE_NS = 50 * MILLISECOND_NS  # between two attempts: an election takes 
 
 
 class CommandSession:
-    """The retry state of one operator command, such as adding a member to the cluster.
-
-    The command is retried until it succeeds, is permanently rejected, or is abandoned.
-    """
+    """The retry state of one command, until it succeeds, is rejected for good or is abandoned."""
 
     def __init__(
         self, nodes: Sequence[NodeId], first: NodeId | None, request: control_pb2.CommandRequest
@@ -35,10 +32,7 @@ class CommandSession:
         self._nodes = list(nodes)
 
     def retry_after_error(self, error: OperationError) -> bool:
-        """Record a failed attempt, and return whether the command should be retried.
-
-        If so, ``self.node`` is set to the node that should get the next attempt.
-        """
+        """Record a failed attempt; return whether to retry, at the node now in ``self.node``."""
         self.attempts += 1
         self.error = error
         self._may_have_applied = self._may_have_applied or not error.definite
@@ -78,10 +72,7 @@ class CommandSession:
 
 
 def transfer_leadership_request(to: NodeId | None) -> control_pb2.CommandRequest:
-    """Return the command that transfers leadership to the node ``to``.
-
-    If ``to`` is None, the leader picks the best candidate.
-    """
+    """Return the command that makes ``to`` the leader; for None, the leader picks a node."""
     return control_pb2.CommandRequest(
         transfer_leadership=control_pb2.TransferLeadership(to=to or "")
     )
@@ -125,8 +116,12 @@ def current_members(
     return [node for node in nodes if node in listed]
 
 
+def role_name(status: control_pb2.NodeStatus) -> str:
+    """Return a node's role as a word, such as "pre-candidate"."""
+    return event_pb2.Role.Name(status.role).removeprefix("ROLE_").lower().replace("_", "-")
+
+
 def describe_role(status: control_pb2.NodeStatus) -> str:
     """Describe a node's role: "n4 is leader in term 7"."""
-    role = event_pb2.Role.Name(status.role).removeprefix("ROLE_").lower().replace("_", "-")
-    term = f" in term {status.term}" if status.term else ""
+    role, term = role_name(status), f" in term {status.term}" if status.term else ""
     return f"{status.node} is {role}{term}" + ("" if status.serving else " and is not serving yet")

@@ -130,9 +130,8 @@ class Pipeline:
                 # A new channel connects at once; one that was refused would first back off.
                 async with open_channel(self._address) as channel:
                     if await _wait_for_connection(channel):
-                        await self._run_stream(
-                            storage_pb2_grpc.StorageServiceStub(channel).Pipeline()
-                        )
+                        stub = storage_pb2_grpc.StorageServiceStub(channel)
+                        await self._run_stream(stub.Pipeline())
             # Avoid a busy loop if the server rejects every stream.
             await asyncio.sleep(RECONNECT_S)
 
@@ -200,10 +199,7 @@ class Pipeline:
                 sink.on_result(attempt, unpack_result(result))
 
     def _fail_pending_attempts(self, code: str) -> None:
-        """Fail all pending attempts after the stream broke with the gRPC status ``code``.
-
-        Unsent attempts fail as ``Unreachable``. Sent ones fail as ``Indefinite`` (outcome unknown).
-        """
+        """Fail the attempts of a broken stream: unsent ones definitely, sent ones indefinitely."""
         unsent = {operation.number for operation in self._queue}
         self._queue, self._value_bytes = [], 0
         waiting, self._pending_attempts = self._pending_attempts, {}
@@ -222,10 +218,7 @@ def _value_bytes(operation: storage_pb2.PipelineOperation) -> int:
 def _split_batch(
     queue: list[storage_pb2.PipelineOperation],
 ) -> tuple[list[storage_pb2.PipelineOperation], list[storage_pb2.PipelineOperation]]:
-    """Split ``queue`` into the operations that fit into one message, and the rest.
-
-    The first part has at least one operation, however large it is.
-    """
+    """Split ``queue`` into what fits into one message, at least one operation, and the rest."""
     size = 0
     for count, operation in enumerate(queue):
         size += _value_bytes(operation)
@@ -287,10 +280,7 @@ class UnaryClient:
     async def run(
         self, session: Session, planned: PlannedOperation
     ) -> tuple[FinishedOperation, StorageResponse | None]:
-        """Run one operation, with retries, until it succeeds or finally fails.
-
-        Returns the finished operation and the node's response. The response is None on failure.
-        """
+        """Run one operation with its retries; return it, and the response or None if it failed."""
         result: StorageResponse | OperationError | None = None
         step: Attempt | Wait | FinishedOperation
         step = session.begin(time.monotonic_ns(), planned, index=0, phase=Phase.LOAD)

@@ -44,12 +44,7 @@ EMPTY_CONTEXT = CausalContext(b"", ())
 
 
 def parse_consistency(name: str | None) -> storage_pb2.Consistency.ValueType:
-    """Return the consistency level called ``name``, such as "quorum".
-
-    If ``name`` is None, the level is left unspecified and the cluster uses its default.
-
-    An unknown name is a bug: scenarios and command lines are validated earlier.
-    """
+    """Return the level called ``name``, which is validated earlier; for None, the default."""
     return storage_pb2.CONSISTENCY_UNSPECIFIED if name is None else _LEVELS[name]
 
 

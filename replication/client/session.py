@@ -137,7 +137,6 @@ class LeaderCache:
         self._ranges = [RangeLeader("")]  # sorted by first key
 
     def range_containing(self, key: str) -> RangeLeader:
-        """Return the cached leader entry for the key range that contains ``key``."""
         return self._ranges[self._index_after(key) - 1]
 
     def range_starting_at(self, first_key: str) -> RangeLeader:
@@ -156,17 +155,10 @@ class LeaderCache:
         return bisect_right(self._ranges, key, key=lambda lead: lead.first_key)
 
 
-RETRY_PAUSES_NS = (
-    5 * MILLISECOND_NS,
-    10 * MILLISECOND_NS,
-    20 * MILLISECOND_NS,
-    40 * MILLISECOND_NS,
-)
+RETRY_PAUSES_NS = tuple(pause_ms * MILLISECOND_NS for pause_ms in (5, 10, 20, 40))
 OVERLOAD_BACKOFF_NS = 50 * MILLISECOND_NS  # first backoff after Overloaded; it doubles each time
 FAILURE_BACKOFF_NS = 20 * MILLISECOND_NS
-ATTEMPT_TIMEOUT_NS_MIN = (
-    250 * MILLISECOND_NS
-)  # minimum wait for a nearby node before trying another
+ATTEMPT_TIMEOUT_NS_MIN = 250 * MILLISECOND_NS  # the wait for a nearby node before trying another
 ANSWER_MARGIN_NS_MAX = 50 * MILLISECOND_NS
 
 
@@ -206,16 +198,13 @@ class Session:
         self._order = [*nodes[start:], *nodes[:start]]  # round-robin order, home node first
         self._spares = spares
         self._timeout_ns = operation_timeout_ns
-        self._attempt_timeout_ns_min = (
-            ATTEMPT_TIMEOUT_NS_MIN + ROUND_TRIPS_PER_OPERATION_MAX * client.round_trip_ns
-        )
-        self._last_latency_ns = (
-            0  # duration of the last successful operation, from its last attempt
-        )
+        network_ns = ROUND_TRIPS_PER_OPERATION_MAX * client.round_trip_ns
+        self._attempt_timeout_ns_min = ATTEMPT_TIMEOUT_NS_MIN + network_ns
+        self._last_latency_ns = 0  # of the last successful operation, from its last attempt
         self._contexts: MutableMapping[str, CausalContext] = {}
         self._key_states: dict[str, KnownKeyState] = {}  # by key: as last read or written
         self._failure_detector = FailureDetector()
-        self._slow_nodes = SlowNodeTracker(ROUND_TRIPS_PER_OPERATION_MAX * client.round_trip_ns)
+        self._slow_nodes = SlowNodeTracker(network_ns)
         self._leader_cache = LeaderCache()
         # Of the operation in progress:
         self._first_key = ""  # of its transaction
@@ -224,9 +213,7 @@ class Session:
         self._request: StorageRequest | None = None
         self._targets_home_node = False  # whether it goes to the home node instead of the leader
         self._stays_open = False  # whether its transaction stays open from its reads to its writes
-        self._transaction_node: NodeId | None = (
-            None  # the node on which that transaction is open, if any
-        )
+        self._transaction_node: NodeId | None = None  # on which that transaction is open
         self._sent_context = EMPTY_CONTEXT  # the context of the request
         self._deadline_ns = 0
         self._node: NodeId | None = None  # target of the outstanding attempt
@@ -251,10 +238,7 @@ class Session:
         return self._contexts
 
     def inherit_contexts(self, contexts: dict[str, CausalContext]) -> None:
-        """Fall back on ``contexts`` for keys that this client has not read or written itself.
-
-        The session never modifies ``contexts``.
-        """
+        """Fall back on ``contexts``, which are never modified, for keys new to this client."""
         self._contexts = ChainMap(self._contexts, contexts)
 
     def set_context(self, key: str, context: bytes) -> None:
@@ -408,22 +392,19 @@ class Session:
         ever definitely refused, and every read, gets ``fail``. ``complete_ns`` stays None.
         """
         operation, self._operation = self._operation, None
-        open_write = self._node is not None or self._indeterminate_attempts
-        if operation is not None and not (open_write and operation.kind.is_write):
-            operation.outcome = Outcome.FAIL
-        if operation is not None and self._error is not None:
-            operation.error, operation.message = self._error.reason, self._error.message
-        if operation is not None and self._other_operations:
-            copy_outcome(operation, self._other_operations)
+        may_have_arrived = self._node is not None or self._indeterminate_attempts
         self._node = None
+        if operation is None:
+            return None
+        if not (may_have_arrived and operation.kind.is_write):
+            operation.outcome = Outcome.FAIL
+        if self._error is not None:
+            operation.error, operation.message = self._error.reason, self._error.message
+        copy_outcome(operation, self._other_operations)
         return operation
 
     def pop_other_transaction_operations(self) -> list[Operation]:
-        """Return the finished transaction's operations after the first, and clear that list.
-
-        The history has a separate operation for each read or write of a transaction. The first one
-        is returned in ``FinishedOperation``, and the caller collects the rest with this method.
-        """
+        """Take the transaction's operations other than the one in ``FinishedOperation``."""
         others, self._other_operations = self._other_operations, []
         return others
 
@@ -431,10 +412,7 @@ class Session:
 
     @property
     def _required_node(self) -> NodeId | None:
-        """The only node that may be contacted, or None if any node may be.
-
-        This is the node with the client's open transaction, or the home node of a pinned client.
-        """
+        """The only node to contact, if any: that of an open transaction, or a pinned home node."""
         return self._transaction_node or (self.client.home if self._pinned else None)
 
     def _choose_first_node(self, now_ns: int) -> NodeId:
@@ -462,10 +440,9 @@ class Session:
         turn = [*self._order[start:], *self._order[:start]]
         if self._required_node is not None:
             turn = [self._required_node]
+        is_suspected = self._failure_detector.is_suspected
         for node in turn:
-            if node not in self._tried_in_round and not self._failure_detector.is_suspected(
-                now_ns, node
-            ):
+            if node not in self._tried_in_round and not is_suspected(now_ns, node):
                 return node
         return None if self._tried_in_round else turn[0]
 
@@ -560,10 +537,8 @@ class Session:
                 if self._transaction_node is None:
                     return self._try_next_node(now_ns)
             case Overloaded():
-                if self._family is Family.LEADER:
-                    return self._back_off(
-                        now_ns, next_node=node
-                    )  # the others would only redirect us here
+                if self._family is Family.LEADER:  # the others would only redirect us here
+                    return self._back_off(now_ns, next_node=node)
                 return self._try_next_node(now_ns)
             case QuorumUnreachable() if self._family is Family.LEADERLESS and self._may_resend:
                 if self._required_node is None:
@@ -578,10 +553,9 @@ class Session:
         self._apply_leader_hint(node, error)
         if self._required_node is not None:
             return self._give_up(now_ns)
-        if self._range_leader.node is not None and self._is_hint_usable(
-            now_ns, self._range_leader.node
-        ):
-            return self._attempt_if_time_left(now_ns, self._range_leader.node)
+        leader = self._range_leader.node
+        if leader is not None and self._is_hint_usable(now_ns, leader):
+            return self._attempt_if_time_left(now_ns, leader)
         return self._back_off(now_ns)
 
     def _on_indeterminate_error(self, now_ns: int, node: NodeId) -> Step:
@@ -620,8 +594,7 @@ class Session:
         operation.error, operation.message = error.reason, error.message
         if isinstance(error, NotLeader | LeadershipLost):
             operation.term = error.term
-        if self._other_operations:
-            copy_outcome(operation, self._other_operations)
+        copy_outcome(operation, self._other_operations)
         if operation.kind is OperationKind.GET:
             for part in (operation, *self._other_operations):
                 self._key_states.pop(part.key, None)

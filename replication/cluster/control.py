@@ -71,10 +71,7 @@ class ControlClient:
     async def statuses(
         self, nodes: Iterable[str], timeout_s: float = CALL_TIMEOUT_S
     ) -> dict[str, control_pb2.StatusResponse]:
-        """Return the status of each node, omitting nodes that do not answer in time.
-
-        The nodes are queried concurrently.
-        """
+        """Query the nodes concurrently; omit those that do not answer in time."""
         targets = list(nodes)
         answers = await asyncio.gather(
             *(self.call(node, control_pb2.StatusRequest(), timeout_s) for node in targets),
@@ -91,10 +88,7 @@ class ControlClient:
     async def command(
         self, node: str, request: control_pb2.CommandRequest, timeout_s: float
     ) -> control_pb2.CommandResponse:
-        """Send an administrative command to a node and return the response.
-
-        Raises OperationError if the command fails.
-        """
+        """Send an operator's command to a node; raise OperationError if it fails."""
         call = self._stub(node).Command(request, timeout=timeout_s, metadata=self._metadata)
         try:
             return await _await_unless_channel_closed(call)

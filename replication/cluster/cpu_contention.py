@@ -12,36 +12,20 @@ from replication.cluster.process import process_stat, process_state
 from replication.history import MachineReport
 
 POLL_INTERVAL_S = 0.1  # poll interval; a killed node's wait time since the last poll is lost
-# Fields of the first line of /proc/stat that don't count as CPU use: idle time, and time used by
-# other virtual machines.
-NON_BUSY_FIELDS = ("idle", "iowait", "steal", "guest", "guest_nice")
-PROC_STAT_FIELDS = (
-    "user",
-    "nice",
-    "system",
-    "idle",
-    "iowait",
-    "irq",
-    "softirq",
-    "steal",
-    "guest",
-    "guest_nice",
-)
+# The positions of user, nice, system, irq and softirq in the first line of /proc/stat. The other
+# fields are idle time, and time used by other virtual machines.
+BUSY_FIELDS = (1, 2, 3, 6, 7)
 
 
 @dataclass(slots=True)
 class CpuWaitTracker:
-    """Accumulates the time that a set of processes spend waiting for a CPU core.
-
-    Paused and dead processes are not counted.
-    """
+    """Accumulates the time that processes wait for a CPU core, unless they are paused or dead."""
 
     read_wait_ns: Callable[[int], int | None]  # pid -> total wait in nanoseconds; None if unknown
     waited_ns: int = 0
     observed_ns: int = 0
-    _last_samples: dict[int, tuple[int, int]] = field(
-        default_factory=dict
-    )  # pid -> (when, waited so far)
+    # By PID: the time of the sample, and the total wait until then.
+    _last_samples: dict[int, tuple[int, int]] = field(default_factory=dict)
 
     def add_sample(self, now_ns: int, pids: Iterable[int]) -> None:
         """Add the time that each process has waited for a CPU since the previous sample."""
@@ -58,10 +42,7 @@ class CpuWaitTracker:
 
     @property
     def wait_fraction(self) -> float | None:
-        """The fraction of time spent waiting for a CPU; None if nothing was measured.
-
-        Nothing is measured if the kernel has no scheduler statistics.
-        """
+        """The fraction of time spent waiting; None if the kernel has no scheduler statistics."""
         return round(self.waited_ns / self.observed_ns, 4) if self.observed_ns else None
 
 
@@ -107,9 +88,8 @@ class CpuContentionMonitor:
     async def measure_until(self, until_ns: int) -> None:
         """Sample CPU wait times until ``until_ns``, and measure other programs' CPU use.
 
-        The CPU use is recorded even if the call is cancelled early.
-
-        The nodes must be descendants of this process.
+        The CPU use is recorded even if the call is cancelled. The nodes must be descendants of this
+        process.
         """
         start_ns, before_s = time.monotonic_ns(), other_processes_cpu_s()
         try:
@@ -120,10 +100,7 @@ class CpuContentionMonitor:
             self._other_cpu_fraction = round(min(max(fraction, 0.0), 1.0), 4)
 
     def report(self) -> MachineReport:
-        """Return how much the nodes and the load driver waited for a CPU, as fractions.
-
-        The report also has the fraction of CPU capacity that other programs used.
-        """
+        """Return the fractions of time that nodes and driver waited, and that others used."""
         return MachineReport(
             self._node_wait.wait_fraction, self._driver_wait.wait_fraction, self._other_cpu_fraction
         )
@@ -131,13 +108,8 @@ class CpuContentionMonitor:
 
 def other_processes_cpu_s() -> float:
     """Return the CPU seconds used by all processes except this one and its descendants."""
-    ticks = Path("/proc/stat").read_text().partition("\n")[0].split()[1:]
-    busy_ticks = sum(
-        int(count)
-        for name, count in zip(PROC_STAT_FIELDS, ticks, strict=False)
-        if name not in NON_BUSY_FIELDS
-    )
-    busy_s = busy_ticks / os.sysconf("SC_CLK_TCK")
+    fields = Path("/proc/stat").read_text().partition("\n")[0].split()
+    busy_s = sum(int(fields[position]) for position in BUSY_FIELDS) / os.sysconf("SC_CLK_TCK")
     return busy_s - sum(map(process_cpu_s, process_tree(os.getpid())))
 
 

@@ -256,10 +256,7 @@ class Cluster:
         return Evidence(f"{node} (pid {pid}) exited with code {code}", code == EXIT_OK)
 
     async def start_node(self, node: NodeId) -> Evidence:
-        """Start a node that is down, and wait until it accepts requests.
-
-        The returned evidence says whether the node was started.
-        """
+        """Start a node that is down, and wait until it accepts requests."""
         process = self._processes[node]
         if process.pid is not None:
             return Evidence(f"{node} is already running (pid {process.pid})", False)

@@ -24,11 +24,7 @@ from replication.v1 import control_pb2, event_pb2
 
 
 class AttemptTransport(Protocol):
-    """Sends client requests to nodes, through gRPC or through a database's driver.
-
-    An attempt is one try of a client operation on one node. ``client.grpc_client.Pipelines`` is the
-    gRPC implementation.
-    """
+    """Sends attempts to nodes, through gRPC (``Pipelines``) or through a database's driver."""
 
     def submit(self, attempt: Attempt, sink: AttemptSink) -> bool:
         """Send a client's request to its node; the result is delivered to ``sink`` later.
@@ -38,17 +34,12 @@ class AttemptTransport(Protocol):
 
 
 class ClientLinks:
-    """Injects message loss and delay on the links between clients and nodes.
-
-    Each direction of each link has its own fault.
-    """
+    """Injects message loss and delay between clients and nodes, separately in each direction."""
 
     def __init__(self, nodes: AttemptTransport, timers: TimerfdClock, rng: Random) -> None:
         self.nodes = nodes
         self.clock = timers
-        self.gates: dict[
-            tuple[str, str], LinkFaultInjector
-        ] = {}  # only for links that have had a fault
+        self.gates: dict[tuple[str, str], LinkFaultInjector] = {}  # of links that have had a fault
         self._rng = rng
 
     def set_rules(self, rules: Iterable[LinkRule]) -> None:
@@ -115,9 +106,7 @@ class LinkFaults:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._faults: dict[NodeId, list[event_pb2.LinkFault]] = {}  # desired state
-        self._applied_faults: dict[
-            NodeId, list[event_pb2.LinkFault] | None
-        ] = {}  # applied; None: unknown
+        self._applied_faults: dict[NodeId, list[event_pb2.LinkFault] | None] = {}  # None: unknown
         self._lock = asyncio.Lock()
 
     async def set_rules(self, rules: Sequence[LinkRule]) -> None:

@@ -50,7 +50,7 @@ class ForkedProcess:
     exited: asyncio.Future[int]  # the exit code, as ``subprocess`` gives it
     ready: asyncio.Future[str]  # the address at which the node serves
     output: bytes = b""
-    is_exit_expected: bool = False  # whether its exit is expected
+    is_exit_expected: bool = False
 
     def send_signal(self, number: signal.Signals) -> None:
         """Send a signal unless the process has exited. The pidfd makes this safe from PID reuse."""
@@ -109,10 +109,7 @@ class ForkServerProcess:
         return self._process.pid
 
     async def fork(self, node: str, log: Path) -> ForkedProcess:
-        """Start a node from its folder; its standard error is appended to ``log``.
-
-        Raises ForkFailed.
-        """
+        """Start a node, with its standard error appended to ``log``, or raise ForkFailed."""
         with contextlib.ExitStack() as theirs, contextlib.ExitStack() as ours:
             streams = []
             for own_end, end in ((1, 0), (0, 1)):
@@ -240,8 +237,8 @@ class NodeProcess:
         """
         self.node = node
         self.folder = folder
-        self.start_count = 0  # number of starts
-        self.last_exit_code: int | None = None  # exit code of the most recent process
+        self.start_count = 0
+        self.last_exit_code: int | None = None
         self._on_unexpected_exit = on_unexpected_exit
         self._child: ForkedProcess | None = None
 
@@ -255,12 +252,7 @@ class NodeProcess:
         return self.folder / LOG_FILE
 
     async def spawn(self, fork_server: ForkServerProcess) -> None:
-        """Fork the node's process, without waiting for it to be ready for requests.
-
-        Call ``wait_until_ready`` next.
-
-        Raises NodeFailed if the fork fails.
-        """
+        """Fork the process, or raise NodeFailed. Call ``wait_until_ready`` next."""
         assert self._child is None, f"{self.node} is already running"
         try:
             child = await fork_server.fork(self.node, self.log)
@@ -374,9 +366,8 @@ class NodeProcess:
 
     def describe_exit(self, code: int) -> str:
         """Return a message that describes the exit, with the last lines of the node's log."""
-        if code == EXIT_SYSTEM and has_no_free_space(
-            self.log.parent
-        ):  # the same line for all nodes
+        # A full disk gets the same line for all nodes.
+        if code == EXIT_SYSTEM and has_no_free_space(self.folder):
             return f"{self.log.parents[1]}: the disk is full, so the nodes stopped"
         try:
             tail = self.log.read_text(errors="replace").splitlines()[-LOG_TAIL_LINES:]

@@ -53,9 +53,8 @@ SYNC_SECONDS_MAX = 0.5
 class NodeCounters:
     """Sums the counters that nodes report in their status, across restarts.
 
-    Counters reset on each restart, so the last status of every process is kept.
-
-    Counts since the last status poll are lost when a node is killed.
+    Counters reset on each restart, so the last status of every process is kept. Counts since the
+    last status poll are lost when a node is killed.
     """
 
     def __init__(self) -> None:
@@ -122,9 +121,7 @@ async def read_latency_probes(
 
 
 def measure_fdatasync(folder: Path) -> tuple[int, int]:
-    """Measure disk sync latency in ``folder``; return (p50, p99) in nanoseconds.
-
-    Each sample is a 200-byte append followed by fdatasync.
+    """Return (p50, p99) of an append followed by fdatasync in ``folder``, in nanoseconds.
 
     A report must state the disk's speed: some disks flush in 0.1 ms, others in 10 ms.
     """
@@ -238,10 +235,7 @@ class ProcessSystem:
     # Lifecycle.
 
     async def start(self) -> None:
-        """Start all member nodes and connect to them.
-
-        Raises NodeFailed if the cluster does not become ready for requests.
-        """
+        """Start all members and connect to them; raise NodeFailed if they do not serve."""
         self._spec.folder.mkdir(parents=True, exist_ok=True)
         if not self._long_running:
             self._sync_ns = await asyncio.to_thread(measure_fdatasync, self._spec.folder)
@@ -283,16 +277,11 @@ class ProcessSystem:
     # Nodes.
 
     async def start_node(self, node: NodeId) -> Evidence:
-        """Start a node that is down, and reapply its link, clock and disk faults."""
         evidence = await self.cluster.start_node(node)
         await self._reapply_faults(node, started=True)
         return evidence
 
     async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
-        """Simulate a power loss: discard a node's unsynced writes and kill it.
-
-        With ``torn``, part of the unsynced data survives, as after a torn write.
-        """
         try:
             lost = await self._control.call(node, control_pb2.LosePowerRequest(torn=torn))
         except NoAnswer as error:
@@ -331,10 +320,6 @@ class ProcessSystem:
         return ()
 
     async def affected_message_counts(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
-        """Return how many messages were dropped or delayed on each of ``links``.
-
-        ``verb`` names the counter, such as "dropped". Both ends of a link contribute to it.
-        """
         await self.statuses([node for node in self._spec.all_nodes if self.is_up(node)])
         counted = self._counters.link_counts(verb)
         if self._clients is not None:
@@ -416,10 +401,7 @@ class ProcessSystem:
 
 
 class PlannedProcessSystem(ProcessSystem):
-    """The local node processes of one of the clusters that a run's plan compares.
-
-    ``family`` selects the cluster (leader or leaderless). The nodes keep their files in ``folder``.
-    """
+    """The node processes of the side ``family`` of a plan, with their files in ``folder``."""
 
     def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
         choice = plan.backends[family]

@@ -43,9 +43,7 @@ class TimerfdClock:
         self.zero_ns = time.monotonic_ns()  # all processes of a machine share that clock
         self._zero_unix_ns = time.time_ns()
         self._heap: list[tuple[int, int, Callable[[], None]]] = []
-        self._sequence = (
-            0  # tie-breaker: timers with the same deadline fire in the order they were set
-        )
+        self._sequence = 0  # so that timers with the same deadline fire in the order they were set
         self._armed_ns = 0  # deadline of the kernel timer; 0 if disarmed
         self._spec = _Itimerspec()
         self._descriptor = _libc.timerfd_create(time.CLOCK_MONOTONIC, _TFD_FLAGS)

@@ -105,11 +105,8 @@ class Campaign:
         If the campaign has variations, they follow the seeds and the iterator never ends.
         """
         first = frozenset(self.priority_seeds)
-        yield from islice(
-            chain(self.priority_seeds, (seed for seed in self.seeds if seed not in first)),
-            position,
-            None,
-        )
+        others = (seed for seed in self.seeds if seed not in first)
+        yield from islice(chain(self.priority_seeds, others), position, None)
         position = max(position, len(self.seeds) + sum(isinstance(seed, str) for seed in first))
         while self.variations:
             best = [*islice(order_by_coverage(self.corpus), VARIATION_BATCH_SIZE)]
@@ -164,9 +161,7 @@ class Journal:
 
     def __init__(self, file: BinaryIO, resume_note: str) -> None:
         self._file = file
-        self.resume_note = (
-            resume_note  # message on resuming or restarting; "" if there was no earlier run
-        )
+        self.resume_note = resume_note  # on resuming or restarting; "" without an earlier run
 
     def add(self, record: msgspec.Struct) -> None:
         """Append ``record`` to the journal as one line of JSON."""
@@ -203,10 +198,7 @@ def open_journal(path: Path, campaign: Campaign, code: Mapping[str, str]) -> Ite
 
 
 def _resume_from_journal(part: Path, campaign: Campaign, code: Mapping[str, str]) -> int:
-    """Load a journal's results into ``campaign``; return the number of valid bytes in the file.
-
-    Returns 0 if the journal is unreadable or was written for different code.
-    """
+    """Load a journal into ``campaign``; return its intact bytes, 0 if unreadable or outdated."""
     with part.open("rb") as lines, suppress(msgspec.DecodeError):
         header = _read_header(part, lines)
         if header.code == code:
@@ -233,10 +225,7 @@ def _read_results(lines: BinaryIO) -> Iterator[SeedResult]:
 
 
 def _priority_seeds(*paths: Path) -> Sequence[Seed]:
-    """Return the seeds to try first, based on the journals of earlier campaigns at ``paths``.
-
-    The seeds that failed come first, followed by the seeds with the most coverage.
-    """
+    """Return the failed seeds of the journals at ``paths``, then those with the most coverage."""
     failed: list[Seed] = []
     kept: list[SeedResult] = []
     for path in paths:
@@ -252,10 +241,7 @@ def _priority_seeds(*paths: Path) -> Sequence[Seed]:
 
 
 def order_by_coverage(results: Iterable[SeedResult]) -> Iterator[Seed]:
-    """Yield the seeds of ``results``, each time choosing the one that adds the most coverage.
-
-    Coverage is the number of distinct message patterns. Seeds that add none are omitted.
-    """
+    """Yield seeds, each time the one that adds the most message patterns, until none adds any."""
     reached: defaultdict[Family, set[int]] = defaultdict(set)
     heap = [(-len(result.exchanges), number, result) for number, result in enumerate(results)]
     heapify(heap)

@@ -34,12 +34,9 @@ class FaultInterval(NamedTuple):
 def measure_coverage(plan: Plan, simulated: SimulationResult) -> frozenset[CoverageItem]:
     """Return the fault kinds, overlapping fault pairs and cluster states that a simulation had."""
     history = simulated.history
+    kinds = {fault.number: _detailed_fault_kind(fault) for fault in plan.faults}
     faults = [
-        FaultInterval(
-            _detailed_fault_kind(plan.faults[record.number - 1]),
-            record.injected_ns,
-            record.healed_ns or 0,
-        )
+        FaultInterval(kinds[record.number], record.injected_ns, record.healed_ns or 0)
         for record in history.faults
         if record.effective and record.injected_ns is not None
     ]

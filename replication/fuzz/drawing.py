@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Mapping
-from functools import lru_cache
+from functools import lru_cache, partial
 from random import Random
 from typing import Any, TypeAlias
 
@@ -111,18 +111,16 @@ def _draw_protocol_faults(
         problem = message_kind_problem(named[limits.messages[0]], backend.name, known)
         raise ConfigError([f"swarm.messages: {problem}"])
     has_elections = backend.family is Family.LEADER
-    return [
-        *draw_triggered_faults(
-            drawn, limits, kinds, has_elections, named_rng(seed, "swarm", "triggers")
-        ),
-        *draw_message_faults(drawn, limits, kinds, named_rng(seed, "swarm", "messages")),
-    ]
+    rng = partial(named_rng, seed, "swarm")
+    triggered = draw_triggered_faults(drawn, limits, kinds, has_elections, rng("triggers"))
+    return triggered + draw_message_faults(drawn, limits, kinds, rng("messages"))
 
 
 def _draw_base_scenario(
     raw: Mapping[str, Any], document: ScenarioDocument, limits: SwarmLimits, seed: int
 ) -> Tables:
-    cluster = named_rng(seed, "swarm", "cluster")
+    rng = partial(named_rng, seed, "swarm")
+    cluster = rng("cluster")
     whole_ns = floor_to_ms(random_int_between(cluster, limits.duration))
     nodes = choose(cluster, limits.nodes)
     drawn: Tables = {
@@ -130,15 +128,11 @@ def _draw_base_scenario(
         "run": {**raw.get("run", {}), "warmup": "0s", "seed": seed},
         "cluster": {**raw.get("cluster", {}), "nodes": nodes},
         "workload": {
-            **_draw_workload(raw, limits, named_rng(seed, "swarm", "workload")),
-            **_choose_random_settings(
-                limits.workload, named_rng(seed, "swarm", "workload", "choices")
-            ),
+            **_draw_workload(raw, limits, rng("workload")),
+            **_choose_random_settings(limits.workload, rng("workload", "choices")),
         },
         "simulation": _draw_simulation_settings(
-            raw,
-            limits,
-            *(named_rng(seed, "swarm", topic) for topic in ("room", "replay", "choices")),
+            raw, limits, rng("room"), rng("replay"), rng("choices")
         ),
         "fault": [] if limits.faults[1] else [*raw.get("fault", [])],
     }
@@ -155,19 +149,16 @@ def _draw_base_scenario(
             for family in levels
         }
     for family in ("leader", "leaderless"):
-        settings = _draw_backend_settings(
-            raw, limits, family, named_rng(seed, "swarm", "settings", family)
-        )
-        if settings:
+        if settings := _draw_backend_settings(raw, limits, family, rng("settings", family)):
             drawn[family] = settings
     if not limits.faults[1]:
         return drawn
     spares = JOINS_MAX * ("join" in limits.fault_kinds)
     if spares:
         drawn["cluster"]["spares"] = spares
-    add_random_faults(drawn, limits, nodes, whole_ns, named_rng(seed, "swarm", "faults"))
+    add_random_faults(drawn, limits, nodes, whole_ns, rng("faults"))
     if REPLACE in limits.fault_kinds:
-        add_node_replacement(drawn, whole_ns, named_rng(seed, "swarm", REPLACE))
+        add_node_replacement(drawn, whole_ns, rng(REPLACE))
     return drawn
 
 

@@ -49,7 +49,6 @@ def operations_of(tables: Mapping[str, Any]) -> list[Tables]:
 
 
 def with_operations(tables: Tables, operations: list[Tables]) -> Tables:
-    """Return a copy of the scenario ``tables`` whose explicit workload is ``operations``."""
     changed = deepcopy({**tables, "workload": {**tables["workload"], "operation": []}})
     changed["workload"]["operation"] = operations
     return changed
@@ -67,13 +66,11 @@ def faults_of(tables: Mapping[str, Any]) -> list[Tables]:
 
 
 def with_faults(tables: Tables, faults: list[Tables]) -> Tables:
-    """Return a copy of the scenario ``tables`` that keeps only the given ``faults``."""
     kept = {id(fault) for fault in faults}
     return _map_faults(tables, lambda fault: fault if id(fault) in kept else None)
 
 
 def with_fault_timing(tables: Tables, fault: Tables, **changes: str) -> Tables:
-    """Return a copy of the scenario in which ``fault`` has a new start time or duration."""
     return _map_faults(tables, lambda other: {**other, **changes} if other is fault else other)
 
 
@@ -134,10 +131,7 @@ def fault_end_ns(fault: Tables) -> int:
 
 
 def scenarios_with_merged_faults(tables: Tables) -> Iterator[Tables]:
-    """Yield copies of the scenario, each with two similar faults merged into one longer fault.
-
-    Two faults are similar if they differ only in start time and duration.
-    """
+    """Yield copies of the scenario, each with two faults merged that differ only in timing."""
     for one, other in combinations(faults_of(tables), 2):
         if "for" not in one or "after" in one or _without_timing(one) != _without_timing(other):
             continue
@@ -234,14 +228,8 @@ class ShrunkFailure:
     interrupted: bool  # stopped early, so it may not be minimal
 
     def toml(self) -> str:
-        comment = "\n".join(
-            (
-                f"{self.failure.check} is violated ({self.family.value} side, simulated).",
-                "",
-                *self.timeline,
-            )
-        )
-        return to_toml(self.tables, comment)
+        headline = f"{self.failure.check} is violated ({self.family.value} side, simulated)."
+        return to_toml(self.tables, "\n".join((headline, "", *self.timeline)))
 
 
 ShrinkProgress = Callable[[int, int, int], None]  # (simulations, faults left, operations left)
@@ -387,16 +375,15 @@ class _ScenarioShrinker:
                 faults, operations = len(faults_of(candidate)), len(operations_of(candidate))
                 if self.progress is not None:
                     self.progress(self.simulations, faults, operations)
-                if (self._has_explicit_workload or self.rate_minimised) and self._is_small_enough(
-                    faults, operations
-                ):
+                if self._is_small_enough(faults, operations):
                     raise _StopShrinking
                 return True
         return False
 
     def _is_small_enough(self, faults: int, operations: int) -> bool:
-        enough = self.enough
-        return enough is not None and faults <= enough[0] and operations <= enough[1]
+        if self.enough is None or not (self._has_explicit_workload or self.rate_minimised):
+            return False
+        return faults <= self.enough[0] and operations <= self.enough[1]
 
     def _reproduces_failure(self, tables: Tables, seed: int) -> bool:
         if self.simulations >= SIMULATIONS_MAX:
@@ -438,11 +425,7 @@ class _ScenarioShrinker:
             self._lower_request_rate()
 
     def _lower_request_rate(self) -> None:
-        """Halve the request rate for as long as the scenario still fails.
-
-        This is the fallback for workloads whose operations cannot be listed explicitly, such as
-        transactions.
-        """
+        """Halve the rate while the scenario fails; for operations that cannot be listed."""
         arrival = self.best["workload"]["arrival"]
         rate = parse_rate(arrival["rate"]) if "rate" in arrival else 0.0
         while rate > RATE_MIN:
@@ -499,13 +482,11 @@ class _ScenarioShrinker:
     def _round_times(self) -> None:
         """Shorten the faults and round all times for readability, if the scenario still fails."""
         for position in range(len(faults_of(self.best))):
-            while any(
-                map(
-                    self._accept_if_failing,
-                    scenarios_with_simpler_fault_timing(self.best, faults_of(self.best)[position]),
-                )
-            ):
-                pass
+            has_changed = True
+            while has_changed:
+                fault = faults_of(self.best)[position]
+                candidates = scenarios_with_simpler_fault_timing(self.best, fault)
+                has_changed = any(map(self._accept_if_failing, candidates))
         for tick_ns in TICKS_NS:
             rounder = round_operation_times(operations_of(self.best), tick_ns)
             if rounder == operations_of(self.best):

@@ -61,10 +61,7 @@ def add_random_faults(
 
 
 def add_node_replacement(drawn: Tables, run_duration_ns: int, rng: Random) -> None:
-    """Randomly decide whether to add a fault that replaces a node to the scenario ``drawn``.
-
-    The scenario's other faults stay unchanged.
-    """
+    """In some seeds, add a fault that replaces a node. The other faults stay unchanged."""
     wanted, moment, choice = rng.random(), rng.random(), rng.random()
     if wanted >= REPLACED_FRACTION and drawn["fault"]:
         return

@@ -22,18 +22,15 @@ _ALWAYS_SHOWN_EVENTS = {
 
 def format_timeline(history: History, failure: Failure | None) -> list[str]:
     """Return one line per event, with times in milliseconds after the start of the load."""
-    start_ns = history.load_start_ns
+
+    def format_time(time_ns: int) -> str:
+        return f"{(time_ns - history.load_start_ns) / MILLISECOND_NS:.1f} ms"
+
     moments = [*_fault_entries(history), *_event_entries(history), *_operation_entries(history)]
-    lines = [
-        f"{(time_ns - start_ns) / MILLISECOND_NS:10.1f} ms  {text}"
-        for time_ns, text in sorted(moments, key=lambda moment: moment[0])
-    ]
+    moments.sort(key=lambda moment: moment[0])
+    lines = [f"{format_time(time_ns):>13}  {text}" for time_ns, text in moments]
     if failure is not None:
-        when = (
-            ""
-            if failure.time_ns is None
-            else f"{(failure.time_ns - start_ns) / MILLISECOND_NS:.1f} ms: "
-        )
+        when = "" if failure.time_ns is None else f"{format_time(failure.time_ns)}: "
         lines.append(f"{when}{failure.check} is violated. {failure.text}")
     return lines
 
@@ -58,7 +55,6 @@ def _event_entries(history: History) -> Iterator[TimelineEntry]:
 
 
 def _belongs_in_timeline(event: NodeEvent) -> bool:
-    """Return whether a node event is significant enough to show in the timeline."""
     fields = event.fields
     match event.name:
         case "node_started":
@@ -80,21 +76,15 @@ def _belongs_in_timeline(event: NodeEvent) -> bool:
 
 def _operation_entries(history: History) -> Iterator[TimelineEntry]:
     for operation in history.operations:
-        request = _describe_request(operation)
+        client, request = operation.client, _describe_request(operation)
         if operation.complete_ns is None:
-            yield operation.invoke_ns, f"{operation.client} asks to {request}; the run ends first"
-            continue
-        if operation.phase is Phase.FINAL and operation.outcome is Outcome.OK:
-            yield (
-                operation.complete_ns,
-                f"final read: {operation.key} holds {_describe_read_result(operation)}",
-            )
-            continue
-        yield operation.invoke_ns, f"{operation.client} asks to {request}"
-        yield (
-            operation.complete_ns,
-            f"{operation.client}: {_describe_response(operation)} ({request})",
-        )
+            yield operation.invoke_ns, f"{client} asks to {request}; the run ends first"
+        elif operation.phase is Phase.FINAL and operation.outcome is Outcome.OK:
+            result = _describe_read_result(operation)
+            yield operation.complete_ns, f"final read: {operation.key} holds {result}"
+        else:
+            yield operation.invoke_ns, f"{client} asks to {request}"
+            yield operation.complete_ns, f"{client}: {_describe_response(operation)} ({request})"
 
 
 def _describe_request(operation: Operation) -> str:

@@ -11,11 +11,7 @@ from typing import TypeAlias
 
 from replication.history import OperationKind
 from replication.plan import preload
-from replication.plan.metrics import (
-    answer_template_errors,
-    find_metric,
-    suggest_metric,
-)
+from replication.plan.metrics import answer_template_errors, find_metric, suggest_metric
 from replication.plan.model import Update
 from replication.plan.parts import (
     ADD_OPERATION,
@@ -37,11 +33,7 @@ from replication.plan.regions import (
     merge_round_trips,
     region_pairs_without_round_trip,
 )
-from replication.plan.schema import (
-    Document,
-    OperationTable,
-    WorkloadSection,
-)
+from replication.plan.schema import Document, OperationTable, WorkloadSection
 from replication.plan.settings import SelectedBackend
 from replication.plan.units import duration_text, format_for_message
 from replication.plan.workload import KeyDistribution, WorkloadKind
@@ -163,10 +155,8 @@ def _check_generated_workload(document: Document, here: Problems) -> None:
         here.add("operation", 'listed operations require kind = "explicit"')
     _check_mix(workload, here.at("mix"))
     if workload.kind is WorkloadKind.YCSB_E:
-        message = (
-            "YCSB E scans ranges of keys, which the storage API does not offer, expected A to F"
-        )
-        here.add("kind", f"{message} without E")
+        message = "YCSB E scans ranges of keys, which the storage API does not offer"
+        here.add("kind", f"{message}, expected A to F without E")
     if workload.kind not in UPDATE_BY_WORKLOAD and "update" in workload.model_fields_set:
         here.add("update", f"applies only to kind = {format_alternatives(UPDATE_BY_WORKLOAD)}")
     if workload.kind is WorkloadKind.ON_CALL and workload.keys.count < 2:
@@ -211,11 +201,8 @@ def _check_mix(workload: WorkloadSection, here: Problems) -> None:
     if workload.kind in YCSB_KEY_DISTRIBUTIONS:
         here.add((), f"{workload.kind} has a fixed mix; remove this key")
         return
-    kinds = (
-        [OperationKind.GET, ADD_OPERATION]
-        if workload.kind in UPDATE_BY_WORKLOAD
-        else [*OperationKind]
-    )
+    updates = workload.kind in UPDATE_BY_WORKLOAD
+    kinds = [OperationKind.GET, ADD_OPERATION] if updates else [*OperationKind]
     for kind in workload.mix:
         if kind not in kinds:
             here.add(kind, unknown_key_error(kind, kinds))
@@ -294,8 +281,5 @@ def _check_replica_counts(
         elif not 1 <= count <= replicas_max and chosen is not None:
             here.add(kind, f"{count} is out of range, expected 1 to {limit}")
         elif kind in levels:
-            both = (
-                f"this and workload.consistency.leaderless.{kind} "
-                f"= {format_for_message(levels[kind])}"
-            )
-            here.add(kind, f"both {both} are set, expected one of them")
+            level = f"workload.consistency.leaderless.{kind} = {format_for_message(levels[kind])}"
+            here.add(kind, f"both this and {level} are set, expected one of them")

@@ -44,40 +44,30 @@ def _check_targets(document: Document, problems: Problems) -> None:
         if kind.needs_leader and fault.side is Family.LEADERLESS:
             here.add("side", f"a leaderless cluster has no {kind.spec.leaderless_lacks}")
         if fault.side is not None and isinstance(fault.target, TargetTable):
-            here.add(
-                "target",
-                f"expected one target, since the fault applies only to the {fault.side} side",
-            )
+            reason = f"the fault applies only to the {fault.side} side"
+            here.add("target", f"expected one target, since {reason}")
         if kind.spec.adds_member and problems.is_valid(("cluster", "spares"), ("cluster", "nodes")):
             if not spares:
                 here.add("kind", f'"{kind}" needs a spare node, but cluster.spares is 0')
             elif spare is None:
-                here.add(
-                    "kind", f"other faults use all spare nodes (cluster.spares = {len(spares)})"
-                )
+                setting = f"cluster.spares = {len(spares)}"
+                here.add("kind", f"other faults use all spare nodes ({setting})")
             elif kind is FaultKind.JOIN and spare not in spares:
-                here.add(
-                    "target", f"only a spare node can join, expected {_format_node_range(spares)}"
-                )
+                expected = _format_node_range(spares)
+                here.add("target", f"only a spare node can join, expected {expected}")
             elif kind is FaultKind.JOIN and spare in members:
                 here.add("target", f"{spare} cannot join, because it has already joined")
-        expressions = (
-            [] if kind is FaultKind.JOIN else [*_target_expressions(fault, document, here)]
-        )
-        for text, place in expressions:
+        expressions = [] if kind is FaultKind.JOIN else _target_expressions(fault, document, here)
+        for text, place in list(expressions):
             target = parse_target(text)
             _check_target(text, target, fault, document, place)
-            if (
-                target.role is TargetRole.NAMED
-                and place.is_valid()
-                and problems.is_valid(("cluster", "nodes"))
-            ):
+            if target.role is not TargetRole.NAMED:
+                continue
+            if place.is_valid() and problems.is_valid(("cluster", "nodes")):
                 _check_target_membership(target, members, away, document, place)
                 _check_region_targets(target, fault, sorted(members - away), document, place)
-            if kind.spec.removes_member and target.role is TargetRole.NAMED:
-                away.update(
-                    expand_regions(target.arguments, _node_regions(document), sorted(members))
-                )
+            if kind.spec.removes_member:
+                away.update(expand_regions(target.arguments, _node_regions(document), [*members]))
         if spare is not None:
             members.add(spare)
 
@@ -93,18 +83,12 @@ def _target_expressions(
     if fault.target is None:
         of_links = fault.kind is FaultKind.PARTITION and shape not in _SHAPES_REQUIRING_TARGET
         if not of_links and not (fault.kind and fault.kind.needs_leader):
-            expected = (
-                f"{_format_node_range(member_names(document))}, {', '.join(TARGET_EXPRESSIONS)}"
-            )
-            place.add((), f"missing, expected {expected}")
+            place.add((), f"missing, expected {_format_targets(document)}")
     elif fault.kind is FaultKind.SPLIT:
         place.add((), "a split has no target; it goes to the leader of its key")
     elif fault.kind is FaultKind.PARTITION and shape not in _SHAPES_ALLOWING_TARGET:
-        place.add(
-            (),
-            f"applies only to shape = {format_alternatives(_SHAPES_ALLOWING_TARGET)}, "
-            f'not to "{shape}"',
-        )
+        shapes = format_alternatives(_SHAPES_ALLOWING_TARGET)
+        place.add((), f'applies only to shape = {shapes}, not to "{shape}"')
     elif not isinstance(fault.target, TargetTable):
         yield target_expression(fault.target), place
     else:
@@ -123,8 +107,7 @@ def _check_target(
     assert kind is not None, "a fault without a kind is skipped"
     known_nodes = here.at_root.is_valid(("cluster", "nodes"))
     one_node = kind.is_command or (kind is FaultKind.PARTITION and shape in _SINGLE_TARGET_SHAPES)
-    many = len(target.arguments) > 1 or target.role in (TargetRole.ALL, TargetRole.MINORITY)
-    if one_node and many:
+    if one_node and target.has_several_nodes:
         what = f'shape = "{shape}"' if kind is FaultKind.PARTITION else f"kind = {kind}"
         here.add((), f'"{text}" is more than one node, expected one for {what}')
     elif target.role is TargetRole.ALL and kind is FaultKind.PARTITION:
@@ -168,7 +151,7 @@ def _check_target_membership(
         elif find_region(name):
             here.add((), f'"{name}" is a region, but cluster.regions is not set')
         else:
-            expected = f", expected {_format_node_range(nodes)}, {', '.join(TARGET_EXPRESSIONS)}"
+            expected = f", expected {_format_targets(document)}"
             hint = did_you_mean(name, (*nodes, *TARGET_EXPRESSIONS)) or expected
             here.add((), f'"{name}" is not a node{hint}')
     if len(set(target.arguments)) < len(target.arguments):
@@ -182,10 +165,7 @@ def _node_regions(document: Document) -> dict[str, str]:
 
 
 def _unknown_name_error(name: str, others: Sequence[str], document: Document) -> str:
-    """Return the error message for a ``name`` that is neither a node nor a cluster region.
-
-    ``others`` are valid names, besides the regions, that the message may suggest instead.
-    """
+    """Return the error for an unknown ``name``, which may suggest a region or one of ``others``."""
     regions = list(dict.fromkeys(document.cluster.regions))
     if find_region(name):
         return f'"{name}" is not in cluster.regions, expected {format_alternatives(regions)}'
@@ -237,6 +217,10 @@ def _format_node_range(nodes: tuple[str, ...]) -> str:
     return nodes[0] if len(nodes) == 1 else f"{nodes[0]} to {nodes[-1]}"
 
 
+def _format_targets(document: Document) -> str:
+    return ", ".join((_format_node_range(member_names(document)), *TARGET_EXPRESSIONS))
+
+
 _COMMON_KEYS = ("kind", "at", "after", "effects", "side", "target")
 _END_TIME_KEYS = ("for", "until")  # keys of every fault that is not momentary
 
@@ -283,11 +267,8 @@ def _check_fault_times(fault: FaultTable, document: Document, here: Problems) ->
         here.add("until", f"{until} is not after at = {duration_text(at_ns)}")
     elif known_end and until_ns > end_ns:
         message = f"after the end of the load (run.duration = {duration_text(end_ns)})"
-        here.add(
-            end_key,
-            f"the fault ends at {until}, {message}; "
-            "omit `for` and `until` to heal it when the load ends",
-        )
+        advice = "omit `for` and `until` to heal it when the load ends"
+        here.add(end_key, f"the fault ends at {until}, {message}; {advice}")
     elif until_ns <= warmup_ns and fault.after is None and here.at_root.is_valid(("run", "warmup")):
         message = f"which is not measured (run.warmup = {duration_text(warmup_ns)})"
         here.add(end_key, f"the fault ends at {until}, within the warm-up, {message}")

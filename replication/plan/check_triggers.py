@@ -8,11 +8,7 @@ from replication.plan.parts import affected_families, targets_by_family
 from replication.plan.problems import Problems
 from replication.plan.schema import Document, FaultTable
 from replication.plan.settings import SelectedBackend
-from replication.plan.triggers import (
-    event_problem,
-    message_kind_problem,
-    parse_event,
-)
+from replication.plan.triggers import event_problem, message_kind_problem, parse_event
 from replication.protocol import Family
 
 _ROLES_WITHOUT_EVENTS = (

@@ -141,11 +141,8 @@ def _describe_workload(plan: Plan) -> list[str]:
     if plan.timing.warmup_ns:
         load += f" (the first {duration_text(plan.timing.warmup_ns)} not measured)"
     if isinstance(workload, ExplicitWorkload):
-        return [
-            f"{load} they run the {pluralize(len(workload.planned_operations), 'operation')} "
-            "listed in the "
-            "scenario."
-        ]
+        operations = pluralize(len(workload.planned_operations), "operation")
+        return [f"{load} they run the {operations} listed in the scenario."]
     match workload.arrival:
         case OpenArrival(rate_per_s=rate, spacing=spacing):
             gaps = "at random times (Poisson)" if spacing is Spacing.POISSON else "evenly spaced"
@@ -246,10 +243,8 @@ def _describe_fault(fault: PlannedFault, placement: Mapping[str, str]) -> str:
     if fault.trigger is not None:
         node = "a node" if fault.is_triggered_by_any_node else "the target"
         when = f"From {duration_text(fault.at_ns)} on, as soon as {node} {fault.trigger.action}"
-    return (
-        f"{when}: "
-        f"{_describe_injection_and_healing(fault, placement)}.{_describe_other_side_target(fault)}"
-    )
+    action = _describe_injection_and_healing(fault, placement)
+    return f"{when}: {action}.{_describe_other_side_target(fault)}"
 
 
 def _describe_injection_and_healing(fault: PlannedFault, placement: Mapping[str, str]) -> str:
@@ -257,13 +252,11 @@ def _describe_injection_and_healing(fault: PlannedFault, placement: Mapping[str,
     if fault.trigger is not None and fault.trigger.for_ns is not None:
         end = f"{duration_text(fault.trigger.for_ns)} later"
     text = next(iter(fault.targets.values()))  # the other side's, if it differs, is added later
-    of_leader = parse_target(text).key is not None and Family.LEADER in fault.targets
-    target_text, it = (
-        "the leader" if of_leader else _describe_target(text),
-        "them" if _is_multi_node_target(text) else "it",
-    )
-    targets_all = text == ALL_TARGETS
-    names = parse_target(text).arguments if parse_target(text).role is TargetRole.NAMED else ()
+    target, targets_all = parse_target(text), text == ALL_TARGETS
+    of_leader = target.key is not None and Family.LEADER in fault.targets
+    target_text = "the leader" if of_leader else _describe_target(text)
+    it = "them" if target.has_several_nodes else "it"
+    names = target.arguments if target.role is TargetRole.NAMED else ()
     regions = [name for name in names if is_region(name, placement)]
     endpoints = [name for name in names if name not in regions]
     if regions:
@@ -278,9 +271,7 @@ def _describe_injection_and_healing(fault: PlannedFault, placement: Mapping[str,
         )
         return f"{cut} (clients stay with their node); heal {end}"
     if fault.kind.affects_links:
-        links = (
-            f"every link of {target_text} to {describe_link_peers(parse_target(text).arguments)}"
-        )
+        links = f"every link of {target_text} to {describe_link_peers(target.arguments)}"
         links = "every link between nodes" if targets_all else links
         links = describe_region_links(regions, endpoints) if regions else links
         return f"{describe_fault_action(fault)} on {links}; heal {end}"
@@ -293,29 +284,17 @@ def _describe_injection_and_healing(fault: PlannedFault, placement: Mapping[str,
 
 
 def _describe_other_side_target(fault: PlannedFault) -> str:
-    """Return a sentence that says how the fault applies to the second cluster.
-
-    An example is "Leaderless side: the same node." Returns "" if both clusters have the same named
-    nodes, or all nodes, as their target.
-    """
+    """Return a sentence such as "Leaderless side: the same node."; "" if that is evident."""
     if len(fault.targets) == 1:
         (family,) = fault.targets
         return f" {family.value.capitalize()} side only."
     leader, leaderless = (fault.targets[family] for family in Family)
-    if not fault.shared_target:
-        return (
-            ""
-            if leader == leaderless == ALL_TARGETS
-            else f" Leaderless side: {_describe_target(leaderless)}."
-        )
-    if parse_target(leader).role in (TargetRole.ALL, TargetRole.NAMED):
+    if not fault.shared_target and not leader == leaderless == ALL_TARGETS:
+        return f" Leaderless side: {_describe_target(leaderless)}."
+    target = parse_target(leader)
+    if target.role in (TargetRole.ALL, TargetRole.NAMED):
         return ""
-    return f" Leaderless side: the same node{'s' if _is_multi_node_target(leader) else ''}."
-
-
-def _is_multi_node_target(text: str) -> bool:
-    target = parse_target(text)
-    return len(target.arguments) > 1 or target.role in (TargetRole.ALL, TargetRole.MINORITY)
+    return f" Leaderless side: the same node{'s' if target.has_several_nodes else ''}."
 
 
 _ROLE_DESCRIPTIONS = {

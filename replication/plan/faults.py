@@ -72,6 +72,10 @@ class FaultTarget:
         """The key whose replica is targeted, or None if the role does not refer to a key."""
         return self.arguments[0] if self.role in _ROLES_WITH_KEY else None
 
+    @property
+    def has_several_nodes(self) -> bool:
+        return len(self.arguments) > 1 or self.role in (TargetRole.ALL, TargetRole.MINORITY)
+
 
 def parse_target(text: str) -> FaultTarget:
     """Parse the target of a fault: a role such as "leader", or names such as "n1,n2"."""
@@ -267,10 +271,13 @@ def _choose_live_node(
     return alive[int(rng.random() * len(alive))]
 
 
-def _no_leader_reason(view: ClusterView) -> str:
+def _choose_any_node(view: ClusterView, rng: Random, lacking: str) -> tuple[NodeId, str]:
+    """Return a random node in place of a role that the cluster lacks, and its description."""
+    node = _choose_live_node(view.nodes, view, rng, "no node is alive")
+    cluster = "a leaderless cluster"
     if view.family is Family.LEADER:
-        return "every node accepts writes, so the cluster has"
-    return "a leaderless cluster has"
+        cluster = "every node accepts writes, so the cluster"
+    return node, f"{node} (chosen at random: {cluster} has no {lacking})"
 
 
 def _resolve_leader(view: ClusterView, rng: Random) -> tuple[NodeId, str]:
@@ -279,8 +286,7 @@ def _resolve_leader(view: ClusterView, rng: Random) -> tuple[NodeId, str]:
         node = _choose_live_node(sorted(view.leaders), view, rng, "no leader is alive")
         return node, f"{node} (it leads some of the keys)"
     if not view.has_leader:
-        node = _choose_live_node(view.nodes, view, rng, "no node is alive")
-        return node, f"{node} (chosen at random: {_no_leader_reason(view)} no leader)"
+        return _choose_any_node(view, rng, "leader")
     if view.leader is None:
         raise UnresolvableTarget("no leader is known")
     if view.leader not in view.alive:
@@ -294,8 +300,7 @@ def _resolve_follower(view: ClusterView, rng: Random) -> tuple[NodeId, str]:
         node = _choose_live_node(idle, view, rng, "no follower is alive")
         return node, f"{node} (it leads no keys)"
     if not view.has_leader:
-        node = _choose_live_node(view.nodes, view, rng, "no node is alive")
-        return node, f"{node} (chosen at random: {_no_leader_reason(view)} no followers)"
+        return _choose_any_node(view, rng, "followers")
     if view.leader is None:
         raise UnresolvableTarget("no leader is known, so no follower can be chosen")
     others = [node for node in view.nodes if node != view.leader]
@@ -328,11 +333,7 @@ def _resolve_partition(
 ) -> ResolvedFault:
     nodes, sides, links, description = _build_partition(fault, view, rng, other_side)
     role = parse_target(fault.targets[view.family]).role
-    if (
-        other_side is not None
-        and other_side.nodes
-        and (note := _shared_target_note(role, view.has_leader))
-    ):
+    if other_side and other_side.nodes and (note := _shared_target_note(role, view.has_leader)):
         description += f"; {other_side.nodes[0]}{note}"
     return ResolvedFault(fault, nodes, sides, links, description)
 
@@ -416,9 +417,8 @@ def describe_region_links(regions: Sequence[str], endpoints: Sequence[str]) -> s
     """Describe the links of a target that consists of ``regions`` and further ``endpoints``."""
     text = f"every link from or to {format_name_list(regions)}"
     if endpoints:
-        text += (
-            f" and every link of {format_name_list(endpoints)} to {describe_link_peers(endpoints)}"
-        )
+        peers = describe_link_peers(endpoints)
+        text += f" and every link of {format_name_list(endpoints)} to {peers}"
     return text
 
 

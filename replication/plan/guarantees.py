@@ -4,7 +4,6 @@ The settings define how many replicas a request waits for by default. If request
 level, that level decides whether read and write quorums overlap.
 """
 
-from collections.abc import Iterator
 from dataclasses import fields, replace
 
 from replication.compat import engine_interface
@@ -26,10 +25,7 @@ _ISOLATION_LEVELS = (
     "serializable",
     "strict-serializable",
 )
-_WEAK_READ_LEVELS = (
-    "local",
-    "one",
-)  # read levels that allow stale reads despite a total order per key
+_WEAK_READ_LEVELS = ("local", "one")  # they allow stale reads despite a total order per key
 
 
 def effective_guarantees(plan: Plan, family: Family, backend: Backend) -> Promises:
@@ -103,10 +99,8 @@ def _has_clock_skew(plan: Plan, family: Family) -> bool:
 
 
 def _may_purge_tombstones(plan: Plan, guarantees: Promises) -> bool:
-    if (
-        guarantees.purge_after_ns is None
-        or OperationKind.DELETE not in plan.workload.operation_kinds
-    ):
+    deletes = OperationKind.DELETE in plan.workload.operation_kinds
+    if guarantees.purge_after_ns is None or not deletes:
         return False
     settle_ns = guarantees.settling_limit_ns(plan.timing.settle_ns, len(plan.nodes))
     return guarantees.purge_after_ns <= plan.timing.duration_ns + settle_ns
@@ -123,16 +117,18 @@ def local_quorum_operations(plan: Plan, family: Family) -> set[OperationKind]:
 
 def effective_quorums(plan: Plan, family: Family, guarantees: Promises) -> tuple[int, int]:
     """Return (R, W): the smallest read and write quorums that the workload's requests use."""
-    reads = min(
-        _requested_replica_counts(plan, family, guarantees, OperationKind.GET), default=guarantees.r
-    )
-    writes = min(
-        _requested_replica_counts(
-            plan, family, guarantees, OperationKind.PUT, OperationKind.DELETE
-        ),
-        default=guarantees.w,
-    )
-    return reads, writes
+
+    def smallest(default: int, *kinds: OperationKind) -> int:
+        counts = (
+            plan.replicas(family, kind)
+            or guarantees.replicas_at(plan.consistency(family, kind))
+            or default
+            for kind in plan.workload.operation_kinds.intersection(kinds)
+        )
+        return min(counts, default=default)
+
+    reads = smallest(guarantees.r, OperationKind.GET)
+    return reads, smallest(guarantees.w, OperationKind.PUT, OperationKind.DELETE)
 
 
 def _guarantees_for_transactions(
@@ -177,19 +173,4 @@ def _guarantees_for_transfers(
 
 
 def _weaker(level: str, other: str) -> str:
-    """Return the weaker of two isolation levels."""
     return min(level, other, key=_ISOLATION_LEVELS.index)
-
-
-def _requested_replica_counts(
-    plan: Plan, family: Family, guarantees: Promises, *kinds: OperationKind
-) -> Iterator[int]:
-    """Yield, for each of the operation ``kinds``, how many replicas a request waits for.
-
-    Kinds that do not occur in the workload are skipped.
-    """
-    for kind in kinds:
-        if kind in plan.workload.operation_kinds:
-            level = plan.consistency(family, kind)
-            default = guarantees.w if kind.is_write else guarantees.r
-            yield plan.replicas(family, kind) or guarantees.replicas_at(level) or default

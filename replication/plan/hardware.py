@@ -23,7 +23,6 @@ class ConstantDelay:
     value_ns: int
 
     def sampler(self, rng: Random) -> Sampler:
-        """Return a function that always returns the fixed delay. ``rng`` is not used."""
         value_ns = self.value_ns
         return lambda: value_ns
 

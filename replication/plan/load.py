@@ -99,10 +99,7 @@ def _parse_override(override: str, keys: Sequence[str]) -> tuple[list[str | int]
 
 
 def _expand_path(path: str, keys: Sequence[str]) -> str:
-    """Expand an abbreviated setting path, such as "w", to its full path among ``keys``.
-
-    Raises ValueError if no key or more than one key matches.
-    """
+    """Expand a path such as "w" to the only one of ``keys`` that matches, or raise ValueError."""
     if not keys or path in keys:
         return path
     if _PATH_SEPARATOR.split(path)[0] in {_PATH_SEPARATOR.split(key)[0] for key in keys}:
@@ -184,10 +181,7 @@ class ScenarioSummary:
 
 
 def list_scenarios() -> list[ScenarioSummary]:
-    """Return a summary of each built-in scenario, sorted by name.
-
-    Raises ConfigError if a scenario file is not valid TOML.
-    """
+    """Return the built-in scenarios, sorted by name; raise ConfigError for invalid TOML."""
     summaries = []
     for name, path in sorted(_shipped_scenarios().items()):
         raw = read_toml(path)
@@ -214,11 +208,7 @@ def scenarios_page(tables: Iterable[ReferenceTable]) -> str:
 
 
 def find_scenario(name_or_path: str | Path) -> Path:
-    """Return the path of a scenario file, given a path or the name of a built-in scenario.
-
-    If there is no such scenario, raises a ConfigError that suggests the closest name and lists all
-    names.
-    """
+    """Return the file of a path or a built-in name; else raise ConfigError with a suggestion."""
     path = Path(name_or_path)
     if path.is_file():
         return path
@@ -321,10 +311,7 @@ def _variant_names(tables: Mapping[str, Any]) -> list[str]:
 
 
 def _systems_in_file(tables: dict[str, Any], family: str) -> set[str]:
-    """Return the names of the systems that a scenario file selects for the side ``family``.
-
-    All variants of the file are considered. Command-line overrides are not.
-    """
+    """Return the systems that any variant of the file, but no override, selects for a side."""
     systems = set()
     for name in _variant_names(tables):
         with suppress(ConfigError):  # reported when that variant is read
@@ -348,15 +335,11 @@ def _reportable_unused_settings(
     unused = {path: reason for plan in runs for path, reason in unused_settings(plan).items()}
     if not unused:
         return {}
-    overridden = {
-        path
-        for plan in runs
-        for path in configured_setting_paths(
-            _apply_abbreviated_overrides(
-                {"cluster": subtable(plan.scenario, "cluster")}, overrides
-            )[0]
-        )
-    }
+    overridden: set[SettingPath] = set()
+    for plan in runs:
+        only_cluster = {"cluster": subtable(plan.scenario, "cluster")}
+        changed, _ = _apply_abbreviated_overrides(only_cluster, overrides)
+        overridden.update(configured_setting_paths(changed))
     optional = {
         (path.family, path.system)
         for expectation in tables.get("expect", [])
@@ -392,10 +375,7 @@ def _drop_expectations_of_replaced_sides(
 def _apply_abbreviated_overrides(
     tables: Mapping[str, Any], overrides: Sequence[str]
 ) -> tuple[dict[str, Any], list[str]]:
-    """Apply ``overrides``, accepting short names such as "w" for the settings of the backends.
-
-    Returns the new tables, and an error message for each invalid override.
-    """
+    """Return ``apply_overrides``, accepting short names such as "w" for backend settings."""
     cluster = [override for override in overrides if override.startswith("cluster.")]
     chosen = apply_overrides(tables, cluster)[0]
     document = read_document(chosen, Problems(""))

@@ -65,6 +65,7 @@ from replication.plan.workload import (
 )
 from replication.promises import LOCAL_QUORUM, Promises
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
+from replication.wording.phrases import pluralize
 
 ELECTION_ROUND_TRIPS = 5  # etcd's tuning guide asks for ten
 DEFAULT_CLIENT_COUNT = 10  # default if the workload has no arrival rate
@@ -152,15 +153,8 @@ def workload_keys(document: Document) -> tuple[str, ...]:
     """Return every key that an operation may touch."""
     if document.workload.kind is not WorkloadKind.EXPLICIT:
         return build_key_space(document).names()
-    return tuple(
-        sorted(
-            {
-                operation.key
-                for operation in document.workload.operation
-                if operation.key is not None
-            }
-        )
-    )
+    keys = {operation.key for operation in document.workload.operation}
+    return tuple(sorted(key for key in keys if key is not None))
 
 
 def value_size_bytes(document: Document) -> int:
@@ -320,10 +314,7 @@ def _request_grouping_key(planned: PlannedOperation) -> tuple[object, ...]:
 
 
 def partition_shape(fault: FaultTable) -> PartitionShape | None:
-    """Return the shape of a partition, as given or as implied by its ``sides`` or ``target``.
-
-    Returns None if the fault sets none of these three keys.
-    """
+    """Return the shape of a partition, as given or implied by ``sides`` or ``target``, or None."""
     if fault.shape is not None:
         return fault.shape
     if fault.sides is not None:
@@ -332,10 +323,7 @@ def partition_shape(fault: FaultTable) -> PartitionShape | None:
 
 
 def build_faults(document: Document) -> tuple[PlannedFault, ...]:
-    """Return the planned faults, sorted by start time and numbered from 1.
-
-    Faults with equal start times keep their order in the file.
-    """
+    """Return the faults, numbered from 1 by start time, and then by their order in the file."""
     ordered = sorted(document.fault, key=lambda fault: fault.at or 0)
     spares = assign_spares(document)
     return tuple(
@@ -408,17 +396,13 @@ def _build_trigger(table: FaultTable) -> Trigger | None:
 
 
 def affected_families(fault: FaultTable) -> tuple[Family, ...]:
-    """Return the sides (leader, leaderless) on which a fault is injected.
-
-    A leadership transfer or a range split affects only the leader side.
-    """
+    """Return the sides (leader, leaderless) on which a fault is injected."""
     if fault.side is not None:
         return (fault.side,)
     return (Family.LEADER,) if fault.kind and fault.kind.needs_leader else tuple(Family)
 
 
 def target_expression(target: str | list[str]) -> str:
-    """Return a fault's target as one string, joining a list of names with commas."""
     return target if isinstance(target, str) else ",".join(target)
 
 
@@ -481,17 +465,14 @@ def _build_delay(value: int | DelayTable | None, default: Delay) -> Delay:
 
 
 def fairness_warnings(document: Document, leader: Promises) -> Iterator[str]:
-    """Yield warnings about settings that would distort the comparison, such as too few clients.
-
-    ``leader`` holds the guarantees of the leader side.
-    """
+    """Yield warnings about settings that would distort the comparison, such as too few clients."""
     needed, clients = required_client_count(document), len(client_names(document))
     if needed is not None and clients < needed:
         assert document.workload.arrival is not None
         rate = document.workload.arrival.rate or 0
         answer = duration_text(round(clients / rate * 1000) * MILLISECOND_NS)
         yield (
-            f"{clients} client{'s' * (clients > 1)} can sustain {rate:g}/s only while latency is "
+            f"{pluralize(clients, 'client')} can sustain {rate:g}/s only while latency is "
             f"below {answer}. Omit workload.clients to get {needed} clients."
         )
     election, trip_ns = leader.election, longest_node_round_trip_ns(document)

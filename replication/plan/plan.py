@@ -116,11 +116,7 @@ class Plan:
         return replace(self, faults=(), omitted_faults=self.faults, expectations=(), moments=())
 
     def control_windows(self, family: Family) -> list[tuple[int, int, int]] | None:
-        """Return (fault number, start_ns, end_ns) for each fault that a control run omits.
-
-        A control run is the same plan without its faults. Returns None if this plan is not a
-        control run.
-        """
+        """Return (number, start_ns, end_ns) of each fault that a control run omits; else None."""
         if self.omitted_faults is None:
             return None
         return [
@@ -230,17 +226,11 @@ class Plan:
         return self.workload.key_names()
 
     def consistency(self, family: Family, kind: OperationKind) -> str | None:
-        """Return the consistency level that operations of this ``kind`` request, such as "one".
-
-        Returns None if they use the cluster's default level.
-        """
+        """Return the level that this ``kind`` requests, such as "one"; None for the default."""
         return self.levels.get(family, {}).get(kind)
 
     def replicas(self, family: Family, kind: OperationKind) -> int:
-        """Return how many replicas (R or W) operations of this ``kind`` ask to wait for.
-
-        Returns 0 if they use the cluster's default.
-        """
+        """Return the R or W that this ``kind`` of operation requests; 0 for the default."""
         return self.replica_counts.get(kind, 0) if family is Family.LEADERLESS else 0
 
     @property
@@ -259,10 +249,7 @@ class Plan:
         )
 
     def fault_rng(self, fault: PlannedFault) -> Random:
-        """Return the random generator for choosing the target of ``fault``.
-
-        Both clusters of a comparison get the same random sequence.
-        """
+        """Return the generator that chooses the target of ``fault``, the same for both sides."""
         return named_rng(self.seed, "fault", fault.number)
 
     def to_json(self, versions: Mapping[str, str] | None = None) -> dict[str, Any]:

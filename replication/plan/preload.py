@@ -20,11 +20,7 @@ KeyGroup: TypeAlias = tuple[str, ...]  # keys that one transaction must write
 
 
 def key_groups(workload: Workload) -> list[KeyGroup]:
-    """Return the workload's keys, in groups that must be preloaded by one transaction each.
-
-    In the orders workload, an order and its items form a group. In all other workloads, each key is
-    a group of its own.
-    """
+    """Return the workload's keys, one per group, except that an order is with its items."""
     keys = workload.key_names()
     size = 2 if workload.kind == WorkloadKind.ORDERS else 1
     return [keys[first : first + size] for first in range(0, len(keys), size)]

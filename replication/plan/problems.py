@@ -127,10 +127,7 @@ def format_alternatives(choices: Iterable[object]) -> str:
 
 
 def closest_name(word: str, known: Iterable[str]) -> str | None:
-    """Return the ``known`` name that is most similar to ``word``, for a spelling suggestion.
-
-    If no name is similar, returns the first one that contains ``word`` as a whole word, or None.
-    """
+    """Return the most similar ``known`` name, else the first with ``word`` in it, else None."""
     names = list(known)
     containing = (name for name in names if word.lower() in _WORD_SEPARATOR.split(name))
     return next(chain(get_close_matches(word, names, n=1), containing), None)
@@ -147,10 +144,7 @@ def unknown_key_error(key: str, known: Sequence[str]) -> str:
 
 
 def find_key_path(name: str, keys: Iterable[str]) -> str | None:
-    """Return the dotted path among ``keys`` whose last part is ``name``, or None.
-
-    If several paths match, the least deeply nested one is returned.
-    """
+    """Return the least deeply nested path among ``keys`` that ends in ``name``, or None."""
     matches = [key for key in keys if key.rpartition(".")[2] == name]
     return min(matches, key=lambda key: key.count("."), default=None)
 

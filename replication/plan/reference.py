@@ -146,10 +146,7 @@ def setting_keys(kind: type[Settings]) -> tuple[ReferenceKey, ...]:
     )
 
 
-_PERCENTAGE_PARSERS = {
-    "fraction": parse_fraction,
-    "percentile": parse_percentile,
-}  # by unit of a setting
+_PERCENTAGE_PARSERS = {"fraction": parse_fraction, "percentile": parse_percentile}  # by unit
 
 
 @cache

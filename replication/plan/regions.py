@@ -108,11 +108,7 @@ def longest_round_trip_ns(named: Sequence[str], known: RoundTrips) -> int:
 def assign_regions(
     named: Sequence[str], nodes: Sequence[NodeId], clients: Mapping[str, NodeId]
 ) -> dict[str, str]:
-    """Return a mapping from each node and client to its region.
-
-    The regions in ``named`` are assigned to the nodes round-robin. A client is in the region of its
-    home node.
-    """
+    """Assign the ``named`` regions to nodes round-robin, and a client to that of its home node."""
     if not named:
         return {}
     node_regions = {node: named[number % len(named)] for number, node in enumerate(nodes)}

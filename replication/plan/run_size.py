@@ -54,12 +54,10 @@ def check_memory(plan: Plan, limit_bytes: int | None, source: str) -> None:
     value_bytes = len(workload.written_value("c1", 1)) if workload.kind == "register" else 0
     needed_bytes = writes * value_bytes * MEMORY_PER_WRITTEN_BYTE
     if needed_bytes > limit_bytes:
-        problem = (
-            f"the written values need more than {needed_bytes / 1e9:,.1f} GB of memory, but this "
-            f"process is limited to {limit_bytes / 1e9:,.1f} GB (ulimit -v); write smaller or "
-            "fewer values"
-        )
-        raise ConfigError([f"{source}: workload.value_bytes: {problem}"])
+        need = f"the written values need more than {needed_bytes / 1e9:,.1f} GB of memory"
+        limit = f"this process is limited to {limit_bytes / 1e9:,.1f} GB (ulimit -v)"
+        advice = "write smaller or fewer values"
+        raise ConfigError([f"{source}: workload.value_bytes: {need}, but {limit}; {advice}"])
 
 
 def check_run_size(document: Document, problems: Problems, backends: SelectedBackends) -> None:

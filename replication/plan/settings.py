@@ -134,10 +134,7 @@ def setting_names(kind: type[Settings]) -> dict[str, str]:
 def read_settings(
     backend: Backend, table: Mapping[str, Any], path: Path, members: int | None, problems: Problems
 ) -> Any | None:
-    """Parse a backend's settings from ``table``, on top of the presets of its model, if any.
-
-    If the settings are invalid, adds the errors to ``problems`` and returns None.
-    """
+    """Parse a backend's settings as ``parse_settings`` does, on top of its model's presets."""
     presets = backend.model.presets if backend.model else {}
     return parse_settings(backend.settings_type, {**presets, **table}, path, members, problems)
 

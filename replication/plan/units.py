@@ -30,9 +30,8 @@ _UNIT_SPELLINGS = {
 _NUMBER = r"(-?(?:[0-9]{1,3}(?:[,_][0-9]{3})+|[0-9]+)(?:\.[0-9]+)?)"
 _DURATION = re.compile(rf"{_NUMBER} ?([a-zµμ]+)")
 _RATE = re.compile(rf"{_NUMBER} ?/ ?([a-z]+)")
-_AMBIGUOUS_THOUSANDS = re.compile(
-    r"[1-9][0-9]{0,2}\.[0-9]{3}"
-)  # "1.000" is 1 or 1000, depending on locale
+# "1.000" is 1 or 1000, depending on the locale.
+_AMBIGUOUS_THOUSANDS = re.compile(r"[1-9][0-9]{0,2}\.[0-9]{3}")
 _BANDWIDTH = re.compile(r"([0-9]+(?:\.[0-9]+)?) ?(B|KB|MB|GB) ?/ ?s", re.ASCII)
 _PERCENTAGE = re.compile(r"([-+]?(?:[0-9]+(?:\.[0-9]+)?|\.[0-9]+))\s*%")
 BYTES_PER_UNIT = {"B": 1, "KB": 1_000, "MB": 1_000_000, "GB": 1_000_000_000}
@@ -56,6 +55,10 @@ def format_for_message(value: object) -> str:
     return text if len(text) <= 60 else text[:57] + "..."
 
 
+def _invalid(value: object, problem: str) -> ValueError:
+    return ValueError(f"{format_for_message(value)} {problem}")
+
+
 def _parse_number(number: str) -> Decimal:
     return Decimal(number.replace(",", ""))
 
@@ -63,29 +66,19 @@ def _parse_number(number: str) -> Decimal:
 def parse_duration_ns(value: object) -> int:
     """Parse "200ms", "1.5s" or "2m" to nanoseconds; raise ValueError with a hint."""
     if isinstance(value, int | float) and not isinstance(value, bool):
-        raise ValueError(
-            f'{format_for_message(value)} has no unit, write "{value}s" or "{value}ms"'
-        )
+        raise _invalid(value, f'has no unit, write "{value}s" or "{value}ms"')
     if not isinstance(value, str):
-        raise ValueError(
-            f'{format_for_message(value)} is not a duration, expected text such as "200ms"'
-        )
+        raise _invalid(value, 'is not a duration, expected text such as "200ms"')
     match = _DURATION.fullmatch(value.strip().lower())
     if match is None or match[2] not in _UNIT_SPELLINGS:
-        units = ", ".join(NANOSECONDS_PER_UNIT)
-        raise ValueError(
-            f"{format_for_message(value)} is not a duration, "
-            f'expected a number and a unit ({units}) such as "200ms"'
-        )
+        expected = f"a number and a unit ({', '.join(NANOSECONDS_PER_UNIT)})"
+        raise _invalid(value, f'is not a duration, expected {expected} such as "200ms"')
     amount, unit = _parse_number(match[1]), _UNIT_SPELLINGS[match[2]]
     if amount < 0:
-        raise ValueError(f"{format_for_message(value)} is negative, expected 0s or more")
+        raise _invalid(value, "is negative, expected 0s or more")
     parsed_ns = amount * NANOSECONDS_PER_UNIT[unit]
     if parsed_ns > DURATION_NS_MAX:
-        raise ValueError(
-            f"{format_for_message(value)} is too long, expected at most "
-            f"{duration_text(DURATION_NS_MAX)}"
-        )
+        raise _invalid(value, f"is too long, expected at most {duration_text(DURATION_NS_MAX)}")
     return int(parsed_ns)
 
 
@@ -113,14 +106,10 @@ def parse_bandwidth(value: object) -> int:
     """Parse "64KB/s" to bytes per second; raise ValueError with a hint."""
     match = _BANDWIDTH.fullmatch(value.strip()) if isinstance(value, str) else None
     if match is None:
-        raise ValueError(
-            f'{format_for_message(value)} is not a bandwidth, expected text such as "64KB/s"'
-        )
+        raise _invalid(value, 'is not a bandwidth, expected text such as "64KB/s"')
     bytes_per_s = int(Decimal(match[1]) * BYTES_PER_UNIT[match[2]])
     if not BANDWIDTH_MIN <= bytes_per_s <= BANDWIDTH_MAX:
-        raise ValueError(
-            f'{format_for_message(value)} is out of range, expected "1KB/s" to "10GB/s"'
-        )
+        raise _invalid(value, 'is out of range, expected "1KB/s" to "10GB/s"')
     return bytes_per_s
 
 
@@ -133,60 +122,42 @@ def bandwidth_text(bytes_per_s: int) -> str:
 def parse_rate(value: object) -> float:
     """Parse "400/s" to operations per second; raise ValueError with a hint."""
     if isinstance(value, int | float) and not isinstance(value, bool):
-        raise ValueError(f'{format_for_message(value)} has no unit, write "{value}/s"')
+        raise _invalid(value, f'has no unit, write "{value}/s"')
     match = _RATE.fullmatch(value.strip().lower()) if isinstance(value, str) else None
     if match is None or _UNIT_SPELLINGS.get(match[2]) not in ("s", "m"):
-        raise ValueError(
-            f'{format_for_message(value)} is not a rate, expected text such as "400/s"'
-        )
+        raise _invalid(value, 'is not a rate, expected text such as "400/s"')
     if _AMBIGUOUS_THOUSANDS.fullmatch(match[1]):
         one, many = f"{float(match[1]):g}/{match[2]}", f"{match[1].replace('.', '')}/{match[2]}"
-        raise ValueError(f'{format_for_message(value)} is ambiguous, write "{one}" or "{many}"')
+        raise _invalid(value, f'is ambiguous, write "{one}" or "{many}"')
     rate = float(_parse_number(match[1])) / (60 if _UNIT_SPELLINGS[match[2]] == "m" else 1)
     if not _RATE_PER_S_ZERO < rate <= RATE_PER_S_MAX:
-        raise ValueError(
-            f"{format_for_message(value)} is out of range, "
-            'expected more than 0 and at most "1000000/s"'
-        )
+        raise _invalid(value, 'is out of range, expected more than 0 and at most "1000000/s"')
     return rate
 
 
 def parse_percentage(text: str) -> float:
-    """Parse a percentage into a fraction, such as "10%" into 0.1.
-
-    Raises ValueError unless ``text`` is a percentage from 0% to 100%.
-    """
+    """Parse "10%" into 0.1; raise ValueError unless it is a percentage from 0% to 100%."""
     return float(_parse_percent(text) / 100)
 
 
 def parse_fraction(value: object) -> object:
-    """Parse a percentage string into a fraction, such as "10%" into 0.1.
-
-    A value that is not a string is returned unchanged. Raises ValueError for a string that is not a
-    percentage.
-    """
+    """Parse text as ``parse_percentage`` does, and return any other value unchanged."""
     return parse_percentage(value) if isinstance(value, str) else value
 
 
 def parse_percentile(value: object) -> object:
-    """Parse a percentage string into a percentile, such as "95%" into 95.0.
-
-    A value that is not a string is returned unchanged. Raises ValueError for a string that is not a
-    percentage.
-    """
+    """Parse "95%" into 95.0, or raise ValueError; return a value other than text unchanged."""
     return float(_parse_percent(value)) if isinstance(value, str) else value
 
 
 def _parse_percent(text: str) -> Decimal:
     match = _PERCENTAGE.fullmatch(text.strip())
     if match is None:
-        raise ValueError(
-            f"{format_for_message(text)} is not a percentage, "
-            'expected text such as "2.5%" or a number without quotes'
-        )
+        expected = 'text such as "2.5%" or a number without quotes'
+        raise _invalid(text, f"is not a percentage, expected {expected}")
     percent = Decimal(match[1])
     if not 0 <= percent <= 100:
-        raise ValueError(f'{format_for_message(text)} is out of range, expected "0%" to "100%"')
+        raise _invalid(text, 'is out of range, expected "0%" to "100%"')
     return percent
 
 

@@ -100,11 +100,7 @@ def _overridden_by_workload(
 
 
 def _overriding_workload_keys(plan: Plan, family: Family, kinds: set[OperationKind]) -> str:
-    """Describe the workload keys that set a consistency level or replica count for ``kinds``.
-
-    An example is "workload.replicas.get = 1". Returns "" if any of these kinds of operations uses
-    the backend's default.
-    """
+    """Describe the keys that set a level or R or W for all ``kinds``; "" if any has none."""
     keys = []
     for kind in sorted(kinds):
         if count := plan.replicas(family, kind):

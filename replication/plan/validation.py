@@ -14,8 +14,8 @@ from replication.plan.problems import (
     Path,
     Problems,
     closest_name,
+    did_you_mean,
     find_key_path,
-    format_alternatives,
     format_path,
     unknown_key_error,
 )
@@ -38,10 +38,7 @@ _EXPECTED_TYPE_NAMES = {
 
 
 def read_document(raw: Mapping[str, Any], problems: Problems) -> ScenarioDocument:
-    """Parse a whole scenario file, adding its errors to ``problems``.
-
-    Invalid values are replaced by their defaults.
-    """
+    """Parse a whole scenario file, as ``read_table`` does."""
     return read_table(ScenarioDocument, raw, problems)
 
 
@@ -123,7 +120,6 @@ def _remove_invalid_value(tables: Any, path: Path, is_table: bool) -> None:
 def _report_validation_error(
     kind: type[Section], place: Path, detail: ErrorDetails, here: Problems
 ) -> None:
-    """Translate one pydantic error into a readable message, and add it to ``here``."""
     name, value, of_scenario = format_path(place), detail["input"], kind is ScenarioDocument
     is_list = any(key.startswith(f"{name}[1].") for key in scenario_keys())
     if detail["type"] == "extra_forbidden":
@@ -138,30 +134,18 @@ def _report_validation_error(
 
 
 def _validation_message(kind: str, context: Mapping[str, Any], value: object) -> str:
+    given = format_for_message(value)
     match kind:
         case "value_error":
             return str(context["error"])
         case "enum" | "literal_error":
             expected = str(context["expected"]).replace("'", '"')
-            meant = (
-                closest_name(value, expected.split('"')[1::2]) if isinstance(value, str) else None
-            )
-            hint = (
-                f"; did you mean {format_alternatives([meant])}?"
-                if meant
-                else f", expected {expected}"
-            )
-            return f"{format_for_message(value)} is unknown{hint}"
+            hint = did_you_mean(value, expected.split('"')[1::2]) if isinstance(value, str) else ""
+            return f"{given} is unknown{hint or f', expected {expected}'}"
         case "greater_than_equal":
-            return (
-                f"{format_for_message(value)} is too small, "
-                f"expected {_format_limit(context['ge'])} or more"
-            )
+            return f"{given} is too small, expected {_format_limit(context['ge'])} or more"
         case "less_than_equal":
-            return (
-                f"{format_for_message(value)} is too large, "
-                f"expected at most {_format_limit(context['le'])}"
-            )
+            return f"{given} is too large, expected at most {_format_limit(context['le'])}"
         case "string_too_short":
             return "the value is empty, expected text"
         case "missing":
@@ -171,9 +155,9 @@ def _validation_message(kind: str, context: Mapping[str, Any], value: object) ->
         case _ if kind in _EXPECTED_TYPE_NAMES:
             expected = _EXPECTED_TYPE_NAMES[kind]
         case _:
-            return f"{format_for_message(value)} cannot be used here ({kind.replace('_', ' ')})"
+            return f"{given} cannot be used here ({kind.replace('_', ' ')})"
     form = "a boolean" if isinstance(value, bool) else value_type_name(value)
-    it = "" if isinstance(value, dict) else f"{format_for_message(value)} is "
+    it = "" if isinstance(value, dict) else f"{given} is "
     return f"{it}{form}, expected {expected}"
 
 

@@ -5,7 +5,7 @@ client's n-th operation does not depend on the rate, the number of clients or th
 """
 
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import lru_cache
@@ -21,9 +21,7 @@ from replication.protocol import SECOND_NS
 
 
 def named_rng(seed: int, *names: str | int) -> Random:
-    """Return a random generator that is determined by ``seed`` and ``names``.
-
-    Its sequence is the same in every process and every Python version.
+    """Return a random generator that is the same in every process and Python version.
 
     Streams with different names are independent: an additional draw from one changes no other.
     Plans must use only ``random()``, the one method whose sequence Python keeps stable.
@@ -80,9 +78,8 @@ class KeySpace:
 
     count: int
     pick: KeyDistribution = KeyDistribution.UNIFORM
-    theta: float = (
-        0.99  # zipfian, latest: 0 is uniform, YCSB's 0.99 gives the hottest of 100 keys 19 %
-    )
+    # Zipfian and latest: 0 is uniform, and YCSB's 0.99 gives the hottest of 100 keys 19 %.
+    theta: float = 0.99
     hot_keys: float = 0.2  # hotspot: the fraction of keys that are hot
     hot_operations: float = 0.8  # hotspot: the fraction of operations on hot keys
 
@@ -227,9 +224,7 @@ class _KeyChooser:
         self._own_key_rank = client % keys.count if keys.pick is KeyDistribution.OWN else None
         self._count = keys.count
         self._clients = clients
-        self._next_write_position = (
-            client  # LATEST: this client's next position in the round-robin of writes
-        )
+        self._next_write_position = client  # LATEST: in the round-robin of writes
 
     def choose_key(self, draw: float, is_write: bool) -> str:
         """Return the key of the next operation, given a random number ``draw`` from 0 to 1."""
@@ -273,11 +268,8 @@ def due_times_ns(
                 yield int(time_ns)
 
 
-def _choose_weighted_index(cumulative: list[float] | tuple[float, ...], draw: float) -> int:
-    """Return an index chosen by weight, given ``cumulative`` weights and a random ``draw``.
-
-    ``draw`` is a number from 0 to 1.
-    """
+def _choose_weighted_index(cumulative: Sequence[float], draw: float) -> int:
+    """Return an index chosen by ``cumulative`` weights, given a random ``draw`` from 0 to 1."""
     return min(bisect_right(cumulative, draw * cumulative[-1]), len(cumulative) - 1)
 
 
@@ -285,9 +277,8 @@ def _choose_weighted_index(cumulative: list[float] | tuple[float, ...], draw: fl
 class ExplicitWorkload:
     """A workload whose operations are listed in the scenario, such as a minimized failure."""
 
-    planned_operations: tuple[
-        PlannedOperation, ...
-    ]  # in each client's order, sequences from 1 without gaps
+    # In each client's order, with sequence numbers from 1 and without gaps.
+    planned_operations: tuple[PlannedOperation, ...]
 
     @property
     def kind(self) -> str:

@@ -22,10 +22,7 @@ ContentsByNode = Mapping[NodeId, Sequence[control_pb2.KeyContents] | None]  # No
 
 
 async def wait_until_serving(system: System, operator: Operator, limit_ns: int) -> None:
-    """Wait until the whole cluster serves requests.
-
-    Raises NodeFailed if that takes longer than ``limit_ns``.
-    """
+    """Wait until the whole cluster serves requests; raise NodeFailed after ``limit_ns``."""
     give_up_ns = system.clock.now_ns() + limit_ns
     while missing := await _unavailability_reason(system, operator):
         if system.clock.now_ns() >= give_up_ns:
@@ -65,11 +62,8 @@ async def wait_for_convergence(
     taken: list[ContentsSample] = []
     cache: KeyReportCache = {}
     while True:
-        taken.append(
-            compare_replicas(
-                await _contents_with_former_members(system, operator), clock.now_ns(), cache=cache
-            )
-        )
+        contents = await _contents_with_former_members(system, operator)
+        taken.append(compare_replicas(contents, clock.now_ns(), cache=cache))
         samples.append(taken[-1])
         if until_ns is None:
             missing = await _unavailability_reason(system, operator)
@@ -99,10 +93,7 @@ async def _contents_with_former_members(system: System, operator: Operator) -> C
 
 
 async def fetch_contents(system: System, nodes: Iterable[NodeId]) -> ContentsByNode:
-    """Fetch the stored keys and versions of all ``nodes`` concurrently.
-
-    A node that does not answer maps to None.
-    """
+    """Fetch the keys and versions of all ``nodes`` concurrently; None if one does not answer."""
 
     async def ask(node: NodeId) -> Sequence[control_pb2.KeyContents] | None:
         try:
@@ -126,9 +117,7 @@ class _KeyReport:
     is_fallback: bool
 
 
-KeyReportCache = dict[
-    int, _KeyReport
-]  # cache by ``id()`` of the message, which its entry keeps alive
+KeyReportCache = dict[int, _KeyReport]  # by ``id()`` of the message, which its entry keeps alive
 
 
 def _parse_key_report(message: control_pb2.KeyContents) -> _KeyReport:
@@ -162,9 +151,8 @@ def compare_replicas(
     hinted: dict[str, set[tuple[str, int]]] = {}
     for node, keys in contents.items():
         for message in keys or ():
-            entry = new_cache[id(message)] = old_cache.get(id(message)) or _parse_key_report(
-                message
-            )
+            entry = old_cache.get(id(message)) or _parse_key_report(message)
+            new_cache[id(message)] = entry
             owners.setdefault(entry.key, set()).update(entry.owners)
             by_node = stored.setdefault(entry.key, {})
             if entry.is_fallback:

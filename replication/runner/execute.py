@@ -16,7 +16,6 @@ from replication.backends.registry import load_backend
 from replication.client import final_reads
 from replication.client.conflict_retries import client_operations
 from replication.client.requests import CausalContext
-from replication.client.session import Session
 from replication.compat import old_names
 from replication.errors import ReplicationError
 from replication.history import History, Outcome, Phase
@@ -38,7 +37,12 @@ from replication.runner.convergence import (
 )
 from replication.runner.faults import LinkRuleSet
 from replication.runner.lag import replication_lag_samples
-from replication.runner.load import LoadDriver, LoadWindow, garbage_collector_disabled
+from replication.runner.load import (
+    LoadDriver,
+    LoadWindow,
+    garbage_collector_disabled,
+    workload_sessions,
+)
 from replication.runner.nemesis import Nemesis
 from replication.runner.preload import preload
 from replication.system import System
@@ -194,9 +198,8 @@ class SideRun:
         contexts = await self._preload() if self._plan.preload else {}
         watching = asyncio.create_task(self._compare_replicas()) if compare_during_load else None
         try:
-            with (
-                garbage_collector_disabled()
-            ):  # entering is slow, so do it before the start time is set
+            # Entering is slow, so do it before the start time is set.
+            with garbage_collector_disabled():
                 await self._run_load(contexts)
         finally:
             if watching is not None:
@@ -227,19 +230,8 @@ class SideRun:
             history.load_start_ns, history.load_end_ns, Phase.LOAD, history.measure_start_ns
         )
         work = [
-            (
-                Session(
-                    client,
-                    self._family,
-                    self._plan.nodes,
-                    timing.operation_timeout_ns,
-                    self._plan.spares,
-                    has_leader=self.history.promises.has_leader,
-                    deduplicates=self.history.promises.any_node_deduplicates,
-                ),
-                client_operations(self._plan, client.name, self._family),
-            )
-            for client in self._plan.clients_of(self._family, history.promises)
+            (session, client_operations(self._plan, session.client.name, self._family))
+            for session in workload_sessions(self._plan, self._family, history.promises)
         ]
         if contexts:  # or the first write of every preloaded key would create a sibling
             for session, _ in work:
@@ -292,12 +284,10 @@ class SideRun:
         operator = self.nemesis.operator
         self._enter_stage(Stage.SETTLING)
         history.heal_ns = self._healed_ns()
-        limit_ns = history.promises.settling_limit_ns(
-            self._plan.timing.settle_ns, len(operator.members)
-        )
-        await wait_for_convergence(
-            system, operator, self._serving_limit_ns, limit_ns, history.samples
-        )
+        settle_ns = self._plan.timing.settle_ns
+        limit_ns = history.promises.settling_limit_ns(settle_ns, len(operator.members))
+        converge = partial(wait_for_convergence, system, operator, self._serving_limit_ns)
+        await converge(limit_ns, history.samples)
         history.settle_end_ns = self._clock.now_ns()
         self._enter_stage(Stage.READING_BACK)
         await self._read_back()
@@ -305,9 +295,7 @@ class SideRun:
         # get the full time limit again, since delayed writes of the load may have arrived.
         if history.samples[-1].differing:
             limit_ns = READ_REPAIR_NS_MAX
-        await wait_for_convergence(
-            system, operator, self._serving_limit_ns, limit_ns, history.samples
-        )
+        await converge(limit_ns, history.samples)
         contents = await fetch_contents(system, operator.members)
         history.contents = replica_contents(contents)
         silent = [node for node, keys in contents.items() if keys is None]
@@ -384,11 +372,8 @@ class SideRun:
         history.replication_lag = replication_lag_samples(
             history.operations, account.progress, history.settle_end_ns
         )
-        history.problems += [
-            str(failure)
-            for failure in self._system.failures
-            if str(failure) not in history.problems
-        ]
+        failures = map(str, self._system.failures)
+        history.problems += [failure for failure in failures if failure not in history.problems]
 
     # Progress.
 

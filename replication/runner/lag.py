@@ -23,6 +23,7 @@ SAMPLES_MAX = 5_000  # of more writes, an evenly spaced sample
 KeyRange: TypeAlias = tuple[str, str | None] | None
 ContainsWrite: TypeAlias = Callable[[Any], bool]  # whether a report includes one particular write
 Arrival: TypeAlias = tuple[int, Progress]
+Location: TypeAlias = tuple[Sequence["_ProgressTimeline"], ContainsWrite]
 
 
 @dataclass(slots=True)
@@ -32,12 +33,8 @@ class _ProgressTimeline:
     node: NodeId
     times_ns: list[int] = field(default_factory=list)
     reports: list[Any] = field(default_factory=list)
-    highest_indexes: list[int] = field(
-        default_factory=list
-    )  # logs: running maximum of the last index
-    replica_set_changes: list[int] = field(
-        default_factory=list
-    )  # positions where ``replicas`` is new
+    highest_indexes: list[int] = field(default_factory=list)  # running maximum of ``last_index``
+    replica_set_changes: list[int] = field(default_factory=list)  # positions of new ``replicas``
 
     def add(self, time_ns: int, progress: Progress) -> None:
         if not self.reports or self.reports[-1].replicas != progress.replicas:
@@ -80,16 +77,14 @@ class _ProgressIndex:
                     timelines[node] = _ProgressTimeline(node)
                 timelines[node].add(time_ns, progress)
 
-    def locate(self, write: Operation) -> tuple[Sequence[_ProgressTimeline], ContainsWrite] | None:
+    def locate(self, write: Operation) -> Location | None:
         """Return the timelines in which to look for ``write``, and a test for a report having it.
 
         Returns None if the write cannot be identified in the nodes' progress reports.
         """
         return self._locate_in_log(write) if self._logs else self._locate_by_key(write)
 
-    def _locate_in_log(
-        self, write: Operation
-    ) -> tuple[Sequence[_ProgressTimeline], ContainsWrite] | None:
+    def _locate_in_log(self, write: Operation) -> Location | None:
         if write.term is None or write.log_index is None:
             return None
         if write.transaction is not None and None not in self._logs:
@@ -104,9 +99,7 @@ class _ProgressIndex:
             ]
         return self._logs_by_key[key], partial(_log_contains, write.term, write.log_index)
 
-    def _locate_by_key(
-        self, write: Operation
-    ) -> tuple[Sequence[_ProgressTimeline], ContainsWrite] | None:
+    def _locate_by_key(self, write: Operation) -> Location | None:
         if write.dot is not None:
             actor, _, digits = write.dot.rpartition(":")
             counter = int(digits)

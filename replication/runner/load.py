@@ -30,7 +30,9 @@ from replication.history import (
     Phase,
 )
 from replication.plan.model import PlannedOperation
-from replication.protocol import StorageResponse
+from replication.plan.plan import Plan
+from replication.promises import Promises
+from replication.protocol import Family, StorageResponse
 from replication.system import Clock, Connection
 
 
@@ -61,6 +63,22 @@ class LoadWindow:
         """Return the phase of an operation that was scheduled to start at ``intended_ns``."""
         warm_up = self.phase is Phase.LOAD and intended_ns < self.measure_start_ns
         return Phase.WARMUP if warm_up else self.phase
+
+
+def workload_sessions(plan: Plan, family: Family, promises: Promises) -> list[Session]:
+    """Return a session for each client of the workload on the side ``family``."""
+    return [
+        Session(
+            client,
+            family,
+            plan.nodes,
+            plan.timing.operation_timeout_ns,
+            plan.spares,
+            has_leader=promises.has_leader,
+            deduplicates=promises.any_node_deduplicates,
+        )
+        for client in plan.clients_of(family, promises)
+    ]
 
 
 class LoadDriver:
@@ -105,7 +123,6 @@ class LoadDriver:
             raise self.failure
 
     def record(self, operation: Operation) -> None:
-        """Record an operation that has ended."""
         self.operations.append(operation)
         self.counts[operation.outcome] += 1
 
@@ -115,7 +132,6 @@ class LoadDriver:
         self._sent_before = self.sent
 
     def mark_client_finished(self) -> None:
-        """Note that one client has finished."""
         self.active_clients -= 1
         if not self.active_clients:
             self._idle.set()

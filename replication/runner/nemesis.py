@@ -141,11 +141,9 @@ class Nemesis:
             raise errors.exceptions[0] from None
 
     def active_faults(self) -> list[ResolvedFault]:
-        """Return the active faults."""
         return [active.resolved for active in self._active.values()]
 
     def describe_active_faults(self) -> str:
-        """Describe the active faults."""
         return "; ".join(resolved.words for resolved in self.active_faults())
 
     def _due_ns(self, step: Step) -> int:
@@ -223,7 +221,6 @@ class Nemesis:
             await self._heal(fault.number)
 
     def _can_trigger(self, fault: PlannedFault, node: NodeId, is_leader: bool) -> bool:
-        """Return whether an event of ``node`` triggers ``fault``."""
         # A node that another fault is stopping cannot be faulted at this instant.
         if node not in self.operator.members or self._machines[node].lock.locked():
             return False

@@ -90,10 +90,7 @@ class Operator:
         joining: NodeId | None,
         note: EvidenceRecorder,
     ) -> bool:
-        """Request a membership change, and return whether it succeeded.
-
-        If it appears to have failed, the cluster is asked for its current members.
-        """
+        """Return whether a membership change succeeded; if not, ask for the current members."""
         done = await self._send_command(request, leaving, leader, joining, note)
         if done:
             self.members[:] = [member for member in self.members if member != leaving]
@@ -111,11 +108,9 @@ class Operator:
         evidence_node: NodeId | None,
         note: EvidenceRecorder,
     ) -> bool:
-        """Send a command to the cluster, and return whether it succeeded.
+        """Send a command, with retries, and return whether it succeeded.
 
-        The command is retried until it succeeds, is permanently refused or times out.
-
-        After success, the status of the node ``evidence_node`` is recorded as evidence.
+        After success, the status of ``evidence_node`` is recorded as evidence.
         """
         # A leaving node is asked last, since the others stay; a replaced one is dead.
         replaced = request.replace_member.node

@@ -239,9 +239,8 @@ class Cluster:
     def partition(self, *nodes: str, failover: bool = True) -> Fault:
         """Isolate ``nodes`` (by default the leader) from the other nodes.
 
-        Applications can still reach every node.
-
-        ``partition("clients")`` isolates applications from all nodes instead.
+        Applications can still reach every node. ``partition("clients")`` isolates them from all
+        nodes instead.
         """
         return self._inject("partition", nodes, failover=failover)
 

@@ -23,10 +23,8 @@ if TYPE_CHECKING:
 UP_FOLDER = "up"
 DEFAULT_NODES, DEFAULT_DATABASE_NODES = 5, 3  # default cluster sizes
 SLOW_FAILOVER_NS = 5_000_000_000  # ``up`` warns if a failover may take longer
-NAME_PATTERN, NAME_PATTERN_DESCRIPTION = (
-    r"[A-Za-z0-9_][A-Za-z0-9._-]*",
-    "letters, digits, dots, - and _",
-)
+NAME_PATTERN = r"[A-Za-z0-9_][A-Za-z0-9._-]*"
+NAME_PATTERN_DESCRIPTION = "letters, digits, dots, - and _"
 _load_option = click.option(
     "--load",
     type=click.Path(path_type=Path),
@@ -36,10 +34,7 @@ _load_option = click.option(
 
 
 def find_cluster(runs: Path, name: str | None) -> "ClusterState":
-    """Return the running cluster called ``name``, or the only running one if ``name`` is None.
-
-    Raises ConfigError unless exactly one running cluster matches.
-    """
+    """Return the cluster called ``name``, or the only one for None; else raise ConfigError."""
     clusters = find_clusters(runs, name)
     if len(clusters) > 1:
         if len({state.folder.parent for state in clusters}) > 1:
@@ -53,10 +48,7 @@ def find_cluster(runs: Path, name: str | None) -> "ClusterState":
 
 
 def find_clusters(runs: Path, name: str | None) -> "list[ClusterState]":
-    """Return the running cluster called ``name``, or all running ones if ``name`` is None.
-
-    Raises ConfigError if no running cluster matches.
-    """
+    """Return the cluster called ``name``, or all for None; raise ConfigError if none is up."""
     alive = visible_clusters(runs, name)
     if not alive:
         raise ConfigError(
@@ -248,11 +240,7 @@ def address_lines(cluster: Mapping[str, Any]) -> list[str]:
 def _resolve_nodes_and_settings(
     backend: "Backend", path: str, folder: Path, nodes: int | None, overrides: Sequence[str]
 ) -> tuple[int, Any]:
-    """Return the node count and the backend settings with which to start a cluster.
-
-    Command-line values take precedence over the values that an earlier start stored in ``folder``.
-    Defaults apply to the rest.
-    """
+    """Return the node count and settings; those not given are the stored ones, or defaults."""
     from replication.addons.service.state import SPEC_FILE, read_spec
     from replication.host.config import build_settings
     from replication.plan.load import apply_overrides

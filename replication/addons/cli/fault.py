@@ -156,7 +156,6 @@ _CLUSTER_ACTION_HELP: "dict[Action, str]" = {
 
 
 def _by_option(default: str, text: str) -> Decorator:
-    """Return the option ``--by`` with the help ``text``."""
     return click.option("--by", "duration", default=default, metavar="DURATION", help=text)
 
 

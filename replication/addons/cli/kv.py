@@ -196,31 +196,28 @@ def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **optio
     ada=45
     bob=55
     """
-    requested, expected = (
-        dict(map(_parse_assignment, what)),
-        dict(map(_parse_assignment, conditions)),
-    )
+    requested = dict(map(_parse_assignment, what))
+    expected = dict(map(_parse_assignment, conditions))
     reads = {*requested.values()} == {None}
     if reads and conditions:
         raise ConfigError(["--if applies only to writes; give KEY=VALUE arguments"])
     if not reads and None in requested.values():
         raise ConfigError(["expected either keys to read, or KEY=VALUE for each key to write"])
     operation, response = _run_transaction(requested, expected, options)
-    answers = getattr(response, "reads", [response]) if reads else ()
+    if not reads:
+        _print_write(operation, response, options["as_json"])
+        return
     values = {
         key: version.value.decode(errors="replace")
-        for key, answer in zip(requested, answers, strict=reads)
+        for key, answer in zip(requested, getattr(response, "reads", [response]), strict=True)
         for version in answer.versions
         if not version.tombstone
     }
-    if options["as_json"] and reads:
+    if options["as_json"]:
         click.echo(json.dumps(values, indent=2))
-    elif options["as_json"]:
-        _print_json(operation, response)
-    elif not reads:
-        click.echo(f"ok by {format_served_by(operation)}")
-    for key, value in () if options["as_json"] else values.items():
-        click.echo(f"{key}={value}")
+    else:
+        for key, value in values.items():
+            click.echo(f"{key}={value}")
 
 
 def _parse_assignment(text: str) -> tuple[str, str | None]:
@@ -231,11 +228,7 @@ def _parse_assignment(text: str) -> tuple[str, str | None]:
 def _run_transaction(
     requested: dict[str, str | None], expected: dict[str, str | None], options: dict[str, Any]
 ) -> "tuple[Operation, StorageResponse]":
-    """Run one transaction on the cluster; return the recorded operation and the response.
-
-    ``requested`` maps each key to the value to write, or to None to read the key. The writes happen
-    only if every key in ``expected`` has the given value.
-    """
+    """Read the ``requested`` keys that map to None, or write them if ``expected`` holds."""
     from replication.plan.model import PlannedOperation
 
     client = f"cli-{secrets.token_hex(4)}"
@@ -257,7 +250,11 @@ def _run_transaction(
 
 def _write_and_print(kind: OperationKind, key: str, options: dict[str, Any], **fields: Any) -> None:
     operation, response = _run_single_key_operation(kind, key, options, **fields)
-    if options["as_json"]:
+    _print_write(operation, response, options["as_json"])
+
+
+def _print_write(operation: Operation, response: "StorageResponse", as_json: bool) -> None:
+    if as_json:
         _print_json(operation, response)
     else:
         click.echo(f"ok by {format_served_by(operation)}")
@@ -322,10 +319,7 @@ def _run_operation(
 
 
 def _preceding_read(write: "PlannedOperation") -> "PlannedOperation":
-    """Return the read that fetches the causal context for ``write``.
-
-    The read waits for no more replicas than the write does.
-    """
+    """Return the read that fetches the context for ``write``. It waits for no more replicas."""
     level = "one" if write.consistency == "any" else write.consistency
     return replace(write, kind=OperationKind.GET, value=None, consistency=level)
 

@@ -105,19 +105,14 @@ def live_command(
 def _running_clusters_factory(
     runs: Path, leader: str | None, leaderless: str | None
 ) -> "Callable[[], AnySession]":
-    """Return a function that creates a live-page session for the running clusters.
-
-    Raises ConfigError immediately if the leader-based or the leaderless cluster is not running.
-    """
+    """Return a factory of sessions; raise ConfigError at once if a cluster is not running."""
     from replication.addons.cli.clusters import running_clusters
     from replication.addons.live.real import RealClusterSession, choose_clusters
 
     names = {Family.LEADER: leader, Family.LEADERLESS: leaderless}
 
     def built_in_clusters() -> "list[ClusterState]":
-        return [
-            cluster for cluster in running_clusters(runs) if not cluster.url
-        ]  # no real databases
+        return [cluster for cluster in running_clusters(runs) if not cluster.is_database]
 
     choose_clusters(built_in_clusters(), names)
     return lambda: RealClusterSession(choose_clusters(built_in_clusters(), names))

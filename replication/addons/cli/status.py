@@ -133,10 +133,7 @@ def _show_live_status(runs: Path, name: str | None) -> None:
 
 
 def poll_statuses(runs: Path, name: str | None) -> Iterator[list[tuple[ClusterState, Json]]]:
-    """Poll the running clusters forever; after each poll, yield (cluster, overview) pairs.
-
-    If ``name`` is given, only the cluster of that name is polled.
-    """
+    """Yield the running clusters (only ``name``, if given) with their overviews, forever."""
     while True:
         clusters: list[tuple[ClusterState, Json]] = []
         for state in visible_clusters(runs, name):
@@ -170,7 +167,6 @@ def _status_table(state: ClusterState, overview: Json) -> "RenderableType":
 
 
 def _number(field: str) -> Callable[[Json], int]:
-    """Return a function that reads an integer field."""
     return lambda status: int(status.get(field, 0))
 
 
@@ -184,10 +180,7 @@ def _format_alive_peers(status: Json) -> str:
 
 
 def _format_follower_lag(status: Json) -> str:
-    """Format how many log entries each lagging follower is behind its leader, as in "n2 4".
-
-    Returns "none" if no follower lags, and "" if ``status`` is not that of a leader.
-    """
+    """Format by how many log entries each follower lags, as in "n2 4"; "" if not a leader."""
     if status.get("role") != "ROLE_LEADER":
         return ""
     last, matched = _number("last_index")(status), _number("match_index")

@@ -16,7 +16,6 @@ class NamedAccountsWorkload(TransferWorkload):
     """A transfer workload between four named accounts."""
 
     def key_names(self) -> tuple[str, ...]:
-        """Return the account names, which are the keys of this workload."""
         return ACCOUNTS
 
 

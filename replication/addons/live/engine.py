@@ -14,12 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from replication.addons.live.library import Library
 from replication.addons.live.observations import key_label
-from replication.addons.live.simulation import (
-    InvalidCommand,
-    SimulatedSession,
-    TimedCommand,
-    adapt_for_viewing,
-)
+from replication.addons.live.simulation import InvalidCommand, SimulatedSession, adapt_for_viewing
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.protocol import MILLISECOND_NS, Family
@@ -81,21 +76,23 @@ class Engine:
             return {"error": str(error)}
 
     def _open(self, options: Mapping[Any, Any]) -> dict[str, Any]:
-        name = str(options.get("scenario", ""))
+        name, until_ns = str(options.get("scenario", "")), int(options.get("until", 0))
+        log = [(int(at_ns), command) for at_ns, command in options.get("log", ())]
         if self._real is not None:
             self.close()
             show = self._real()
         elif self._failure is not None:
             self.close()
-            show = self._failure.replay(_command_log(options), int(options.get("until", 0)))
+            show = self._failure.replay(log, until_ns)
         else:
             settings = [str(setting) for setting in options.get("set", ())]
             plan = adapt_for_viewing(self._library.plan(name, settings, options.get("seed")))
-            show = SimulatedSession(plan, _command_log(options), int(options.get("until", 0)))
+            show = SimulatedSession(plan, log, until_ns)
             self.close()
         self._session, plan = show, show.plan
         response = self._build_response(show)
         families = tuple(Family) if self._failure is None else (self._failure.family,)
+        playback = self._failure.playback_fields(response["sides"], log) if self._failure else {}
         choice = plan.backends[Family.LEADER]
         leader_backend = load_backend(choice.path)
         return {
@@ -119,16 +116,8 @@ class Engine:
             "moments": plan.moments,
             "offered": self._library.systems,
             "scenarios": [*self._library.questions.items()],
-            **(
-                {}
-                if self._failure is None
-                else self._failure.playback_fields(response["sides"], _command_log(options))
-            ),
+            **playback,
         }
 
     def _build_response(self, session: AnySession) -> dict[str, Any]:
         return {"now": session.now_ns, "sides": session.facts(), "problem": session.problem}
-
-
-def _command_log(options: Mapping[Any, Any]) -> list[TimedCommand]:
-    return [(int(at_ns), command) for at_ns, command in options.get("log", ())]

@@ -197,5 +197,4 @@ class ReplicaInspector:
 
 
 def _apply_display_labels(text: str) -> str:
-    """Return ``text`` with keys and write ids replaced by their labels on the live page."""
     return replace_ids_with_display_labels(text).replace("⟦", "").replace("⟧", "")

@@ -121,11 +121,7 @@ class Packed:
 
     @classmethod
     def read(cls, raw: bytes) -> "Packed":
-        """Unpickle an instance of this class from ``raw``, which ``bytes(instance)`` produced.
-
-        Unpickling can run code. ``raw`` is trusted because it is served from the same folder as the
-        exported web page that loads it.
-        """
+        """Unpickle ``raw``. That can run code, but it comes from the same folder as the page."""
         packed = pickle.loads(raw)
         assert isinstance(packed, cls), "the plans were packed by the same version"
         return packed

@@ -110,17 +110,11 @@ class FactEmitter:
         )
 
     def role(self, node: NodeId) -> str:
-        """Return the role last reported for ``node``, or "" if none was reported yet.
-
-        For a node that is not running, the role is "down" or "paused".
-        """
+        """Return the last reported role of ``node``, "down" or "paused"; "" if there is none."""
         return self._states.get(node, UNKNOWN_STATE)[0]
 
     def emit_inactive(self, time_ns: int, node: NodeId, state: str) -> None:
-        """Tell the live page that a node is "down" or "paused", as given by ``state``.
-
-        A paused node keeps its term and leader.
-        """
+        """Emit that a node is "down" or "paused". A paused node keeps its term and leader."""
         _, term, leader, _ = self._states.get(node, UNKNOWN_STATE)
         self._emit_role(time_ns, node, state, *((0, "") if state == "down" else (term, leader)))
 
@@ -219,10 +213,7 @@ class FactEmitter:
             self._emit_loss(at_ns, write)
 
     def _emit_loss(self, time_ns: int, write: Operation) -> None:
-        """Emit the loss of an acknowledged write."""
-        value = (
-            "" if write.kind is OperationKind.DELETE else self._value_label(write.write_id or "")
-        )
+        value = self._written_label(write)
         discarded = self._losses.is_discarded_by_last_write_wins(write)
         fate = "last-write-wins discarded it" if discarded else "it is lost"
         description = f"had its write of {value} acknowledged, but {fate}"
@@ -267,15 +258,14 @@ class FactEmitter:
             self.emit("event", event.time_ns, n=event.node, kind=kind, key=key, words=description)
 
     def _value_label(self, write_id: str) -> str:
-        """Return the label that the live page shows for the value of a write.
-
-        The label is the added item of a cart, the written balance of an account, or a colour name.
-        """
+        """Return the label of a write: a cart's added item, an account's balance, or a colour."""
         if self._carts is not None:
             return self._carts.item_added_by(write_id)
-        return (self._money and self._money.balances.get(write_id)) or colour_name_of_write(
-            write_id
-        )
+        balance = self._money and self._money.balances.get(write_id)
+        return balance or colour_name_of_write(write_id)
+
+    def _written_label(self, write: Operation) -> str:
+        return "" if write.kind is OperationKind.DELETE else self._value_label(write.write_id or "")
 
     def emit_operations(self, operations: Sequence[Operation]) -> None:
         """Tell the live page about completed client operations, including any stale reads."""
@@ -292,11 +282,7 @@ class FactEmitter:
                 what="read" if operation.kind is OperationKind.GET else "write",
                 key=key_label(operation.key),
                 value=self._value_label(operation.write_id) if operation.write_id else None,
-                seen=[
-                    self._value_label(seen.write_id)
-                    for seen in operation.seen
-                    if not seen.tombstone
-                ],
+                seen=[self._value_label(version.write_id) for version in operation.live],
                 outcome=operation.outcome.value,
                 # A compare-and-set conflict counts as a served request.
                 answered=operation.outcome is Outcome.OK or operation.error == Conflict.__name__,
@@ -307,13 +293,9 @@ class FactEmitter:
         missed = self._losses.record_operation(operation)
         if missed is None or operation.complete_ns is None:
             return
-        old = sorted(self._value_label(version.write_id) for version in operation.live) or [
-            "nothing"
-        ]
-        new = (
-            "" if missed.kind is OperationKind.DELETE else self._value_label(missed.write_id or "")
-        )
-        captions = describe_stale_read(phrases.join_names(old), new)
+        old = sorted(self._value_label(version.write_id) for version in operation.live)
+        new = self._written_label(missed)
+        captions = describe_stale_read(phrases.join_names(old or ["nothing"]), new)
         if self._carts is not None:
             brief = f"reads a cart without {new}"
             captions |= {"words": f"{brief}, which had been acknowledged", "brief": brief}

@@ -35,7 +35,7 @@ from replication.addons.service.messages import Action
 from replication.addons.service.state import ClusterState, read_spec, read_state
 from replication.backends.registry import load_backend
 from replication.client.grpc_client import Pipelines
-from replication.client.session import Attempt, AttemptSink, Session
+from replication.client.session import Attempt, AttemptSink
 from replication.cluster.control import ControlClient
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.processes import parse_events
@@ -48,7 +48,7 @@ from replication.plan.model import PlannedOperation
 from replication.plan.plan import Plan
 from replication.plan.workload import GeneratedWorkload, OpenArrival, Spacing
 from replication.protocol import Family, NodeId, request_keys
-from replication.runner.load import LoadDriver, LoadWindow
+from replication.runner.load import LoadDriver, LoadWindow, workload_sessions
 from replication.system import Connection, NoAnswer
 from replication.tasks import gather_to_completion
 from replication.v1 import storage_pb2
@@ -152,10 +152,7 @@ class RealClusterSession:
         return "\n".join(side.problem for side in self._sides if side.problem)
 
     def run_until(self, when_ns: int) -> None:
-        """Advance the displayed time to ``DISPLAY_LAG_NS`` before the current real time.
-
-        ``when_ns`` is ignored, because real clusters cannot be sped up or slowed down.
-        """
+        """Show the time ``DISPLAY_LAG_NS`` ago; real clusters cannot be run up to ``when_ns``."""
         self.now_ns = max(self.now_ns, self._clock.now_ns() - DISPLAY_LAG_NS)
 
     def facts(self) -> dict[str, list[Fact]]:
@@ -263,20 +260,8 @@ class RealClusterObserver:
         running = [node for node, fault in (await self._process_faults()).items() if fault is None]
         with suppress(TimeoutError):
             await self._pipelines.wait_until_open(REQUEST_TIMEOUT_S, running)
-        work = [
-            (
-                Session(
-                    client,
-                    self.state.family,
-                    self._plan.nodes,
-                    self._plan.timing.operation_timeout_ns,
-                    has_leader=self._promises.has_leader,
-                    deduplicates=self._promises.any_node_deduplicates,
-                ),
-                self._operations(client.name),
-            )
-            for client in self._plan.clients_of(self.state.family, self._promises)
-        ]
+        sessions = workload_sessions(self._plan, self.state.family, self._promises)
+        work = [(session, self._operations(session.client.name)) for session in sessions]
         await self._driver.run(work, LoadWindow(self.clock.earliest_start_ns(), None, Phase.LOAD))
 
     def _operations(self, client: str) -> Iterator[PlannedOperation]:
@@ -319,10 +304,7 @@ class RealClusterObserver:
             await self._poll_cpu_contention()
 
     async def _poll_cpu_contention(self) -> None:
-        """Measure CPU contention for one poll interval, and warn the page if it is too high.
-
-        Contention matters because it delays the clients too.
-        """
+        """Warn the page if CPU contention is too high, since it delays the clients too."""
         await self._contention.poll_until(time.monotonic_ns() + POLL_INTERVAL_NS)
         if self.clock.now_ns() - self._measured_ns < CONTENTION_WINDOW_NS:
             return
@@ -361,18 +343,13 @@ class RealClusterObserver:
             await self._control.disconnect(node)  # a new connection finds it again at once
 
     async def _query_node(self, node: NodeId) -> None:
-        """Fetch the data that a node stores, and report it to the live page.
-
-        The node's role is fetched too if its event log does not provide the role.
-        """
+        """Report the data that a node stores, and its role if its event log does not."""
         with suppress(NoAnswer):
             if self._has_range_leaders or self._facts.role(node) in ("", *INACTIVE_ROLES):
-                (response,) = (
-                    await self._control.statuses([node], REQUEST_TIMEOUT_S)
-                ).values() or (None,)
-                if response is None:
+                responses = await self._control.statuses([node], REQUEST_TIMEOUT_S)
+                if node not in responses:
                     return
-                self._facts.emit_status(self.clock.now_ns(), node, response.status)
+                self._facts.emit_status(self.clock.now_ns(), node, responses[node].status)
             contents = await self._control.contents(node, REQUEST_TIMEOUT_S)
             shown = (entry for entry in contents if entry.key in KEY_LABELS)
             self._facts.emit_contents(self.clock.now_ns(), node, shown)
@@ -408,10 +385,9 @@ class RealClusterObserver:
         if self._plan.nodes[0] in cut_off:  # the same sides, whichever node reports first
             cut_off = set(self._plan.nodes) - cut_off
         isolated = tuple(sorted(cut_off))
-        for ended in [
-            target for target in self._faults if isinstance(target, tuple) and target != isolated
-        ]:
-            self._report_healed(ended)
+        for target in list(self._faults):
+            if isinstance(target, tuple) and target != isolated:
+                self._report_healed(target)
         if isolated and isolated not in self._faults:
             sides = [[node for node in self._plan.nodes if node not in cut_off], list(isolated)]
             self._report_fault(isolated, "partition", [], sides)

@@ -82,10 +82,7 @@ class Server(ThreadingHTTPServer):
         return f"{self.origin}?{urlencode({'key': self.key})}"
 
     def answer(self, page: str, request: Any) -> dict[str, Any]:
-        """Pass a request to the engine of the browser page with id ``page``; return the response.
-
-        An "open" request creates the engine if the page has none.
-        """
+        """Pass a request to the engine of ``page``; an "open" request creates that engine."""
         with self._lock:
             if page not in self._engines:
                 if not isinstance(request, dict) or "open" not in request:

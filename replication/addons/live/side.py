@@ -67,9 +67,8 @@ class SimulatedClusterObserver:
         """
         self._inspector = inspector
         self._frame_count = 0  # of frames between nodes
-        self._delays_by_number: dict[
-            int, int
-        ] = {}  # extra delay by frame number; 0: drop the frame
+        # The extra delay by frame number. A delay of 0 drops the frame.
+        self._delays_by_number: dict[int, int] = {}
         # The same, by ``id()`` of the frame's message list, since frames may share messages.
         self._delays_by_id: dict[int, int] = {}
         self.world = make_world(plan, family, traffic=self)
@@ -81,15 +80,10 @@ class SimulatedClusterObserver:
         self._money = BalanceTracker() if isinstance(plan.workload, NamedAccountsWorkload) else None
         # A replay of a failed run keeps its own workload, whose sets are not carts.
         self._carts = CartTracker() if is_cart_plan(plan) and inspector is None else None
-        self._facts = FactEmitter(
-            LossDetector(self._execution.history.promises, updates=updates),
-            self._money,
-            self._carts,
-        )
+        promises = self._execution.history.promises
+        self._facts = FactEmitter(LossDetector(promises, updates=updates), self._money, self._carts)
         self._injections: dict[int, Any] = {}  # injection tasks of the user's faults, by number
-        self._has_many_leaders = (
-            family is Family.LEADER and not self._execution.history.promises.has_leader
-        )
+        self._has_many_leaders = family is Family.LEADER and not promises.has_leader
         self._polled_busy_ns: dict[NodeId, int] = {}
         self._faults: dict[int, int | None] = {}
         with self._loop.as_running_loop():
@@ -113,7 +107,6 @@ class SimulatedClusterObserver:
         return facts
 
     def active_faults(self) -> Sequence[ResolvedFault]:
-        """Return the active faults."""
         return self._execution.nemesis.active_faults()
 
     def start(self) -> None:
@@ -258,9 +251,8 @@ class SimulatedClusterObserver:
                     facts.emit_fields(world.now_ns, name, self._inspector.fields(node.core))
                 if isinstance(node.core, InspectableVotingCore):
                     local_ns = node.clock.instant(world.now_ns).monotonic_ns
-                    facts.emit_ballot(
-                        world.now_ns, name, node.core.ballot(LOG_ENTRIES_MAX), local_ns
-                    )
+                    ballot = node.core.ballot(LOG_ENTRIES_MAX)
+                    facts.emit_ballot(world.now_ns, name, ballot, local_ns)
         facts.emit_losses(world.now_ns)
 
     def _poll_role(self, name: NodeId) -> None:

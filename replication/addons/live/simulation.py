@@ -104,16 +104,14 @@ class SimulatedSession:
         request.
         """
         while self._now_ns < when_ns:
-            self._run_slice(self._now_ns + self.slice_ns())
+            until_ns = self._now_ns + self.slice_ns()
+            for side in self.sides.values():
+                side.run_until(until_ns)
+            self._now_ns = until_ns
 
     def slice_ns(self) -> int:
         """Return how far to advance virtual time before the clusters are polled again."""
         return SLICE_NS
-
-    def _run_slice(self, until_ns: int) -> None:
-        for side in self.sides.values():
-            side.run_until(until_ns)
-        self._now_ns = until_ns
 
     def facts(self) -> dict[str, list[Fact]]:
         """Return each cluster's new observations since the last call, keyed by family name."""
@@ -202,8 +200,7 @@ def _leader_side_plan(plan: Plan) -> Plan:
     """Return the plan for the leader-based cluster, with blind writes if the page shows logs.
 
     A read needs a leader with a majority. If clients read before each write, no entry would reach
-    the log of a minority leader, and the page would have nothing to show. Other plans are returned
-    unchanged.
+    the log of a minority leader, and the page would have nothing to show.
     """
     if LOG not in {show for *_, show in plan.moments}:
         return plan
@@ -223,32 +220,22 @@ def adapt_for_viewing(plan: Plan) -> Plan:
     plan = replace(plan, timing=timing, room=replace(plan.room, network=network), preload=False)
     if isinstance(plan.workload, ExplicitWorkload):
         return plan
+    is_cart, homes = is_cart_plan(plan), plan.nodes
+    if is_cart:  # two clients on opposite sides of the ring share one cart
+        homes = plan.nodes[0], plan.nodes[(len(plan.nodes) + 1) // 2 % len(plan.nodes)]
     clients = tuple(
-        PlannedClient(f"c{number}", node, Route.FOLLOW) for number, node in enumerate(plan.nodes, 1)
+        PlannedClient(f"c{number}", node, Route.FOLLOW) for number, node in enumerate(homes, 1)
     )
     # Every write is a read-modify-write, so there are no conflicts until something fails. The first
     # client and the last share a key.
     workload = GeneratedWorkload(
         mix=((OperationKind.PUT, 1.0),),
         keys=KeySpace(max(1, len(clients) - 1), KeyDistribution.OWN),
-        arrival=OpenArrival(OPERATIONS_PER_S, Spacing.CONSTANT),
+        arrival=OpenArrival(CART_ITEMS_PER_S if is_cart else OPERATIONS_PER_S, Spacing.CONSTANT),
         clients=len(clients),
         value_bytes=0,
-        update=Update.REPLACE,
+        update=Update.ADD if is_cart else Update.REPLACE,
     )
-    is_cart = is_cart_plan(plan)
-    if is_cart:  # two clients on opposite sides of the ring share one cart
-        homes = plan.nodes[0], plan.nodes[(len(plan.nodes) + 1) // 2 % len(plan.nodes)]
-        clients = tuple(
-            PlannedClient(f"c{number}", node, Route.FOLLOW) for number, node in enumerate(homes, 1)
-        )
-        workload = replace(
-            workload,
-            keys=KeySpace(1, KeyDistribution.OWN),
-            arrival=OpenArrival(CART_ITEMS_PER_S, Spacing.CONSTANT),
-            clients=len(clients),
-            update=Update.ADD,
-        )
     is_bank = isinstance(plan.workload, TransferWorkload)
     if is_bank:
         mix = ((OperationKind.GET, 0.25), (OperationKind.PUT, 0.75))

@@ -50,18 +50,15 @@ def export(
     The page opens with ``scenario``. ``pyodide`` is the location of the Pyodide runtime: a URL, or
     a local folder whose files are copied into the site.
     """
-    lesson = InstalledScenarios().plan(scenario, overrides, seed)
+    library = InstalledScenarios()
+    lesson = library.plan(scenario, overrides, seed)
     chosen = [choice.path for choice in lesson.backends.values()]
     engine = _zip_modules([path for path in chosen if path.partition(".")[0] not in FAMILIES])
     remote = pyodide.startswith(("http://", "https://"))
     if not remote and not (Path(pyodide) / PYODIDE[0]).is_file():
-        raise ConfigError(
-            [
-                f"{pyodide}: {PYODIDE[0]} is missing. The site needs Pyodide (Python for "
-                "browsers): "
-                "run `npm install pyodide`, and pass its folder with --pyodide"
-            ]
-        )
+        problem = f"{PYODIDE[0]} is missing. The site needs Pyodide (Python for browsers)"
+        advice = "run `npm install pyodide`, and pass its folder with --pyodide"
+        raise ConfigError([f"{pyodide}: {problem}: {advice}"])
     folder.mkdir(parents=True, exist_ok=True)
     for page_file in PAGE.iterdir():
         if page_file.is_file():
@@ -78,9 +75,7 @@ def export(
     )
     index.write_bytes(index.read_bytes().replace(b'<html lang="en">', marked.encode()))
     (folder / "engine.zip").write_bytes(engine)
-    (folder / "plans.bin").write_bytes(
-        bytes(pack_scenario_plans(InstalledScenarios(), lesson, scenario))
-    )
+    (folder / "plans.bin").write_bytes(bytes(pack_scenario_plans(library, lesson, scenario)))
     return index
 
 
@@ -88,28 +83,17 @@ def _zip_modules(backends: Sequence[str]) -> bytes:
     """Return a zip archive of the engine, the built-in backends and the user's ``backends``."""
     environment = {**os.environ, "PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION": "python"}
     environment["PYTHONIOENCODING"] = "utf-8"
-    command = [
-        sys.executable,
-        "-c",
-        _IMPORTS,
-        *(backend for backend in backends if not backend.startswith(LIKE)),
-    ]
+    modules = (backend for backend in backends if not backend.startswith(LIKE))
+    command = [sys.executable, "-c", _IMPORTS, *modules]
     listed = subprocess.run(
-        command,
-        env=environment,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        encoding="utf-8",
+        command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8"
     )
     if listed.returncode:
         if listed.stderr.strip() != "msgspec":
             raise ConfigError([listed.stderr.strip()])
-        raise ConfigError(
-            [
-                f"{' and '.join(backends)}: a Replica needs msgspec, which an exported page cannot "
-                "load. Run `replication live` without --export"
-            ]
-        )
+        problem = "a Replica needs msgspec, which an exported page cannot load"
+        advice = "Run `replication live` without --export"
+        raise ConfigError([f"{' and '.join(backends)}: {problem}. {advice}"])
     packed = BytesIO()
     with ZipFile(packed, "w", ZIP_DEFLATED) as archive:
         for line in listed.stdout.splitlines():

@@ -102,7 +102,6 @@ class ClientProxy:
         self._is_closed = False
 
     def set_kill_trigger(self, trigger: KillTrigger) -> None:
-        """Set the trigger that kills a node after the next request that matches it."""
         self._trigger = trigger
 
     def remove_kill_trigger(self) -> KillTrigger | None:

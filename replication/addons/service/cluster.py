@@ -209,7 +209,6 @@ class ManagedCluster:
         return result.SerializeToString()
 
     def _describe_faults(self) -> list[str]:
-        """Return one line for each fault that is in effect."""
         others = [*self._client_faults.describe(), *self._replica_faults.describe()]
         clients = [self._client_partition_line] if self._client_partition_line else []
         return [*self._node_faults.describe(), *clients, *others]
@@ -373,10 +372,7 @@ class ManagedCluster:
 
     @asynccontextmanager
     async def _healing_deadline(self) -> AsyncIterator[None]:
-        """Limit the enclosed block to the time that the cluster is allowed for recovery.
-
-        On timeout, raise NodeFailed with the last known reason why the cluster was not ready.
-        """
+        """Raise NodeFailed, with the last known obstacle, if the block takes too long."""
         timeout_s = self._traits.heal_timeout_s
         self._waiting_for = "a node did not respond"
         try:

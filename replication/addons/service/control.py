@@ -23,10 +23,7 @@ _T = TypeVar("_T")
 
 
 def create_control_socket(folder: Path) -> socket.socket:
-    """Create the daemon's listening control socket in ``folder``, and return it.
-
-    Only the current user may connect to it.
-    """
+    """Return the daemon's listening socket in ``folder``, to which only this user may connect."""
     new = folder / f"{SOCKET_FILE}.new"
     new.unlink(missing_ok=True)
     sock = socket.socket(socket.AF_UNIX)

@@ -37,10 +37,7 @@ FOLDER_POLL_INTERVAL_S = 0.25
 
 
 def create_deployment(config: DaemonConfig) -> Deployment:
-    """Create the object that manages the nodes of ``config``, without starting them.
-
-    It needs a running event loop.
-    """
+    """Create the nodes' manager without starting them. It needs a running event loop."""
     if load_backend(config.backend).engine is None:
         return ProtocolDeployment(config)
     from replication.addons.service.database_deployment import DatabaseDeployment  # slow to import
@@ -78,7 +75,6 @@ async def _serve_request(
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
 ) -> None:
-    """Read one request and send its reply."""
     with contextlib.suppress(ConnectionError), contextlib.closing(writer):
         line = await reader.readline()
         if not line:

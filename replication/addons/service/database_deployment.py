@@ -74,11 +74,9 @@ class DatabaseDeployment:
 
     @property
     def engine(self) -> Engine:
-        """The database adapter; available once the cluster has been started."""
         return self.system.engine
 
     async def start(self) -> None:
-        """Start the database servers; return when they serve requests, or raise NodeFailed."""
         await self.system.start()
         await self._isolation.record_initial_state()
         self._adapter = self._create_adapter()
@@ -88,21 +86,14 @@ class DatabaseDeployment:
         return KvAdapter(self.system.engine, "", self.system.is_up, contexts=False, shared=True)
 
     def node_address(self, node: NodeId, proxy_port: int) -> tuple[str, int]:
-        """Return the host and port to which the client proxy forwards a node's connections.
-
-        The node listens on the same port number as the proxy.
-        """
+        """Return the node's own address; it listens on the same port number as the proxy."""
         return self.system.engine.hosts[node].binds, proxy_port
 
     def is_response(self, data: bytes) -> bool:
-        """Return whether bytes from a node are a response, not just protocol overhead."""
         return self.system.engine.is_answer(data)
 
     async def statuses(self, timeout_s: float) -> dict[NodeId, control_pb2.StatusResponse]:
-        """Return the status of each node that responds in time.
-
-        The timeout is at least one second, because some drivers are slow.
-        """
+        """Use a timeout of at least one second, because some drivers are slow."""
         statuses = await self.system.statuses(self._nodes, max(timeout_s, 1.0))
         return {
             node: control_pb2.StatusResponse(status=status) for node, status in statuses.items()
@@ -113,10 +104,6 @@ class DatabaseDeployment:
         return self.system.roles
 
     async def not_ready_reason(self) -> str:
-        """Return why the cluster is not fully serving requests, or "" if it is.
-
-        When the cluster is serving, the recorded roles are updated too.
-        """
         statuses = await self.system.statuses(self._nodes)
         reason = not_serving_reason(self._nodes, statuses) or await self._enable_failover()
         if not reason:
@@ -136,24 +123,19 @@ class DatabaseDeployment:
         return "; ".join(filter(None, reasons))
 
     def processes(self) -> dict[NodeId, ProcessInfo]:
-        """Return an empty mapping, because users may not be able to see the nodes' PIDs.
-
-        The database's processes may run in their own PID namespaces.
-        """
+        """Return none: the processes may run in PID namespaces that users cannot see."""
         return {}
 
     async def sync_processes(self) -> None:
         """Do nothing: users are not shown the PIDs of a database, so none need updating."""
 
     async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
-        """Read or write a key on one node, as an application would."""
         sink = _ResultSink()
         if not self._adapter.submit(attempt, sink):
             return Unreachable(attempt.node)
         return await sink.result
 
     async def erase_data(self, script: str) -> str:
-        """Make the cluster like a new one and run ``script``; return the database's name, or ""."""
         try:
             return await self._isolation.reset(script)
         finally:  # the nodes may have been replaced, and the engine with them

@@ -59,9 +59,8 @@ def start_protocol_cluster(name: str, spec: ClusterSpec) -> ClusterState:
     Nodes keep the data of an earlier cluster of the same name and kind. Raises ConfigError if that
     cluster is still up or was of another kind, and NodeFailed if the new one does not start.
     """
-    from replication.addons.service.launcher import (
-        start_daemon,  # slow to import, and ``kv`` needs none
-    )
+    # The launcher is slow to import, and ``kv`` does not need it.
+    from replication.addons.service.launcher import start_daemon
 
     require_linux()
     folder = spec.folder.resolve()
@@ -207,10 +206,7 @@ def _request(state: ClusterState, request: Request, result_type: type[_T]) -> _T
 
 
 def run_fault_action(state: ClusterState, action: Action, nodes: Sequence[str] = ()) -> list[str]:
-    """Ask the cluster's daemon to inject or heal a fault, such as "kill" or "heal".
-
-    Returns one line of text for each change that the daemon made.
-    """
+    """Ask the daemon for an action such as "kill" or "heal"; return a line for each change."""
     return _request(state, Request(action, list(nodes)), list[str])
 
 
@@ -232,7 +228,6 @@ class _DatabaseClient(UnaryClient):
         self._state = state
 
     async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
-        """Send one key-value operation through the daemon; return its response or error."""
         operation = wrap_request(1, attempt.request)
         operation.timeout_ms = max(1, attempt.node_timeout_ns // MILLISECOND_NS)
         request = Request("operate", [attempt.node], operation=operation.SerializeToString())

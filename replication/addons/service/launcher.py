@@ -67,10 +67,7 @@ class DaemonHandle:
 
     @property
     def pid(self) -> int:
-        """The daemon's process id.
-
-        If the daemon ran under ``unshare`` and has exited, this is the id of ``unshare``.
-        """
+        """The daemon's process id, or that of ``unshare`` if the daemon under it has exited."""
         if self.engine is None or not supports_namespaces():
             return self.spawned_pid
         return [*process_tree(self.spawned_pid)][:2][-1]
@@ -232,7 +229,6 @@ def _spawn_daemon(
 
 
 def _open_owner_only(path: str, flags: int) -> int:
-    """Open a file and return its descriptor; a new file is accessible only to its owner."""
     return os.open(path, flags, 0o600)
 
 

@@ -40,7 +40,6 @@ class NodeFaults:
         self._failed_leader = ""
 
     def down_nodes(self) -> list[NodeId]:
-        """Return the nodes whose process is not running."""
         return [node for node in self._nodes if not self._system.is_running(node)]
 
     def describe(self) -> list[str]:
@@ -86,10 +85,7 @@ class NodeFaults:
         return lines
 
     async def try_to_start(self, nodes: Sequence[NodeId]) -> tuple[list[str], list[str]]:
-        """Start nodes concurrently; return (success messages, failure messages).
-
-        Each node contributes one message to one of the two lists.
-        """
+        """Start nodes concurrently; return the lines of those that started, and of the others."""
 
         async def start(node: NodeId) -> str:
             await self._system.start_node(node)
@@ -161,15 +157,11 @@ class NodeFaults:
             self._failed_leader = node
 
     def _node_labels(self, nodes: Iterable[NodeId]) -> dict[NodeId, str]:
-        """Return each node's name, followed by its PID if that is known."""
         pids = {node: process.pid for node, process in self._deployment.processes().items()}
         return {node: f"{node} (pid {pids[node]})" if pids.get(node) else node for node in nodes}
 
     def _record_node_event(self, node: NodeId, label: str, change: str) -> str:
-        """Record an event of a node, such as "was killed", in the timeline and the log.
-
-        Returns the line to show to the user, which begins with ``label``, the node's name and PID.
-        """
+        """Record an event such as "was killed"; return its line, which begins with ``label``."""
         self._timeline.add_event(f"{node} {change}")
         log.info("%s %s", label, change)
         return f"{label} {change}"

@@ -10,6 +10,7 @@ from google.protobuf.json_format import MessageToDict
 from replication.addons.service.addresses import Addresses
 from replication.addons.service.deployment import Deployment
 from replication.addons.service.messages import LEADER, READER
+from replication.client.command import role_name
 from replication.protocol import NodeId
 from replication.v1 import control_pb2, event_pb2
 
@@ -42,7 +43,7 @@ def describe_cluster(
             state = "paused"
         else:
             state = "up" if node in statuses else "unresponsive"
-        role = _role_name(statuses[node].status.role) if node in statuses else None
+        role = role_name(statuses[node].status) if node in statuses else None
         return {"state": state, "role": role, "host": host, "port": port, "url": url}
 
     cluster = {
@@ -60,10 +61,6 @@ def describe_cluster(
         for node, status in statuses.items()
     }
     return {"cluster": cluster, **reports}
-
-
-def _role_name(role: event_pb2.Role.ValueType) -> str:
-    return event_pb2.Role.Name(role).removeprefix("ROLE_").lower().replace("_", "-")
 
 
 def no_leader_reason(

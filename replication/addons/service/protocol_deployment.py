@@ -98,10 +98,7 @@ class ProtocolDeployment:
         return self._roles
 
     async def not_ready_reason(self) -> str:
-        """Return why the cluster is not fully serving requests, or "" if it is.
-
-        All nodes must also be connected to one another.
-        """
+        """Return why a node does not serve or is not connected to another; "" if none."""
         return not_ready_reason(self._spec.nodes, await self.statuses(ROLE_TIMEOUT_S))
 
     def processes(self) -> dict[NodeId, ProcessInfo]:
@@ -114,11 +111,7 @@ class ProtocolDeployment:
         }
 
     async def sync_processes(self) -> None:
-        """Detect nodes that a user has killed, paused or resumed by sending a signal.
-
-        Users can do so because ``replication up`` prints the PIDs. The recorded node states and the
-        PIDs in the state file are updated to match.
-        """
+        """Adopt the signals that users have sent to the PIDs that ``replication up`` prints."""
         system, processes = self.system, self.processes()
         for node, process in processes.items():
             if process.pid is None:

@@ -52,10 +52,7 @@ class ClusterState:
 
     @property
     def is_alive(self) -> bool:
-        """Whether the cluster's daemon is still running.
-
-        The start time is compared too, so another process that reuses the PID does not count.
-        """
+        """Whether the daemon is still running, and not another process that reuses its PID."""
         pid = self.supervisor_pid
         return not has_exited(pid) and process_start_ticks(pid) == self.supervisor_started
 
@@ -77,9 +74,7 @@ class ClusterState:
 def read_state(folder: Path) -> ClusterState | None:
     """Read the state file of the cluster in ``folder``; return None if there is no file.
 
-    The cluster may have exited since the file was written: see ``ClusterState.is_alive``.
-
-    Raises ConfigError if the file is not a valid state file.
+    The cluster may have exited since (``is_alive``). Raises ConfigError if the file is invalid.
     """
     path = folder / STATE_FILE
     try:

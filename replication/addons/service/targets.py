@@ -28,10 +28,7 @@ class Targets:
         self._excluded_followers = excluded_followers
 
     def resolve(self, names: Iterable[str]) -> list[NodeId]:
-        """Convert targets (node names, "leader" or "follower") to a list of nodes.
-
-        Raises ConfigError with one problem for each target that matches no node.
-        """
+        """Convert names, "leader" and "follower" to nodes; raise ConfigError if one fails."""
         resolved: list[NodeId] = []
         problems = []
         leader = self._timeline.leader

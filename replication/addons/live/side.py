@@ -21,6 +21,7 @@ from replication.addons.live.observations import (
 from replication.errors import OperationError
 from replication.history import NodeEvent
 from replication.node.events import event_record
+from replication.node.invariants import Frame
 from replication.plan.model import PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Core, Family, NodeId, RequestBody, request_keys
@@ -29,7 +30,6 @@ from replication.simulation.cluster import VirtualCluster
 from replication.simulation.execute import make_world
 from replication.simulation.invariants import Result
 from replication.simulation.loop import VirtualLoop
-from replication.simulation.node import Frame
 from replication.v1 import control_pb2, storage_pb2
 
 START_STEP_NS = 1_000_000

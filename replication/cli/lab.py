@@ -301,11 +301,9 @@ def _print_result(
             click.echo(f"{INDENT}Debug:     {_debug_command(result, lab)}")
             watched = f"{result.number} --seed {result.seed}"
             click.echo(f"{INDENT}Watch:     replication lab watch {watched}")
-    page = (
-        None
-        if graded
-        else write_failure_report(folder / "runs", result.number, result.failure, trace)
-    )
+    page = None
+    if not graded:
+        page = write_failure_report(folder / "runs", result.number, result.failure, trace)
     if page:
         click.echo(f"{INDENT}Report:    {page}")
     _print_student_output(result.failure.printed, page)

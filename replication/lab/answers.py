@@ -113,12 +113,7 @@ def _earlier_range(question: Question, seed: int, lock_format: int) -> tuple[flo
 def _matches_earlier_release(
     question: Question, answer: object, seed: int, lock_format: int
 ) -> bool:
-    """Return whether an earlier release of this tool could have reported the student's ``answer``.
-
-    ``question`` names the scenario and the metric, and ``seed`` is the student's seed. The same
-    seed gave different numbers in earlier releases, and the student may have started the lab with
-    one of them.
-    """
+    """Return whether an earlier release could have reported ``answer`` for this seed."""
     name, text = _metric_name(question), _normalize_number(answer)
     bounds = _earlier_range(question, seed, lock_format)
     try:
@@ -132,9 +127,8 @@ def _matches_earlier_release(
         return False
     if bounds is None or not isfinite(value):
         return False
-    return bounds[0] <= value <= bounds[1] or format_metric(name, value) == format_metric(
-        name, bounds[0]
-    )
+    low, high = bounds
+    return low <= value <= high or format_metric(name, value) == format_metric(name, low)
 
 
 def _check_measurement(
@@ -220,7 +214,6 @@ def _typo_hint(name: str, answers: Mapping[str, Any]) -> str:
 
 
 def _plan_with_expectations(scenario: str, expect: Sequence[Mapping[str, Any]]) -> Plan:
-    """Return the plan of a scenario with its expectations replaced by ``expect``."""
     return load_scenario(
         scenario,
         [f"expect={toml_value(expect)}"],
@@ -232,10 +225,7 @@ def _plan_with_expectations(scenario: str, expect: Sequence[Mapping[str, Any]]) 
 def _check_chosen_side(
     question: Question, answer: object, seed: int, *overrides: str
 ) -> str | None:
-    """Check that the student chose a cluster that meets the question's requirements.
-
-    The answer is "leader" or "leaderless". Returns an error message, or None if it is correct.
-    """
+    """Return an error unless the answer, "leader" or "leaderless", meets the question's needs."""
     family = str(answer.get("side") if isinstance(answer, dict) else answer)
     if family not in [*Family]:
         return f'{question.name} is {format_for_message(family)}, expected "leader" or "leaderless"'
@@ -253,11 +243,7 @@ def _check_chosen_side(
 def _check_violation_writes(
     question: Question, answer: object, seed: int, min_writes: int, *overrides: str
 ) -> str | None:
-    """Check that the write ids in ``answer`` all belong to one violation found in the run.
-
-    The answer must name at least ``min_writes`` writes. Returns an error message, or None if it is
-    correct.
-    """
+    """Return an error unless the answer names ``min_writes`` or more writes of one violation."""
     given = answer.get("write") if isinstance(answer, dict) else answer
     named = {str(write_id) for write_id in (given if isinstance(given, list) else [given])}
     if len(named) < min_writes:

@@ -207,7 +207,8 @@ def find_lab(name_or_number: str) -> Lab:
 
 def read_lab(folder: Path) -> Lab:
     """Return the lab in a directory; raise ConfigError if its lab.toml is invalid."""
-    lab = _read_struct(folder / "lab.toml", Lab)
+    path = folder / "lab.toml"
+    lab = _convert_struct(path, read_toml(path), Lab)
     return msgspec.structs.replace(lab, folder=folder)
 
 
@@ -233,10 +234,6 @@ def find_task(folder: Path) -> Task | None:
         return None
     check_format(path.name, table.setdefault("format", 1), FORMAT)
     return _convert_struct(Path(path.name), table, Task)
-
-
-def _read_struct(path: Path, kind: type[T]) -> T:
-    return _convert_struct(path, read_toml(path), kind)
 
 
 def _convert_struct(path: Path, table: object, kind: type[T]) -> T:

@@ -7,7 +7,7 @@ import sys
 import tomllib
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from importlib.util import module_from_spec, spec_from_file_location
 from inspect import isfunction
 from pathlib import Path
@@ -20,12 +20,12 @@ from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.fuzz.seeds import draw_scenario
 from replication.history import History, Phase
-from replication.lab import submission
+from replication.lab import scheduler, submission
 from replication.lab.answers import check_answer
 from replication.lab.catalogue import ANSWERS, COMMON_SEED, Lab, Part, Task
 from replication.lab.diagnosis import PartFailure, diagnose_history
 from replication.lab.sandbox import Sandbox, SubmissionError, sandbox
-from replication.lab.schedules import ScheduleChecker, draw_schedules, schedule_checker
+from replication.lab.schedules import ScheduleChecker, draw_schedules
 from replication.lab.scripted import MEMBERS, HintedFailure, ScriptedNode
 from replication.lab.student_toml import parse_student_toml
 from replication.lab.submission import OUT_OF_TIME, SeedResult, Source
@@ -359,14 +359,15 @@ def run_schedules(lab: Lab, part: Part, source: Source, seed: int) -> PartFailur
         return next(filter(None, map(checker.check, draw_schedules(part.schedules, seed))), None)
 
 
-def open_schedule_checker(
-    lab: Lab, part: Part, source: Source
-) -> AbstractContextManager[ScheduleChecker]:
+@contextmanager
+def open_schedule_checker(lab: Lab, part: Part, source: Source) -> Iterator[ScheduleChecker]:
     """Return a checker of the invariants of ``part``, for use in a ``with`` block."""
     assert part.schedules is not None, f"{part.name} has no schedules"
     files = [lab.folder / name for name in part.schedules.invariants]
     invariants = [invariant for path in files for invariant in load_check_functions(path)]
-    return schedule_checker(source, part.schedules, invariants, import_course_file(lab.starter))
+    starter, work = import_course_file(lab.starter), scheduler.serve_schedules
+    with sandbox(work, source, part.schedules, cpu_s=scheduler.CPU_S) as process:
+        yield ScheduleChecker(process, invariants, starter)
 
 
 def run_script(lab: Lab, part: Part, source: Source) -> PartFailure | None:
@@ -440,11 +441,8 @@ def failure_reasons(result: PartResult) -> Iterator[str]:
     yield result.failure.message
     yield from result.failure.causes
     uses_part_hint = result.part.question or result.failure.script_steps
-    hint = (
-        result.failure.witness_hint
-        or result.failure.hint
-        or (result.part.hint if uses_part_hint else "")
-    )
+    part_hint = result.part.hint if uses_part_hint else ""
+    hint = result.failure.witness_hint or result.failure.hint or part_hint
     if hint and not _LINE_OF_CODE.search(result.failure.message):
         yield f"Hint: {hint}"
 

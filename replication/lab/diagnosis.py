@@ -184,19 +184,12 @@ def hint_from_witness(history: History, witness: Witness) -> str:
     if read.phase is Phase.FINAL:  # a lost write: the part's hint covers acknowledgements
         return ""
     terms = [op.term for op in newer if op.term is not None]
-    return (
-        MISSING_WRITE_HINT
-        if read.term is not None and min(terms, default=read.term) < read.term
-        else ""
-    )
+    is_later_leader = read.term is not None and min(terms, default=read.term) < read.term
+    return MISSING_WRITE_HINT if is_later_leader else ""
 
 
 def _find_hint(part: Part, plan: Plan, name: str) -> str:
-    """Return the hint to show a student when the check or metric ``name`` fails.
-
-    The part's hint for ``name`` takes precedence. Otherwise the result is the part's default hint
-    if the plan has an expectation on ``name``, and the general hint from ``HINTS`` (or "") if not.
-    """
+    """Return the most specific hint for a failure of the check or metric ``name``."""
     own = {metric_path(key): text for key, text in part.hints.items()}
     asked = {expected.check or expected.measure for expected in plan.expectations}
     return own.get(metric_path(name)) or (part.hint if name in asked else HINTS.get(name, ""))

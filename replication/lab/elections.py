@@ -69,21 +69,15 @@ def _check_votes(moves: Sequence[StepResult]) -> None:
             first = voted.setdefault(term, candidate)
             assert first == candidate, (
                 f"n1 voted for {_candidate_name(first)} and for {_candidate_name(candidate)} in "
-                f"term {term}. "
-                f"{move.trace}"
+                f"term {term}. {move.trace}"
             )
             assert term >= latest, (
                 f"n1 was in term {latest} and voted for {_candidate_name(candidate)} in term "
-                f"{term}. "
-                f"{move.trace}"
+                f"{term}. {move.trace}"
             )
             latest = term
-        latest = max(latest, _message_term(move.step))
+        latest = max(latest, getattr(move.step.message, "term", 0))
 
 
 def _candidate_name(node: str) -> str:
     return "itself" if node == "n1" else node
-
-
-def _message_term(step: Step) -> int:
-    return getattr(step.message, "term", 0)

@@ -26,13 +26,7 @@ from replication.lab.replay import replay_schedule, replay_script
 from replication.lab.sandbox import SubmissionError, sandbox
 from replication.lab.scheduler import Schedule
 from replication.lab.scripted import MEMBERS, TRACE_PREFIX
-from replication.lab.submission import (
-    OUT_OF_TIME,
-    ReplicaHost,
-    Source,
-    load_submission,
-    run_with_limits,
-)
+from replication.lab.submission import OUT_OF_TIME, ReplicaHost, Source, load_submission, send
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import Family
 from replication.report import page, run_directory
@@ -67,56 +61,33 @@ def rerun_seed(
     candidates: Sequence[TraceFocus],
     write_quorum: int,
 ) -> None:
-    """Rerun a student's failed seed with recording, and send a trace over ``connection``.
+    """Rerun a failed seed with recording, and send the trace of one of the ``candidates``."""
+    load_submission(source)
+    plan = make_plan(read_scenario(tables, source.module, source.name), seed)
 
-    The trace explains one of the violations in ``candidates``.
-    """
+    def simulated(recorder: Recorder) -> bool:
+        simulate(plan, Family(family), recorder=recorder)
+        return True
 
-    def run() -> None:
-        load_submission(source)
-        plan = make_plan(read_scenario(tables, source.module, source.name), seed)
-
-        def simulated(recorder: Recorder) -> bool:
-            simulate(plan, Family(family), recorder=recorder)
-            return True
-
-        steps_max = STEPS_MAX if candidates[0].endless else None
-        explanation = replay_and_trace(simulated, candidates, write_quorum, steps_max)
-        connection.send_bytes(
-            msgspec.msgpack.encode(TraceResult(*explanation) if explanation else TraceResult())
-        )
-
-    run_with_limits(run, partial(_send_empty_result, connection), CPU_S)
+    steps_max = STEPS_MAX if candidates[0].endless else None
+    explanation = replay_and_trace(simulated, candidates, write_quorum, steps_max)
+    send(connection, TraceResult(*explanation) if explanation else TraceResult())
 
 
 def rerun_script(
-    connection: Connection,
-    source: Source,
-    members: Sequence[str],
-    steps: Sequence[Sequence[Any]],
-    message: str,
+    connection: Connection, source: Source, steps: Sequence[Sequence[Any]], message: str
 ) -> None:
     """Replay a failed script's steps on the student's replica; send the trace to the parent."""
-
-    def run() -> None:
-        trace = replay_script(
-            ReplicaHost(load_submission(source).backend, tuple(members)), steps, message
-        )
-        connection.send_bytes(msgspec.msgpack.encode(TraceResult(0, trace)))
-
-    run_with_limits(run, partial(_send_empty_result, connection), CPU_S)
+    hosted = ReplicaHost(load_submission(source).backend, MEMBERS)
+    send(connection, TraceResult(0, replay_script(hosted, steps, message)))
 
 
 def rerun_schedule(
     connection: Connection, source: Source, options: Schedules, schedule: Schedule, message: str
 ) -> None:
     """Replay a failed schedule on the student's replicas; send the trace to the parent."""
-
-    def run() -> None:
-        trace = replay_schedule(load_submission(source).backend, options, schedule, message)
-        connection.send_bytes(msgspec.msgpack.encode(TraceResult(0, trace)))
-
-    run_with_limits(run, partial(_send_empty_result, connection), CPU_S)
+    trace = replay_schedule(load_submission(source).backend, options, schedule, message)
+    send(connection, TraceResult(0, trace))
 
 
 def _explain_schedule(
@@ -134,16 +105,9 @@ def _explain_schedule(
     return miss, trace
 
 
-def _send_empty_result(connection: Connection, message: str) -> None:
-    connection.send_bytes(msgspec.msgpack.encode(TraceResult()))
-
-
 def _trace_in_sandbox(work: Callable[..., None], *arguments: Any) -> TraceResult:
-    """Run ``work`` in a sandbox process, and return the trace that it sends.
-
-    The result has no trace if the student's code crashes or hangs.
-    """
-    with sandbox(work, *arguments) as process:
+    """Return the trace that ``work`` sends; none if the student's code crashes or hangs."""
+    with sandbox(work, *arguments, cpu_s=CPU_S) as process:
         try:
             return process.receive(TraceResult)
         except SubmissionError:
@@ -173,9 +137,7 @@ def _explain_failure(
     if miss.schedule is not None:
         return _explain_schedule(lab, result.part, miss, source)
     if miss.script_steps:
-        return miss, _trace_in_sandbox(
-            rerun_script, source, MEMBERS, miss.script_steps, miss.message
-        ).trace
+        return miss, _trace_in_sandbox(rerun_script, source, miss.script_steps, miss.message).trace
     candidates, history = failure_focuses(lab, result), miss.history
     if not candidates or result.seed is None:
         return miss, None
@@ -213,11 +175,8 @@ def failure_focuses(lab: Lab, result: PartResult) -> list[TraceFocus]:
         return []
     if miss.failed_check == RULE:
         rules = load_check_functions(lab.folder / result.part.rule)
-        return [
-            focus_on_rule_violation(
-                miss.history, partial(first_rule_violation, rules), miss.message
-            )
-        ]
+        check = partial(first_rule_violation, rules)
+        return [focus_on_rule_violation(miss.history, check, miss.message)]
     side = miss.findings.sides[lab.side]
     return candidate_focuses(side, miss.history, miss.failed_check, miss.message, miss.causes)
 

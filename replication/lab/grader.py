@@ -213,11 +213,7 @@ def write_grades(out: Path, grades: Sequence[Grade]) -> Path:
 
 
 def _grading_digest(folder: Path, task: Task, key: str) -> str:
-    """Return a hash of everything that a grade depends on.
-
-    That is the submission, the assignment with its course code, the hidden seeds, and the version,
-    code and lab files of this package.
-    """
+    """Return a hash of everything that a grade depends on, including this package's code."""
     lab = find_lab(task.lab)
     files = [*(folder / name for name in lab.files), *sorted(lab.folder.glob("*.toml"))]
     contents = [path.read_bytes() if path.is_file() else None for path in files]

@@ -46,9 +46,8 @@ class _Replay:
         for arrow in self.arrows:
             if arrow.since == len(self.rows) - 1:
                 arrow.kind = "wrong"
-        names = {name for arrow in self.arrows for name in (arrow.sender, arrow.receiver)} | {
-            self.me
-        }
+        names = {name for arrow in self.arrows for name in (arrow.sender, arrow.receiver)}
+        names.add(self.me)
         return Trace(
             headline,
             headline,

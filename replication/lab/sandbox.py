@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from replication.errors import ReplicationError
+from replication.lab.submission import CPU_S, run_with_limits, send
 from replication.portability import cpu_ticks, is_linux, system_name
 
 IDLE_S = 20.0  # this long without a response and without CPU use counts as a hang
@@ -35,7 +36,7 @@ class Sandbox:
 
     def send(self, message: object) -> None:
         """Send a message to the process."""
-        self._connection.send_bytes(msgspec.msgpack.encode(message))
+        send(self._connection, message)
 
     def receive(self, kind: type[T]) -> T:
         """Wait for the subprocess's next response, and decode it as the type ``kind``.
@@ -77,8 +78,10 @@ def isolation_warning() -> str:
 
 
 @contextmanager
-def sandbox(work: Callable[..., None], *arguments: Any) -> Iterator[Sandbox]:
+def sandbox(work: Callable[..., None], *arguments: Any, cpu_s: int = CPU_S) -> Iterator[Sandbox]:
     """Run ``work(connection, *arguments)`` in a subprocess for the length of a ``with`` block.
+
+    It may use ``cpu_s`` of CPU time, within the other limits of ``run_with_limits``.
 
     The subprocess is forked from a fork server that has imported ``work`` and holds no grading
     state. A fork of the grader itself would have the hidden seeds in its memory. On macOS and
@@ -90,7 +93,9 @@ def sandbox(work: Callable[..., None], *arguments: Any) -> Iterator[Sandbox]:
     else:
         context = get_context("spawn")  # a second slower
     ours, theirs = context.Pipe()
-    process = context.Process(target=work, args=(theirs, *arguments), daemon=True)
+    process = context.Process(
+        target=run_with_limits, args=(theirs, cpu_s, work, *arguments), daemon=True
+    )
     process.start()
     theirs.close()
     try:

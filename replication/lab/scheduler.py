@@ -22,7 +22,7 @@ from replication.lab.stepped_cluster import (
     ReplicaFailed,
     SteppedCluster,
 )
-from replication.lab.submission import OUTPUT_BUFFER, Source, load_submission, run_with_limits
+from replication.lab.submission import OUTPUT_BUFFER, Source, load_submission, send
 from replication.protocol import MILLISECOND_NS
 from replication.simulation.loop import hang_watchdog
 
@@ -52,23 +52,15 @@ class ScheduleOutput(msgspec.Struct, frozen=True):
 
 def serve_schedules(connection: Connection, source: Source, options: Schedules) -> None:
     """Run each ``Schedule`` that arrives on ``connection``, and reply with a ``ScheduleOutput``."""
-
-    def run() -> None:
-        backend = load_submission(source).backend
-        with hang_watchdog():
-            while True:
-                schedule = msgspec.msgpack.decode(connection.recv_bytes(), type=Schedule)
-                cluster = SteppedCluster(backend, options, schedule.size, schedule.seed)
-                actions: Iterable[Action] | None = schedule.actions
-                if actions is None:
-                    actions = Scheduler(cluster, options, Random(schedule.seed)).actions()
-                connection.send_bytes(msgspec.msgpack.encode(run_actions(cluster, actions)))
-
-    def fail(message: str) -> None:
-        output = ScheduleOutput(error=message, printed=OUTPUT_BUFFER.take())
-        connection.send_bytes(msgspec.msgpack.encode(output))
-
-    run_with_limits(run, fail, CPU_S)
+    backend = load_submission(source).backend
+    with hang_watchdog():
+        while True:
+            schedule = msgspec.msgpack.decode(connection.recv_bytes(), type=Schedule)
+            cluster = SteppedCluster(backend, options, schedule.size, schedule.seed)
+            actions: Iterable[Action] | None = schedule.actions
+            if actions is None:
+                actions = Scheduler(cluster, options, Random(schedule.seed)).actions()
+            send(connection, run_actions(cluster, actions))
 
 
 def run_actions(cluster: SteppedCluster, actions: Iterable[Action]) -> ScheduleOutput:

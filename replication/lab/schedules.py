@@ -1,7 +1,6 @@
 """Checks a lab's invariants on random schedules, and shrinks a schedule that violates one."""
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
 from random import Random
 from types import ModuleType
 
@@ -10,9 +9,8 @@ import msgspec
 from replication.lab.catalogue import Schedules
 from replication.lab.diagnosis import PartFailure
 from replication.lab.events import Run, Violation, read_run
-from replication.lab.sandbox import Sandbox, SubmissionError, sandbox
-from replication.lab.scheduler import Schedule, ScheduleOutput, serve_schedules
-from replication.lab.submission import Source
+from replication.lab.sandbox import Sandbox, SubmissionError
+from replication.lab.scheduler import Schedule, ScheduleOutput
 
 Invariant = Callable[[Run, ModuleType], None]
 FIELDS_HINT = "Does each field of your messages mean what the starter says? Are they in order?"
@@ -98,15 +96,6 @@ class ScheduleChecker:
                 break
             length = max(1, length // 2)
         return failure
-
-
-@contextmanager
-def schedule_checker(
-    source: Source, options: Schedules, invariants: Sequence[Invariant], starter: ModuleType
-) -> Iterator[ScheduleChecker]:
-    """Start a sandbox for the student's ``source``, for the length of a ``with`` block."""
-    with sandbox(serve_schedules, source, options) as process:
-        yield ScheduleChecker(process, invariants, starter)
 
 
 def draw_schedules(options: Schedules, seed: int) -> list[Schedule]:

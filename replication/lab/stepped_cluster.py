@@ -15,6 +15,7 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication import protocol as seam
 from replication.errors import OperationError
 from replication.lab.catalogue import Schedules
+from replication.lab.submission import create_core
 from replication.plan.hardware import DiskSettings
 from replication.protocol import MILLISECOND_NS
 from replication.replica import ReplicaCore
@@ -147,11 +148,8 @@ class SteppedCluster:
         return self._now_ns + self._ahead_ns[node]
 
     def _restart(self, node: str) -> None:
-        assert self._backend.create is not None, "a submitted backend has a core factory"
-        membership, settings = seam.Membership(node, self.members), self._backend.settings_type()
-        core = self._backend.create(membership, settings, self._randoms[node])
-        assert isinstance(core, ReplicaCore), "a submission ends with: backend = make(...)"
-        self.cores[node] = core
+        membership = seam.Membership(node, self.members)
+        core = self.cores[node] = create_core(self._backend, membership, self._randoms[node])
         event = RawEvent(self._action_id, node, "start", 0)
         self.step(event, lambda now: core.start(now, self._disks[node]))
 

@@ -79,9 +79,8 @@ class SeedResult(msgspec.Struct, frozen=True):
 
     history: History | None = None
     error: str = ""
-    shared_state_error: str = (
-        ""  # error about state that replicas could share only within one process
-    )
+    # This describes state that replicas could share only within one process.
+    shared_state_error: str = ""
     printed: str = ""
     raised: bool = False  # an exception in a replica ended the run
 
@@ -114,9 +113,8 @@ class ErrorResponse(msgspec.Struct, frozen=True):
 
 
 Command = Sequence[Any]  # a method of ``ReplicaHost``, and its arguments
-Answer = (
-    bytes | ErrorResponse | None
-)  # the value read; b"" for a write, None for a key without a value
+# The answer is the value read, b"" for a write, or None for a key without a value.
+Answer = bytes | ErrorResponse | None
 
 
 class StepOutput(msgspec.Struct, frozen=True):
@@ -136,24 +134,16 @@ def run_seed(
     connection: Connection, source: Source, family: str, tables: Mapping[str, Any], seed: int
 ) -> None:
     """Simulate the scenario in ``tables`` with the student's backend, and send a ``SeedResult``."""
-
-    def run() -> None:
-        module = load_submission(source)
-        plan = make_plan(read_scenario(tables, source.module, source.name), seed)
-        simulated = simulate(plan, seam.Family(family))
-        ran = SeedResult(
-            simulated.history,
-            shared_state_error=_shared_state_error(source, module.backend),
-            printed=OUTPUT_BUFFER.take(),
-            raised=simulated.broken is not None,
-        )
-        connection.send_bytes(msgspec.msgpack.encode(ran))
-
-    def fail(words: str) -> None:
-        ran = SeedResult(error=words, printed=OUTPUT_BUFFER.take())
-        connection.send_bytes(msgspec.msgpack.encode(ran))
-
-    run_with_limits(run, fail)
+    module = load_submission(source)
+    plan = make_plan(read_scenario(tables, source.module, source.name), seed)
+    simulated = simulate(plan, seam.Family(family))
+    result = SeedResult(
+        simulated.history,
+        shared_state_error=_shared_state_error(source, module.backend),
+        printed=OUTPUT_BUFFER.take(),
+        raised=simulated.broken is not None,
+    )
+    send(connection, result)
 
 
 def serve_script_steps(connection: Connection, source: Source, members: Sequence[str]) -> None:
@@ -161,21 +151,24 @@ def serve_script_steps(connection: Connection, source: Source, members: Sequence
 
     The replica is the first of ``members``. Each step is answered with a ``StepOutput``.
     """
+    hosted = ReplicaHost(load_submission(source).backend, tuple(members))
+    with hang_watchdog():
+        while True:
+            step, *arguments = msgspec.msgpack.decode(connection.recv_bytes())
+            send(connection, getattr(hosted, step)(*arguments))
 
-    def run() -> None:
-        hosted = ReplicaHost(load_submission(source).backend, tuple(members))
-        with hang_watchdog():
-            while True:
-                step, *arguments = msgspec.msgpack.decode(connection.recv_bytes())
-                output = getattr(hosted, step)(*arguments)
-                connection.send_bytes(msgspec.msgpack.encode(output))
 
-    def fail(words: str) -> None:
-        connection.send_bytes(
-            msgspec.msgpack.encode(StepOutput(error=words, printed=OUTPUT_BUFFER.take()))
-        )
+def send(connection: Connection, message: object) -> None:
+    """Send a message to or from a sandbox process."""
+    connection.send_bytes(msgspec.msgpack.encode(message))
 
-    run_with_limits(run, fail)
+
+def create_core(backend: seam.Backend, membership: seam.Membership, rng: Random) -> ReplicaCore:
+    """Create one replica of a submitted backend."""
+    assert backend.create is not None, "a submitted backend has a core factory"
+    core = backend.create(membership, backend.settings_type(), rng)
+    assert isinstance(core, ReplicaCore), "a submission ends with: backend = make(...)"
+    return core
 
 
 def load_submission(source: Source) -> ModuleType:
@@ -222,15 +215,18 @@ def _shared_state_error(source: Source, backend: seam.Backend) -> str:
 
 
 def run_with_limits(
-    run: Callable[[], None], fail: Callable[[str], None], seconds: int = CPU_S
+    connection: Connection, seconds: int, work: Callable[..., None], *arguments: Any
 ) -> NoReturn:
-    """Call ``run`` with CPU, memory and file access restricted, then exit the process.
+    """Call ``work(connection, *arguments)`` with CPU, memory and file access restricted, and exit.
 
-    If ``run`` raises an exception or uses more than ``seconds`` of CPU time, ``fail`` is called
-    with a one-line message.
+    If it raises an exception or uses more than ``seconds`` of CPU time, the response has only the
+    fields ``error`` and ``printed``. So all fields of a response type need defaults.
     """
     die_with_launcher()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the grader decides what Ctrl-C means
+
+    def fail(message: str) -> None:
+        send(connection, {"error": message, "printed": OUTPUT_BUFFER.take()})
 
     def out_of_time() -> NoReturn:
         fail(OUT_OF_TIME)  # report directly: the submission could catch any exception
@@ -244,7 +240,7 @@ def run_with_limits(
     sys.stdout = sys.stderr = OUTPUT_BUFFER
     sys.addaudithook(_audit_hook)
     try:
-        run()
+        work(connection, *arguments)
     except EOFError:
         pass  # a script has ended
     except BaseException as error:
@@ -282,11 +278,7 @@ class ReplicaHost:
         """Start or restart the replica; only the disk survives a restart."""
         self._boot_count += 1
         membership = seam.Membership(self._members[0], self._members)
-        settings = self._backend.settings_type()
-        assert self._backend.create is not None, "a submitted backend has a core factory"
-        core = self._backend.create(membership, settings, Random(self._boot_count))
-        assert isinstance(core, ReplicaCore), "a submission ends with: backend = make(...)"
-        self.core = core
+        self.core = create_core(self._backend, membership, Random(self._boot_count))
         return self._apply_effects(self.core.start(self._now(), self._disk))
 
     def run_sequences(

@@ -72,7 +72,6 @@ def submission_names(submissions: Path, reserved: Collection[str] = ()) -> dict[
 
 
 def _strip_extension(name: str) -> str:
-    """Return a file name without its extension."""
     extension = next((suffix for suffix in ARCHIVES if name.lower().endswith(suffix)), "")
     return name[: -len(extension)] if extension else PurePosixPath(name).stem
 
@@ -146,10 +145,7 @@ def _match_lab_file(name: str) -> str:
 
 
 def _guess_lab_from_source(text: str) -> Lab | None:
-    """Guess which lab the Python source ``text`` solves; return None if no lab matches.
-
-    A lab matches if ``text`` defines all the classes of the lab's starter code.
-    """
+    """Return the first lab whose starter's classes are all defined in ``text``, or None."""
     classes = {*_CLASS.findall(text)}
     for lab in all_labs():
         if not lab.is_experiment:
@@ -175,11 +171,7 @@ def _question_names(lab: Lab) -> set[str]:
 
 
 def infer_task(folder: Path) -> tuple[Task | str, str]:
-    """Work out which assignment the submission in ``folder`` belongs to.
-
-    Returns a pair. The first element is the assignment, or an error message if it cannot be
-    determined. The second is a note for the lecturer, which may be empty.
-    """
+    """Return a submission's assignment or an error message, and a note for the lecturer or ""."""
     try:
         if (task := find_task(folder)) is None:
             if (lab := _guess_lab_from_files(folder)) is None:

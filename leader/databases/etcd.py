@@ -28,13 +28,10 @@ if TYPE_CHECKING:
     import grpc
 
 CLIENT_PORT, PEER_PORT = 2379, 2380
-FRAME_HEADER_BYTES, RESPONSE_FRAME_TYPES = (
-    9,
-    (0, 1),
-)  # HTTP/2: header size; frame types DATA and HEADERS
-NOT_SENT_MESSAGE = (
-    "failed to connect to all addresses"  # gRPC's message when there was no connection
-)
+FRAME_HEADER_BYTES = 9  # in HTTP/2
+RESPONSE_FRAME_TYPES = 0, 1  # DATA and HEADERS
+# gRPC reports this when there was no connection.
+NOT_SENT_MESSAGE = "failed to connect to all addresses"
 # Errors for an oversized request: from etcd above --max-request-bytes, from its gRPC far above it,
 # and from etcd above --max-txn-ops.
 TOO_LARGE_MESSAGES = (
@@ -205,9 +202,10 @@ class Etcd(Engine):
             raise
 
     async def delete_prefix(self, host: Host, prefix: str) -> None:
-        request = etcd_pb2.EtcdDeleteRangeRequest(
-            key=prefix.encode(), range_end=_prefix_range_end(prefix)
-        )
+        await self._delete_range(host, prefix.encode(), _prefix_range_end(prefix))
+
+    async def _delete_range(self, host: Host, start: bytes, end: bytes) -> None:
+        request = etcd_pb2.EtcdDeleteRangeRequest(key=start, range_end=end)
         await self._call(host, "KV/DeleteRange", request, etcd_pb2.EtcdDeleteRangeResponse)
 
     def delete_prefix_command(self, prefix: str) -> str:
@@ -244,8 +242,7 @@ class Etcd(Engine):
                 await self._call(host, "Lease/LeaseRevoke", lease, etcd_pb2.EtcdLeaseRevokeResponse)
 
     async def reset_database(self, host: Host, script: str) -> str:
-        everything = etcd_pb2.EtcdDeleteRangeRequest(key=b"\0", range_end=b"\0")
-        await self._call(host, "KV/DeleteRange", everything, etcd_pb2.EtcdDeleteRangeResponse)
+        await self._delete_range(host, b"\0", b"\0")  # all keys
         return ""
 
     async def switch_over(self, leader: Host, candidates: Sequence[Host]) -> Host:
@@ -261,10 +258,7 @@ class Etcd(Engine):
 
     @staticmethod
     def is_answer(said: bytes) -> bool:
-        """Return whether the bytes that a node sent contain a response to a request.
-
-        A response is HTTP/1, or has an HTTP/2 HEADERS or DATA frame (RFC 9113 §6).
-        """
+        """Return whether the bytes are HTTP/1, or have a HEADERS or DATA frame (RFC 9113 §6)."""
         offset = 0
         while offset + FRAME_HEADER_BYTES <= len(said) and not said.startswith(b"HTTP/1"):
             if said[offset + 3] in RESPONSE_FRAME_TYPES:

@@ -39,10 +39,8 @@ _T = TypeVar("_T")
 
 PORT = 3306
 GROUP_PORT, CATCH_UP_PORT = 4567, 4568  # group communication; incremental state transfer (IST)
-CONFLICT_CODES, NOT_READY_CODE = (
-    (1213, 1205, 1020),
-    1047,
-)  # error codes: write conflicts; node not ready
+CONFLICT_CODES = 1213, 1205, 1020  # error codes of write conflicts
+NOT_READY_CODE = 1047
 CONNECTIONS = 150  # per node; the server's default limit is one higher
 TOO_LARGE_CODES = 1406, 1153  # error codes: too large for the column; for max_allowed_packet
 DEFAULT_ISOLATION = Isolation.REPEATABLE_READ
@@ -59,10 +57,8 @@ GUARANTEED_ISOLATION = {
 INSERT = "INSERT INTO lab.store VALUES (%s, %s)"
 UPSERT = f"{INSERT} ON DUPLICATE KEY UPDATE held = VALUES(held)"
 PROVIDER = "usr/lib/galera/libgalera_smm.so"
-PEER_POLL_S, PEER_TIMEOUT_S = (
-    0.1,
-    1.0,
-)  # poll interval and timeout while a starting node looks for peers
+# These apply while a starting node looks for its peers.
+PEER_POLL_S, PEER_TIMEOUT_S = 0.1, 1.0
 SYNC_DELAY_S = {0: 1, 1: 0, 2: 1}  # by innodb_flush_log_at_trx_commit
 DEFAULT_OPTIONS = {
     "gcache.size": "128M",
@@ -168,9 +164,8 @@ class Galera(Engine):
     # Row locks order the transfers on one node, and the first committer wins between nodes.
     transfer_isolation = "snapshot-isolation"
     accepts = "user", "password_from", "tls", "tls.verify"
-    starts_in_parallel = (
-        False  # the first node bootstraps the cluster; the others get a state transfer
-    )
+    # The first node bootstraps the cluster, and the others get a state transfer.
+    starts_in_parallel = False
 
     def __init__(self, settings: GaleraSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
@@ -182,9 +177,8 @@ class Galera(Engine):
         )
         self._transactions = OpenTransactions(self._run_transaction)
         self.level = settings.isolation.describe(DEFAULT_ISOLATION)
-        self._bootstrap_node = next(
-            iter(hosts)
-        )  # the node that bootstraps at its next start; "" if none
+        # This node bootstraps the cluster at its next start; "" if none does.
+        self._bootstrap_node = next(iter(hosts))
         # Recovered replication position of each node that is about to restart.
         self._positions: dict[str, str] = {}
         self._checks_privileges = False  # otherwise CREATE USER and GRANT fail
@@ -205,15 +199,10 @@ class Galera(Engine):
     async def prepare(self, host: Host) -> None:
         data = host.folder / "data"
         if self._bootstrap_node == host.node and not data.exists():
-            options = (
-                "--auth-root-authentication-method=normal",
-                "--skip-test-db",
-                "--skip-name-resolve",
-            )
             paths = (f"--basedir={host.root}/usr", f"--datadir={data}")
-            await host.run(
-                *non_root_prefix(), "mariadb-install-db", "--no-defaults", *paths, *options
-            )
+            install = (*non_root_prefix(), "mariadb-install-db", "--no-defaults", *paths)
+            login = "--auth-root-authentication-method=normal"
+            await host.run(*install, login, "--skip-test-db", "--skip-name-resolve")
             if self._checks_privileges:
                 bootstrap = ("--bootstrap", "--wsrep-on=OFF", "--wsrep-provider=none")
                 await host.run(*self._server_command(host), *bootstrap, given=ALLOW_REMOTE_ROOT)
@@ -272,10 +261,7 @@ class Galera(Engine):
         return True
 
     def _most_advanced_node(self) -> str:
-        """Return the node with the highest recovered replication position.
-
-        The positions of all nodes must have been recovered first.
-        """
+        """Return the node with the highest position; all must have recovered theirs."""
         return max(self.hosts, key=lambda node: int(self._positions[node].partition(":")[2] or -1))
 
     @classmethod
@@ -361,7 +347,7 @@ class Galera(Engine):
 
     async def form(self) -> None:
         for query in self.schema():
-            await self._query(next(iter(self.hosts.values())), query)
+            await self._query(self.first_host, query)
 
     async def delete_prefix(self, host: Host, prefix: str) -> None:
         query = "DELETE FROM lab.store WHERE LEFT(name, %s) = %s"
@@ -375,7 +361,6 @@ class Galera(Engine):
         self._connections.close()
 
     async def _query(self, host: Host, query: str, *values: object) -> tuple[list[Any], int]:
-        """Execute a query on a node; return the rows and the number of affected rows."""
         return await self._with_connection(
             host, lambda connection: _execute(connection, query, *values)
         )
@@ -383,11 +368,7 @@ class Galera(Engine):
     async def _with_connection(
         self, host: Host, work: Callable[[Any], Coroutine[Any, Any, _T]]
     ) -> _T:
-        """Run ``work`` on a pooled connection to ``host`` and return its result.
-
-        A write conflict is raised as Conflict, and "node not ready" as QuorumUnreachable. Other
-        driver errors propagate, because their outcome is unknown.
-        """
+        """Run ``work`` on a pooled connection. Driver errors with an unknown outcome propagate."""
         from pymysql import MySQLError
 
         try:
@@ -464,11 +445,7 @@ class Galera(Engine):
     async def _run_transaction(
         self, host: Host, transaction: Transaction, compute_writes: ComputeWrites
     ) -> ReadResults:
-        """Run one SQL transaction that reads keys and then writes; return the values read.
-
-        ``compute_writes`` receives the values read and returns the values to write.
-        Rows are locked and written in key order to avoid deadlocks.
-        """
+        """Implement ``RunTransaction``, with rows in key order to avoid deadlocks."""
         from pymysql import IntegrityError
 
         async def read(connection: Any) -> dict[str, StoredValue]:

@@ -21,6 +21,7 @@ from leader.databases.postgresql import (
     INITDB_OPTIONS,
     Postgresql,
     PostgresqlSettings,
+    server_promises,
 )
 from leader.databases.postgresql_server import CONNECTIONS, PORT, PostgresqlServer
 from leader.databases.postgresql_setup import (
@@ -30,13 +31,9 @@ from leader.databases.postgresql_setup import (
     server_prefix,
     shared_memory_settings,
 )
-from leader.databases.postgresql_transactions import (
-    DEFAULT_ISOLATION,
-    GUARANTEED_ISOLATION,
-    ISOLATION_HELP,
-)
+from leader.databases.postgresql_transactions import DEFAULT_ISOLATION, ISOLATION_HELP
 from replication.addons.engines.configuration import with_defaults
-from replication.addons.engines.transaction import ISOLATION_DESCRIPTIONS, Isolation
+from replication.addons.engines.transaction import Isolation
 from replication.engines.engine import CommandFailed, Host, Package, SyncPolicy
 from replication.errors import ConfigError
 from replication.promises import Promises
@@ -270,17 +267,7 @@ def promises(settings: PatroniSettings, members: int) -> Promises:
         if settings.sync
         else "A failover loses acknowledged writes that had not reached the new primary."
     )
-    isolation = GUARANTEED_ISOLATION[settings.isolation]
-    return Promises(
-        f"{durability} {ISOLATION_DESCRIPTIONS[isolation]}",
-        one_order=True,
-        durable=settings.sync,
-        converges=True,
-        transactions=True,
-        isolation=isolation,
-        open_transactions=True,
-        has_leader=True,
-    )
+    return server_promises(durability, settings.isolation, durable=settings.sync, synced=True)
 
 
 backend = Backend(

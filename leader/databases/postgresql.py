@@ -45,15 +45,13 @@ from replication.promises import Promises
 from replication.protocol import SECOND_NS, Backend, Family, format_exact_duration, setting
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
-MONITOR_POLL_S = 0.1  # poll interval of the monitor
-RESPONSE_TIMEOUT_S = 1.0  # timeout for a node's response
-STATUS_TTL_S = (
-    5.0  # how long a node's status stays valid: on a busy machine the next one may be late
-)
+MONITOR_POLL_S = 0.1
+RESPONSE_TIMEOUT_S = 1.0
+# A node's status stays valid this long, because on a busy machine the next one may be late.
+STATUS_TTL_S = 5.0
 BASE_BACKUP_TIMEOUT_S = 30.0  # how long a node keeps trying to take a base backup from the primary
-LOG_TAIL_BYTES = (
-    10_000  # bytes read from the end of a server log; a stuck standby keeps repeating its error
-)
+# The end of a server's log is enough, because a stuck standby keeps repeating its error.
+LOG_TAIL_BYTES = 10_000
 DEFAULT_CONFIGURATION = {
     "max_connections": 100,
     "shared_buffers": "128MB",
@@ -144,9 +142,8 @@ class Postgresql(PostgresqlServer):
         self.fenced_nodes: set[str] = set()
         self._read_only_nodes: set[str] = set()  # fenced, or released and not yet rebuilt
         self._role_lock = asyncio.Lock()  # keeps the monitor from interfering with a switchover
-        self._nodes_to_rebuild: set[str] = (
-            set()
-        )  # nodes to rebuild from a base backup at next start
+        # These nodes are rebuilt from a base backup at their next start.
+        self._nodes_to_rebuild: set[str] = set()
 
     @classmethod
     def synced(cls, settings: PostgresqlSettings) -> SyncPolicy:
@@ -169,11 +166,8 @@ class Postgresql(PostgresqlServer):
         self._write_primary_conninfo(host, self._primary_conninfo(host))
 
     async def _create_primary(self, host: Host) -> None:
-        """Create and configure the data folder of the first primary."""
-        options = (
-            *INITDB_ARGUMENTS,
-            *(f"--{name}={size}" for name, size in INITDB_OPTIONS.items()),
-        )
+        sizes = (f"--{name}={size}" for name, size in INITDB_OPTIONS.items())
+        options = (*INITDB_ARGUMENTS, *sizes)
         if self._setup is None:
             await run_initdb(host, "--pgdata", "data", "--no-locale", *options)
         else:
@@ -197,9 +191,7 @@ class Postgresql(PostgresqlServer):
         return host.node in self._nodes_to_rebuild or not (data / "standby.signal").exists()
 
     async def _rebuild_from_base_backup(self, host: Host) -> None:
-        """Rebuild a node as a standby from a base backup of the primary.
-
-        The backup is retried until the node can reach the primary.
+        """Rebuild a node as a standby from a base backup, retrying until it reaches the primary.
 
         This follows https://www.postgresql.org/docs/18/warm-standby-failover.html, which suggests
         pg_rewind for clusters so large that a base backup takes too long.
@@ -234,10 +226,7 @@ class Postgresql(PostgresqlServer):
         await host.run("pg_isready", *self._client_tool_options(primary), "--timeout", "1")
 
     def _client_tool_options(self, host: Host) -> tuple[str, ...]:
-        """Return the command-line options that connect a PostgreSQL tool to ``host``.
-
-        The options use the address at which other nodes reach that server.
-        """
+        """Return the options that connect a tool to ``host``, at its address for other nodes."""
         return "--host", host.address, "--port", str(host.port(PORT)), "--username", "lab"
 
     def _configuration(self) -> dict[str, object]:
@@ -261,10 +250,7 @@ class Postgresql(PostgresqlServer):
         return with_defaults(written, DEFAULT_CONFIGURATION, DEPLOYMENT_SETTINGS)
 
     def _primary_conninfo(self, host: Host) -> str:
-        """Return the ``primary_conninfo`` string that connects a standby to the primary.
-
-        Returns "" if ``host`` is the primary itself.
-        """
+        """Return the string that connects a standby to the primary; "" for the primary itself."""
         if self._is_primary(host):
             return ""
         primary = self.hosts[self._monitor.primary]
@@ -272,7 +258,6 @@ class Postgresql(PostgresqlServer):
         return f"{address} user=lab application_name={host.node}"
 
     def _write_primary_conninfo(self, host: Host, conninfo: str) -> None:
-        """Write ``conninfo`` as the ``primary_conninfo`` setting in the node's configuration."""
         (host.folder / "data" / "follow.conf").write_text(f"primary_conninfo = '{conninfo}'\n")
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
@@ -322,12 +307,9 @@ class Postgresql(PostgresqlServer):
     async def _apply_assigned_role(
         self, node: str, state: ReplicationState, has_lost_primary: bool
     ) -> None:
-        """Bring a node's role in line with the primary that the monitor has chosen.
+        """Bring a node, which last reported ``state``, in line with the monitor's choice.
 
-        The chosen node is promoted, and a standby is pointed at it. A former primary, or a standby
-        that cannot follow, is marked for a rebuild. ``state`` is the state that the node last
-        reported. With ``has_lost_primary``, the standby has lost contact with the primary and is
-        detached from it.
+        A standby that has lost the primary is detached from it.
         """
         host = self.hosts[node]
         # A standby that is detached before it has replayed its local WAL would never report its WAL
@@ -412,21 +394,25 @@ def _read_log_tail(host: Host) -> str:
 
 def promises(settings: PostgresqlSettings, members: int) -> Promises:
     """Return the guarantees of PostgreSQL with these settings and our failover monitor."""
-    durable = (
-        settings.sync_standby_count(members) > 0 and settings.synced
-    )  # else replication is async
+    # Replication is asynchronous unless both conditions hold.
+    durable = settings.sync_standby_count(members) > 0 and settings.synced
     durability = (
         "An acknowledged write survives a failover"
         if durable
         else "A failover loses acknowledged writes that had not reached the new primary"
     )
-    isolation = isolated.GUARANTEED_ISOLATION[settings.isolation]
+    sentence = f"{durability}. An isolated primary keeps serving reads."
+    return server_promises(sentence, settings.isolation, durable=durable, synced=settings.synced)
+
+
+def server_promises(sentence: str, level: Isolation, *, durable: bool, synced: bool) -> Promises:
+    """Return the guarantees of PostgreSQL under a failover tool that ``sentence`` describes."""
+    isolation = isolated.GUARANTEED_ISOLATION[level]
     return Promises(
-        f"{durability}. An isolated primary keeps serving reads. "
-        f"{ISOLATION_DESCRIPTIONS[isolation]}",
+        f"{sentence} {ISOLATION_DESCRIPTIONS[isolation]}",
         one_order=True,
         durable=durable,
-        synced=settings.synced,
+        synced=synced,
         converges=True,
         transactions=True,
         isolation=isolation,

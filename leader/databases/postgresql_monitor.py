@@ -59,12 +59,10 @@ class FailoverMonitor:
         Called on every status poll, since the primary may crash before the monitor's next round.
         """
         primary = states.get(self.primary)
+        if primary is None:
+            return
         for node, state in states.items():
-            if (
-                self._streams_from_primary(state)
-                and primary is not None
-                and primary.timeline == state.timeline
-            ):
+            if self._streams_from_primary(state) and state.timeline == primary.timeline:
                 self._known_standbys.add(node)
 
     def _streams_from_primary(self, state: ReplicationState) -> bool:
@@ -104,21 +102,16 @@ class FailoverMonitor:
             and not (state.source or state.receives)
             and state.end is not None
         }
-        return (
-            max(positions, key=positions.__getitem__)
-            if len(positions) >= self._standbys_required
-            else None
-        )
+        if len(positions) < self._standbys_required:
+            return None
+        return max(positions, key=positions.__getitem__)
 
     def set_primary(self, primary: str) -> None:
         """Switch to a new primary and reset the failure detection."""
         self.primary, self._known_standbys, self._lost_since_s = primary, set(), None
 
     def forget_standby(self, node: str) -> None:
-        """Stop counting a node as a standby, because its data is about to be replaced.
-
-        The node counts again once it streams from the primary.
-        """
+        """Stop counting a standby whose data is about to be replaced, until it streams again."""
         self._known_standbys.discard(node)
 
 

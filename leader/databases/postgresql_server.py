@@ -32,10 +32,8 @@ APPLY_DELAY = "recovery_min_apply_delay"
 WRITE_POOL_SIZE, READ_POOL_SIZE = 250, 240  # connection pool sizes per node
 CONNECTIONS = WRITE_POOL_SIZE + READ_POOL_SIZE + 10  # the server's max_connections
 DATABASE_OID = "SELECT oid FROM pg_database WHERE datname = $1"
-REPLICATION_TIMEOUT_S, REPLICATION_POLL_S = (
-    30.0,
-    0.01,
-)  # timeout and poll interval for a new database to replicate
+# These apply while a new database replicates.
+REPLICATION_TIMEOUT_S, REPLICATION_POLL_S = 30.0, 0.01
 # In a test cluster, the user's timeouts must not apply to the adapter's own statements.
 OWN_SESSION_SETTINGS = {
     "application_name": reset.OWN_APPLICATION_NAME,
@@ -156,15 +154,13 @@ class PostgresqlServer(Engine):
         self._nodes[f"{address} {port}"] = node
 
     async def create_test_table(self, host: Host) -> None:
-        if (await self._poll_replication_state(host)).leads and not (
-            await self._query(host, HAS_TABLE)
-        )[0][0]:
+        state = await self._poll_replication_state(host)
+        if state.leads and not (await self._query(host, HAS_TABLE))[0][0]:
             await self._query(host, CREATE_TEST_SCHEMA, writes=True)
 
     async def delete_prefix(self, host: Host, prefix: str) -> None:
-        await (
-            self._write_pool.wait_until_idle()
-        )  # an abandoned write may still be waiting for standbys
+        # An abandoned write may still be waiting for standbys.
+        await self._write_pool.wait_until_idle()
         await self._query(host, "DELETE FROM store WHERE starts_with(key, $1)", prefix, writes=True)
 
     def delete_prefix_command(self, prefix: str) -> str:
@@ -265,7 +261,6 @@ class PostgresqlServer(Engine):
         self._read_pool.close()
 
     async def _query(self, host: Host, query: str, *values: object, writes: bool = False) -> Any:
-        """Execute a query on a node and return the rows."""
         import asyncpg
 
         connections = self._write_pool if writes else self._read_pool
@@ -275,7 +270,6 @@ class PostgresqlServer(Engine):
             raise self._not_leader_error(host) from None
 
     def _not_leader_error(self, host: Host) -> NotLeader:
-        """Return the NotLeader error that redirects a client from a standby to the primary."""
         state = self._states.get(host.node)
         return NotLeader(state.follows, state.timeline) if state else NotLeader("", 0)
 

@@ -15,10 +15,9 @@ https://www.postgresql.org/docs/18/runtime-config-client.html#GUC-DEFAULT-TRANSA
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, TypeAlias
+from collections.abc import Mapping
 
-Query: TypeAlias = Callable[[str], Awaitable[Any]]  # runs SQL on one server; returns the rows
+from leader.databases.postgresql_reset import Query
 
 DRAIN_TIMEOUT_S = 2.0
 POLL_S = 0.02

@@ -6,7 +6,7 @@ https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/
 
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from leader.databases import redis_reset
@@ -112,7 +112,7 @@ class Redis(RedisServer):
             ),
             default=(0, False, ""),
         )
-        return self.hosts.get(master) or next(iter(self.hosts.values()))
+        return self.hosts.get(master) or self.first_host
 
     async def prepare(self, host: Host) -> None:
         await super().prepare(host)
@@ -124,14 +124,11 @@ class Redis(RedisServer):
                 "protected-mode": "no",
                 "sentinel announce-ip": host.address,
             }
-            file.write_text(format_config(options))
             if self._masters:  # not the first start: the node has lost its sentinel.conf
-                with file.open("a") as stream:
-                    stream.write(f"sentinel monitor all {self._sentinel_monitor_arguments(host)}\n")
-                    stream.writelines(
-                        f"sentinel {name} all {value}\n"
-                        for name, value in self._sentinel_timeouts().items()
-                    )
+                options["sentinel monitor all"] = self._sentinel_monitor_arguments(host)
+                for name, value in self._sentinel_timeouts().items():
+                    options[f"sentinel {name} all"] = value
+            file.write_text(format_config(options))
 
     def _sentinel_monitor_arguments(self, host: Host) -> str:
         return f"{server_address(self._current_master(host))} {len(self.hosts) // 2 + 1}"
@@ -151,7 +148,7 @@ class Redis(RedisServer):
         The Sentinels are staggered: if they detect a failure at the same moment, each votes for
         itself, and the split vote delays the failover for a long time.
         """
-        master = self._clients[next(iter(self.hosts)), PORT]
+        master = self._clients[self.first_host.node, PORT]
         while True:
             _, _, replicas = await master.execute_command("ROLE")
             if len(replicas) == len(self.hosts) - 1:
@@ -219,13 +216,10 @@ class Redis(RedisServer):
         addresses = {name: f"{master['ip']} {master['port']}" for name, master in masters.items()}
         names = [name for name, address in addresses.items() if address in self._nodes]
         if not names:
-            known = (
-                ", ".join(address.replace(" ", ":") for address in addresses.values())
-                or "no master"
-            )
+            known = ", ".join(address.replace(" ", ":") for address in addresses.values())
             raise ConnectionError(
-                f"the Sentinel at {endpoint} monitors {known}, but none of the nodes in the site "
-                "file; if that is another address of a node, add it to aliases"
+                f"the Sentinel at {endpoint} monitors {known or 'no master'}, but none of the "
+                "nodes in the site file; if that is another address of a node, add it to aliases"
             )
         self._name = names[0]
 
@@ -370,7 +364,7 @@ class RedisCluster(RedisServer):
             for host in cluster_creation_order(list(self.hosts.values()))
         ]
         create = ("redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "1")
-        await next(iter(self.hosts.values())).run(*create, "--cluster-yes")
+        await self.first_host.run(*create, "--cluster-yes")
 
     async def switch_over(self, leader: Host, candidates: Sequence[Host]) -> Host:
         """Run https://redis.io/docs/latest/commands/cluster-failover/ on the master's replica."""
@@ -391,11 +385,8 @@ class RedisCluster(RedisServer):
         leader, master_id, term = "", "", 0
         for address, node in nodes.items():
             if any(int(slots[0]) <= SLOT <= int(slots[-1]) for slots in node["slots"]):
-                leader, master_id, term = (
-                    self._node_at_address(address),
-                    node["node_id"],
-                    int(node["epoch"]),
-                )
+                leader = self._node_at_address(address)
+                master_id, term = node["node_id"], int(node["epoch"])
         if leader and term >= self._term:  # a partitioned node reports a stale master
             replicas = [
                 self._node_at_address(peer)
@@ -454,13 +445,11 @@ backend = Backend(
     promises=promises,
     engine=Redis,
 )
-cluster = Backend(
+cluster = replace(
+    backend,
     name="redis_cluster",
-    family=Family.LEADER,
     title="Redis Cluster",
     settings_type=RedisClusterSettings,
     summary=RedisClusterSettings.summary,
-    consistencies=frozenset(),
-    promises=promises,
     engine=RedisCluster,
 )

@@ -122,16 +122,14 @@ class RedisServer(Engine):
         "https://redis.io/docs/latest/develop/using-commands/transactions/",
     )
     mode = "standalone"  # as in INFO SERVER
-    _replica_read_command: tuple[
-        str, ...
-    ] = ()  # command that a replica needs before it serves reads
+    # A replica needs this command before it serves reads.
+    _replica_read_command: tuple[str, ...] = ()
 
     def __init__(self, settings: ServerSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
         self._clients: dict[tuple[str, int], Any] = {}
-        self._old_clients: list[
-            Any
-        ] = []  # old clients, whose last operations may still be in flight
+        # Replaced clients stay open, because their last operations may still be in flight.
+        self._old_clients: list[Any] = []
         self._nodes = {server_address(host): node for node, host in hosts.items()}
 
     @classmethod
@@ -186,10 +184,7 @@ class RedisServer(Engine):
         return client
 
     def _login_options(self) -> dict[str, Any]:
-        """Return the driver's login and TLS options for an attached cluster.
-
-        The result is empty for a cluster that the run started itself.
-        """
+        """Return the driver's login and TLS options, which only an attached cluster has."""
         if self.site is None:
             return {}
         credentials = {
@@ -225,10 +220,7 @@ class RedisServer(Engine):
         self._nodes[f"{address} {port}"] = node
 
     async def _index_nodes_by_ip(self) -> None:
-        """Resolve each node's host name, so that nodes can also be looked up by IP address.
-
-        Redis servers refer to one another by IP address.
-        """
+        """Resolve the nodes' host names, since Redis servers refer to one another by IP address."""
         loop = asyncio.get_running_loop()
         for host in self.hosts.values():
             with contextlib.suppress(OSError):

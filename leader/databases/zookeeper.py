@@ -194,16 +194,12 @@ class Zookeeper(Engine):
             await asyncio.to_thread(_stop_client, client)
 
     async def _call_client_method(self, host: Host, name: str, *arguments: object) -> Any:
-        """Call the Kazoo client's method ``name`` on a member and return the result.
-
-        Raises Unreachable if the client is not connected to that member.
-        """
         return await self._call_client(
             host, lambda client: getattr(client, f"{name}_async")(*arguments)
         )
 
     async def _call_client(self, host: Host, send_request: Callable[[Any], Any]) -> Any:
-        """Call ``send_request`` with a member's client and await its asynchronous result."""
+        """Await the request that ``send_request`` makes with a member's Kazoo client."""
         client = self._clients[host.node]
         if not client.connected:
             raise Unreachable(host.node)

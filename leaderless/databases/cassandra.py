@@ -61,10 +61,8 @@ DEPLOYMENT_SETTINGS = (
     *("cluster_name", "initial_token", "seed_provider", "native_transport_port", "storage_port"),
     *("listen_address", "broadcast_address", "rpc_address", "broadcast_rpc_address"),
 )
-WARM_UP_WRITES, WARM_UP_CONCURRENCY = (
-    300,
-    10,
-)  # warm-up writes per node (a new JVM is slow), and their concurrency
+# A new JVM is slow, so each node first gets this many writes.
+WARM_UP_WRITES, WARM_UP_CONCURRENCY = 300, 10
 CONNECT_S = 10.0
 WARM_UP_TRANSFERS = 30  # per node
 # Cassandra uses JDK internals that Java 17 hides by default; its start script opens the same ones.
@@ -236,9 +234,8 @@ class Cassandra(Engine):
         ]
 
     async def connect(self, host: Host) -> None:
-        _, writer = await asyncio.open_connection(
-            host.binds, host.port(PORT)
-        )  # refused while the node is starting
+        # This is refused while the node is starting.
+        _, writer = await asyncio.open_connection(host.binds, host.port(PORT))
         writer.close()
         old = self._sessions.pop(host.node, None)
         if old is not None:  # the old session may never notice that its node is back
@@ -261,16 +258,14 @@ class Cassandra(Engine):
 
     async def reset_database(self, host: Host, script: str) -> str:
         execute = self._sessions[host.node].execute
-        drop = f"DROP KEYSPACE IF EXISTS {APPLICATION_DATABASE}"
-        await asyncio.to_thread(execute, drop, timeout=None)
-        create = (
-            f"CREATE KEYSPACE {APPLICATION_DATABASE} "
-            f"WITH replication = {self._replication_options()}"
-        )
-        await asyncio.to_thread(execute, create, timeout=None)
+        for query in (
+            f"DROP KEYSPACE IF EXISTS {APPLICATION_DATABASE}",
+            f"CREATE KEYSPACE {APPLICATION_DATABASE} WITH replication = {self._replication()}",
+        ):
+            await asyncio.to_thread(execute, query, timeout=None)
         return APPLICATION_DATABASE
 
-    def _replication_options(self) -> dict[str, object]:
+    def _replication(self) -> dict[str, object]:
         return {"class": "SimpleStrategy", "replication_factor": self.settings.n}
 
     @property
@@ -280,7 +275,7 @@ class Cassandra(Engine):
     def schema(self) -> Sequence[str]:
         options = " WITH speculative_retry = 'NEVER'" if self._reads_only_locally() else ""
         return [
-            f"CREATE KEYSPACE lab WITH replication = {self._replication_options()}",
+            f"CREATE KEYSPACE lab WITH replication = {self._replication()}",
             f"CREATE TABLE {self._table.definition}{options}",
         ]
 
@@ -372,11 +367,7 @@ class Cassandra(Engine):
     def _consistency_name(
         self, level: storage_pb2.Consistency.ValueType, default_replica_count: int
     ) -> str:
-        """Return Cassandra's name for a consistency level, such as "QUORUM".
-
-        If ``level`` is unspecified, return the level that waits for ``default_replica_count``
-        replicas.
-        """
+        """Return Cassandra's name for ``level`` or, if it is unspecified, for the count."""
         if level != storage_pb2.CONSISTENCY_UNSPECIFIED:
             return storage_pb2.Consistency.Name(level).removeprefix("CONSISTENCY_")
         return _levels_by_replica_count(self.settings.n)[default_replica_count]
@@ -473,12 +464,7 @@ class Cassandra(Engine):
 def _open_session(host: Host, login: tuple[str, str] | None) -> Any:
     """Return a session that is pinned to one node and never retries."""
     from cassandra.auth import PlainTextAuthProvider
-    from cassandra.cluster import (
-        EXEC_PROFILE_DEFAULT,
-        Cluster,
-        ExecutionProfile,
-        NoHostAvailable,
-    )
+    from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile, NoHostAvailable
     from cassandra.policies import FallthroughRetryPolicy, WhiteListRoundRobinPolicy
 
     profile = ExecutionProfile(WhiteListRoundRobinPolicy([host.binds]), FallthroughRetryPolicy())
@@ -502,10 +488,7 @@ def _open_session(host: Host, login: tuple[str, str] | None) -> Any:
 
 
 def _levels_by_replica_count(n: int) -> Mapping[int, str]:
-    """Map a number of replicas to the consistency level that waits for that many.
-
-    ``n`` is the replication factor. With n = 3, for example, 2 maps to "QUORUM".
-    """
+    """Map a number of replicas to the level that waits for that many of ``n``."""
     return {1: "ONE", 2: "TWO", 3: "THREE"} | {n // 2 + 1: "QUORUM", n: "ALL"}
 
 

@@ -34,10 +34,7 @@ def installed_backends() -> dict[str, str]:
 
 
 def _shadowing_error(module: str) -> str:
-    """Return an error message if a Python file shadows the top-level package of ``module``.
-
-    Returns "" if the package is not shadowed.
-    """
+    """Return an error if a Python file shadows the top-level package of ``module``, or ""."""
     top_level = sys.modules.get(module.partition(".")[0])
     if "." not in module or top_level is None or hasattr(top_level, "__path__"):
         return ""
@@ -110,9 +107,8 @@ def load_backend(name: str) -> Backend:
         reason = _shadowing_error(path.partition(":")[0]) or str(error)
         raise ConfigError([f"backend {name!r} cannot be loaded: {reason}"]) from None
     except Exception as error:  # a third-party module can raise anything
-        where = (
-            "" if isinstance(error, SyntaxError) else format_error_location(error)
-        )  # it has its own line
+        # The message of a SyntaxError already has the line.
+        where = "" if isinstance(error, SyntaxError) else format_error_location(error)
         reason = f"{type(error).__name__}: {error}{where}"
         raise ConfigError([f"backend {name!r} cannot be loaded: {reason}"]) from None
     if not isinstance(backend, Backend):

@@ -12,6 +12,7 @@
     transaction        multi-key transactions and isolation levels
     open_transactions  transactions that stay open from a client's reads to its writes
     commands           runs a subprocess to completion
+    tasks              keeps track of tasks that no caller awaits
     run_process        the subprocess in which a run with real databases executes
     install/           finds and downloads database programs, and checks prerequisites
     sandbox/           node processes, addresses, network namespaces and the partition proxy

@@ -3,17 +3,13 @@
 import asyncio
 import sys
 from collections import Counter
-from collections.abc import (
-    AsyncIterator,
-    Awaitable,
-    Callable,
-    Coroutine,
-)
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial
 from typing import Any, TypeVar, overload
 
 from replication.addons.engines.host import Host
+from replication.addons.engines.tasks import BackgroundTasks
 from replication.compat import with_old_keywords, with_old_members
 from replication.errors import Unreachable
 
@@ -72,7 +68,7 @@ class ConnectionPool:
         self._busy: dict[str, list[Any]] = {}
         self._opening: dict[str, asyncio.Semaphore] = {}
         self._opening_counts: Counter[str] = Counter()  # connections being opened, by node
-        self._tasks: set[asyncio.Task[Any]] = set()  # tasks that open or use a connection
+        self._tasks = BackgroundTasks()  # tasks that open or use a connection
 
     @overload
     def use(
@@ -119,13 +115,7 @@ class ConnectionPool:
             finally:
                 self._release(host, connection)
 
-        return await asyncio.shield(self._start_task(finish()))
-
-    def _start_task(self, work: Coroutine[Any, Any, _T]) -> "asyncio.Task[_T]":
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
+        return await asyncio.shield(self._tasks.spawn(finish()))
 
     async def _acquire(self, host: Host) -> Any:
         """Return an idle connection to ``host``, opening a new one if there is none.
@@ -138,7 +128,7 @@ class ConnectionPool:
                 if not self._is_closed(connection := idle.pop()):
                     return connection
             try:
-                await asyncio.shield(self._start_task(self._open(host)))
+                await asyncio.shield(self._tasks.spawn(self._open(host)))
             except Exception as error:  # any driver error
                 raise Unreachable(host.node) from error
 
@@ -148,10 +138,8 @@ class ConnectionPool:
         async with self._opening.setdefault(host.node, asyncio.Semaphore(CONCURRENT_CONNECTS_MAX)):
             if self._idle.get(host.node):
                 return
-            if (
-                len(self._busy.get(host.node, ())) + self._opening_counts[host.node]
-                >= self._max_per_node
-            ):
+            used = len(self._busy.get(host.node, ())) + self._opening_counts[host.node]
+            if used >= self._max_per_node:
                 raise Unreachable(host.node)
             self._opening_counts[host.node] += 1
             try:
@@ -162,8 +150,8 @@ class ConnectionPool:
 
     async def wait_until_idle(self) -> None:
         """Wait until no request or connection attempt is in flight."""
-        while self._tasks:
-            await asyncio.wait(self._tasks)
+        while tasks := set(self._tasks):
+            await asyncio.wait(tasks)
 
     def close(self, node: str | None = None) -> None:
         """Close all connections to one node, or to all nodes."""

@@ -1,8 +1,6 @@
 """The environment of one database node, and the errors of the programs that run in it."""
 
-from collections.abc import (
-    Mapping,
-)
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 

@@ -11,27 +11,19 @@ from typing import Protocol, TypeAlias
 
 from replication.addons.engines.engine import StoredValue
 from replication.addons.engines.host import Host
+from replication.addons.engines.tasks import BackgroundTasks
 from replication.addons.engines.transaction import Transaction
 from replication.client.session import Attempt, AttemptSink
-from replication.errors import (
-    Conflict,
-    Indefinite,
-    InvalidRequest,
-    OperationError,
-    Unreachable,
-)
+from replication.errors import Conflict, Indefinite, InvalidRequest, OperationError, Unreachable
 from replication.protocol import KeyRequest, NodeId, StorageResponse
-from replication.v1 import storage_pb2
+from replication.v1 import control_pb2, storage_pb2
 
 VALUE_MISMATCH_MESSAGE = "the key has a different value"
 SEEN_CONTEXT = b"seen"  # causal context: marks a write as having seen the preceding read's result
 
 
 def encode_with_write_id(request: KeyRequest) -> str:
-    """Encode a put or delete as the string to store, including the id of the write.
-
-    A put becomes ``P client:sequence|value`` and a delete ``D client:sequence|``.
-    """
+    """Return ``P client:sequence|value`` for a put, and ``D client:sequence|`` for a delete."""
     assert not isinstance(request, storage_pb2.GetRequest), "only writes store a value"
     writer = f"{request.write_id.client_id}:{request.write_id.sequence}"
     if isinstance(request, storage_pb2.DeleteRequest):
@@ -49,6 +41,16 @@ def decode_version(stored: StoredValue) -> storage_pb2.Version:
         write_id=storage_pb2.WriteId(client_id=client, sequence=int(sequence)),
         timestamp_ns=stored.timestamp_ns,
     )
+
+
+def key_contents(
+    key: str, owners: Iterable[str], stored: Iterable[StoredValue]
+) -> control_pb2.KeyContents:
+    """Return the writes that a replica has for ``key``, without their values."""
+    versions = [*map(decode_version, stored)]
+    for version in versions:
+        version.ClearField("value")
+    return control_pb2.KeyContents(key=key, owners=owners, versions=versions)
 
 
 def encode_bare_value(request: KeyRequest) -> str:
@@ -126,7 +128,7 @@ class KvAdapter:
             if shared
             else (encode_with_write_id, decode_version)
         )
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = BackgroundTasks()
 
     def submit(self, attempt: Attempt, sink: AttemptSink) -> bool:
         """Send a client's request to its node; the result is delivered to ``sink`` later.
@@ -135,16 +137,12 @@ class KvAdapter:
         """
         if not self._is_up(attempt.node):
             return False
-        task = asyncio.create_task(self._run_attempt(attempt, sink))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.spawn(self._run_attempt(attempt, sink))
         return True
 
     async def close(self) -> None:
         """Cancel all pending attempts."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.cancel_all()
 
     async def _run_attempt(self, attempt: Attempt, sink: AttemptSink) -> None:
         result: StorageResponse | OperationError

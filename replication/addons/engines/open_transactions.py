@@ -36,10 +36,7 @@ class _OpenTransaction:
     writes: asyncio.Future[Writes | None] = field(default_factory=asyncio.Future)  # None: abort
 
     async def exchange_reads_for_writes(self, values_read: ReadResults) -> Writes:
-        """Pass the values read (``values_read``) to the client, and return the client's writes.
-
-        Raises _TransactionAbandoned if the client has given up.
-        """
+        """Return the client's writes for the values read, or raise _TransactionAbandoned."""
         if not self.read_results.done():
             self.read_results.set_result(values_read)
         writes = await self.writes
@@ -60,14 +57,10 @@ class OpenTransactions:
     """
 
     def __init__(self, perform: RunTransaction) -> None:
-        """Start with no open transactions.
-
-        ``perform`` executes one whole transaction with the database's driver.
-        """
+        """Run each whole transaction with ``perform``, which uses the database's driver."""
         self._perform = perform
-        self._open: dict[
-            str, tuple[_OpenTransaction, asyncio.Future[ReadResults]]
-        ] = {}  # by client
+        # Each client's transaction is kept with the task that performs it.
+        self._open: dict[str, tuple[_OpenTransaction, asyncio.Future[ReadResults]]] = {}
 
     async def transact(
         self, host: Host, transaction: Transaction, transfer_mode: TransferMode | None = None

@@ -39,6 +39,7 @@ from replication.runner.execute import Progress, ProgressCallback
 from replication.system import System
 
 _PROGRESS_LINE = msgspec.json.Decoder(Progress | str)  # text is the message of a DiskFull
+COMMAND = sys.executable, "-m", "replication.addons.engines.run_process"
 END_TIMEOUT_S = 30.0  # to stop the databases and write the histories
 
 
@@ -85,14 +86,7 @@ async def execute_in_subprocess(
     As in ``execute_both``, a cancellation ends the run early and is swallowed.
     """
     process = await asyncio.create_subprocess_exec(
-        *(
-            *isolation_prefix(),
-            sys.executable,
-            "-m",
-            "replication.addons.engines.run_process",
-            str(folder),
-            *families,
-        ),
+        *(*isolation_prefix(), *COMMAND, str(folder), *families),
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         env=child_environment(),

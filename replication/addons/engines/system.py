@@ -18,7 +18,7 @@ from replication.addons.engines.disk.control import SimulatedDisks
 from replication.addons.engines.engine import Engine
 from replication.addons.engines.host import CommandFailed, Host
 from replication.addons.engines.install.packages import find_installation
-from replication.addons.engines.kv_adapter import KvAdapter, decode_version
+from replication.addons.engines.kv_adapter import KvAdapter, key_contents
 from replication.addons.engines.sandbox.addresses import AddressBlock, reserve_address_block
 from replication.addons.engines.sandbox.namespaces import (
     AttachedNetwork,
@@ -55,7 +55,7 @@ from replication.v1 import control_pb2, event_pb2
 
 _UNSUPPORTED_MESSAGE = "this operation is not supported on a real database"
 PREFIX = "replication/"  # of every key that is written
-ROLE_POLL_S = 0.05  # role polling interval, which limits the precision of event times
+ROLE_POLL_S = 0.05  # limits the precision of event times
 POLL_S = 0.05
 ROLE_POLL_TIMEOUT_S = 0.5
 CONNECT_TIMEOUT_S = 30.0
@@ -199,9 +199,8 @@ class DatabaseCluster:
         try:
             async with asyncio.timeout(limit_s):
                 await self._form_cluster(engine)
-                self._tasks += map(
-                    asyncio.create_task, (self._watch_roles(), self._run_failover_monitor())
-                )
+                monitors = (*map(self._watch_node_role, self._nodes), self._run_failover_monitor())
+                self._tasks += map(asyncio.create_task, monitors)
                 await self.wait_until_available()
                 # Setup skips some syncs to save time, so mark its writes as durable.
                 await self._disks.mark_synced(self._nodes)
@@ -215,7 +214,6 @@ class DatabaseCluster:
             raise NodeFailed("", str(error)) from None
 
     async def _form_cluster(self, engine: Engine) -> None:
-        """Start all nodes and form the cluster."""
         for nodes in self._startup_batches(engine):
             await gather_or_cancel(map(self._start_and_connect, nodes))
         await engine.form()
@@ -248,9 +246,8 @@ class DatabaseCluster:
         """Run the adapter's failover monitor (``Engine.operate``); record a crash as a failure."""
         try:
             await self._cluster.engine.operate(self._restart)
-        except (
-            Exception
-        ) as error:  # a bug in the adapter: the cluster continues without an operator
+        except Exception as error:
+            # This is a bug in the adapter. The cluster continues without its monitor.
             self._on_node_exit(
                 NodeFailed("", f"the failover monitor of {self._backend.title} crashed: {error!r}")
             )
@@ -462,10 +459,7 @@ class DatabaseCluster:
         }
 
     async def set_clock(self, node: NodeId, fault: ClockFault) -> tuple[int, int]:
-        """Always raise NoAnswer: clock faults cannot be injected into a real database.
-
-        All its nodes share this machine's clock.
-        """
+        """Raise NoAnswer: all nodes of a real database share this machine's clock."""
         raise NoAnswer(_UNSUPPORTED_MESSAGE)
 
     async def set_disk(self, node: NodeId, state: DiskState) -> DiskCounts:
@@ -518,11 +512,8 @@ class DatabaseCluster:
         status.node, status.backend = node, self._backend.name
         return status
 
-    async def _watch_roles(self) -> None:
-        """Poll the role of each node and record the changes."""
-        await asyncio.gather(*map(self._watch_node_role, self._nodes))
-
     async def _watch_node_role(self, node: NodeId) -> None:
+        """Poll the role of a node and record the changes."""
         previous: event_pb2.RoleChanged | None = None
         while not self._stopping:  # a driver may turn a cancellation into its own error
             status = await self._status(node, ROLE_POLL_TIMEOUT_S) if self.is_up(node) else None
@@ -545,24 +536,13 @@ class DatabaseCluster:
                 values = await engine.contents(engine.hosts[node], self._prefix)
         except Exception as error:  # any driver error
             raise NoAnswer(f"cannot read the contents of {node}: {error!r}") from None
-        contents = []
-        for key, value in sorted(values.items()):
-            version = decode_version(value)
-            version.ClearField("value")
-            contents.append(
-                control_pb2.KeyContents(
-                    key=key.removeprefix(self._prefix),
-                    owners=engine.owners(key),
-                    versions=[version],
-                )
-            )
-        return contents
+        return [
+            key_contents(key.removeprefix(self._prefix), engine.owners(key), [value])
+            for key, value in sorted(values.items())
+        ]
 
     async def measure_cpu_contention(self, until_ns: int) -> None:
-        """Measure how long this process and the partition proxy, if any, wait for a CPU.
-
-        The measurement runs until ``until_ns`` on the cluster's clock.
-        """
+        """Measure how long this process and any proxy wait for a CPU, until ``until_ns``."""
         await self._cpu_wait_monitor.measure_until(until_ns + self.clock.zero_ns)
 
     def observations(self) -> SystemObservations:

@@ -68,10 +68,7 @@ def program(name: str) -> Backend:
 
 
 def _executable_problem(path: Path) -> str:
-    """Return an error message that says why ``path`` cannot be run as a program, or "" if it can.
-
-    The file must be executable, and be an ELF binary or a script whose interpreter exists.
-    """
+    """Return why ``path`` is not a binary or a script that can be run, or "" if it is."""
     if not path.exists():
         return "program not found"
     if path.is_dir():

@@ -3,6 +3,7 @@
 import asyncio
 import signal
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 import msgspec
 
@@ -19,7 +20,7 @@ KILL_WITH_PARENT_PREFIX = ("setpriv", "--pdeathsig", "KILL", "unshare", "--user"
 # Each replica has its own PID namespace. Java writes to a file in /tmp named after its PID and
 # warns on stdout if another process uses that file, so each namespace starts at a different PID.
 SET_FIRST_PID_SCRIPT = '{ echo "$0" > /proc/sys/kernel/ns_last_pid; } 2> /dev/null; "$@"; exit $?'
-PIDS_PER_REPLICA = 1000  # PIDs per replica
+PIDS_PER_REPLICA = 1000
 
 
 class Message(msgspec.Struct):
@@ -49,12 +50,11 @@ class ReplicaProcess(DatabaseNode):
 
         ``on_message`` is called with each message that the replica sends.
         """
+        self._command_prefix: tuple[str, ...] = ()
+        if supports_namespaces():
+            host = replace(host, entrance=KILL_WITH_PARENT_PREFIX)
+            self._command_prefix = "sh", "-c", SET_FIRST_PID_SCRIPT, str(PIDS_PER_REPLICA * number)
         super().__init__(host, signal.SIGKILL, on_failure)
-        self._command_prefix = (
-            ("sh", "-c", SET_FIRST_PID_SCRIPT, str(PIDS_PER_REPLICA * number))
-            if supports_namespaces()
-            else ()
-        )
         self._on_message = on_message
         self._reader_task: asyncio.Task[None] | None = None
 
@@ -108,11 +108,3 @@ class ReplicaProcess(DatabaseNode):
             return False
         self._on_message(self.name, message, line)
         return True
-
-
-def kill_with_parent_prefix() -> tuple[str, ...]:
-    """Return a command prefix that makes the kernel kill a program when this process exits.
-
-    The prefix is empty if this machine does not support namespaces.
-    """
-    return KILL_WITH_PARENT_PREFIX if supports_namespaces() else ()

@@ -10,9 +10,10 @@ from pathlib import Path
 
 from replication.addons.engines.host import Host
 from replication.addons.engines.kv_adapter import KvAdapter
+from replication.addons.engines.sandbox.processes import read_log_tail
 from replication.addons.maelstrom.leader_detection import LeaderDetector
 from replication.addons.maelstrom.network import EmulatedNetwork
-from replication.addons.maelstrom.process import Message, ReplicaProcess, kill_with_parent_prefix
+from replication.addons.maelstrom.process import Message, ReplicaProcess
 from replication.addons.maelstrom.requests import CLIENT, RequestClient
 from replication.addons.maelstrom.workloads import Broadcast, LinKv, Workload
 from replication.backends.registry import load_backend
@@ -38,6 +39,7 @@ from replication.system import (
 )
 from replication.tasks import gather_or_cancel, gather_to_completion
 from replication.v1 import control_pb2, event_pb2
+from replication.wording.phrases import join_names
 
 INIT_TIMEOUT_S = 10.0  # as long as Maelstrom waits (src/maelstrom/db.clj)
 PROBE_TIMEOUT_S = 1.0
@@ -89,13 +91,12 @@ class MaelstromCluster:
         self._backend = backend.name
         self._nodes: dict[NodeId, ReplicaProcess] = {}
         for number, node in enumerate(plan.nodes, 1):
-            host = Host(node, node, node, folder / node, entrance=kill_with_parent_prefix())
+            host = Host(node, node, node, folder / node)
             self._nodes[node] = ReplicaProcess(
                 host, number, self._route_message, self._on_node_failure
             )
-        self._startup_buffers: dict[
-            NodeId, list[bytes]
-        ] = {}  # messages buffered for starting replicas
+        # Messages for a starting replica wait here.
+        self._startup_buffers: dict[NodeId, list[bytes]] = {}
         self._ready: set[NodeId] = set()  # replicas that have answered init since their last start
         names = {node: f"n{number}" for number, node in enumerate(plan.nodes, settings.first)}
         self._nodes_by_maelstrom_id = {name: node for node, name in names.items()}
@@ -118,10 +119,7 @@ class MaelstromCluster:
         """Yield an error message for each part of the plan that programs don't support."""
         for fault in plan.faults:
             if family in fault.targets and fault.kind not in SUPPORTED_FAULT_KINDS:
-                hint = (
-                    f"expected {', '.join(SUPPORTED_FAULT_KINDS[:-1])} "
-                    f"or {SUPPORTED_FAULT_KINDS[-1]}"
-                )
+                hint = f"expected {join_names(SUPPORTED_FAULT_KINDS, None, 'or')}"
                 yield f"fault[{fault.number}]: cannot inject {fault.kind} into a program: {hint}"
         if family in plan.updates_applied and plan.workload.kind != "set":
             yield f'programs do not support counter updates; set workload.update.{family} = "put"'
@@ -139,7 +137,6 @@ class MaelstromCluster:
             self._startup_buffers[node].append(line)
 
     def _route_message(self, node: NodeId, message: Message, line: bytes) -> None:
-        """Route a message that a replica has sent."""
         if message.dest == CLIENT:
             self._request_client.on_reply(message)
         elif to := self._nodes_by_maelstrom_id.get(message.dest):
@@ -154,7 +151,6 @@ class MaelstromCluster:
             )
 
     def _record_leader_change(self) -> None:
-        """Record a role change event for every node after a leader change."""
         for node in self._nodes:
             status = self._status(node)
             role = event_pb2.RoleChanged(role=status.role, term=status.term, leader=status.leader)
@@ -193,20 +189,15 @@ class MaelstromCluster:
         node.host.folder.mkdir(parents=True, exist_ok=True)
         self._startup_buffers[name] = []
         await node.start([self._command])
-        init = (
-            "init",
-            {
-                "node_id": self._request_client.names[name],
-                "node_ids": [*self._nodes_by_maelstrom_id],
-            },
-        )
+        own_id, all_ids = self._request_client.names[name], [*self._nodes_by_maelstrom_id]
+        init = "init", {"node_id": own_id, "node_ids": all_ids}
         for kind, fields in (init, *self._workload.setup_messages()):
             try:
                 async with asyncio.timeout(INIT_TIMEOUT_S):
                     await self._request_client.request(name, kind, **fields)
             except TimeoutError:
                 message = f"{name} has not answered {kind} within {INIT_TIMEOUT_S:g} s"
-                raise NodeFailed(name, f"{message}{node.log_tail()}") from None
+                raise NodeFailed(name, f"{message}{read_log_tail(node.log)}") from None
             except OperationError as error:
                 raise NodeFailed(name, f"{name} refused {kind}: {error.message}") from None
         self._ready.add(name)
@@ -224,10 +215,7 @@ class MaelstromCluster:
         return unresponsive or (problems[0] if len(problems) == len(members) else "")
 
     async def _probe(self, node: NodeId) -> tuple[str, bool]:
-        """Send a test read to ``node``; return (error message, whether the node responded).
-
-        The error message is "" if the read succeeded.
-        """
+        """Send a read to ``node``; return its error or "", and whether the node responded."""
         if not self.is_up(node):
             return f"{node} is down", False
         try:

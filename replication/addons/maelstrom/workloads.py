@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 from replication.addons.engines.engine import StoredValue
 from replication.addons.engines.host import Host
-from replication.addons.engines.kv_adapter import decode_version
+from replication.addons.engines.kv_adapter import key_contents
 from replication.addons.maelstrom.requests import PreconditionFailed, RequestClient
 from replication.client.requests import SEPARATOR
 from replication.errors import Indefinite, InvalidRequest, NotLeader
@@ -79,17 +79,6 @@ class Workload(ABC):
         return known or f"{UNKNOWN_WRITER_PREFIX}{value}"
 
 
-def _key_contents(node: NodeId, key: str, texts: Sequence[str]) -> control_pb2.KeyContents:
-    """Return a ``KeyContents`` message saying that ``node`` stores ``texts`` under ``key``.
-
-    The message has one version per text, without the value, and lists ``node`` as the only owner.
-    """
-    versions = [decode_version(StoredValue(text)) for text in texts]
-    for version in versions:
-        version.ClearField("value")
-    return control_pb2.KeyContents(key=key, owners=[node], versions=versions)
-
-
 class LinKv(Workload):
     """A linearizable key-value store (doc/workloads.md, "Workload: Lin-kv")."""
 
@@ -115,7 +104,7 @@ class LinKv(Workload):
         except NotLeader:
             return ()
         return [
-            _key_contents(node, key, [] if value is None else [value])
+            key_contents(key, [node], [] if value is None else [StoredValue(value)])
             for key, value in zip(keys, values, strict=True)
         ]
 
@@ -166,7 +155,10 @@ class Broadcast(Workload):
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
         elements = await self._read_elements(node)
-        return [_key_contents(node, key, sorted(set(elements[key]))) for key in self._keys]
+        return [
+            key_contents(key, [node], map(StoredValue, sorted(set(elements[key]))))
+            for key in self._keys
+        ]
 
     async def _read_elements(self, node: NodeId) -> Mapping[str, list[str]]:
         """Read a replica's set, and return its elements grouped by the key they were added to.

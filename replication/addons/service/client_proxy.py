@@ -19,13 +19,13 @@ from typing import Protocol
 
 from replication.addons.engines.sandbox.relay import (
     CHUNK_BYTES,
-    BackgroundTasks,
     Listener,
     Reader,
     relay,
     reset_connection,
     send_data,
 )
+from replication.addons.engines.tasks import BackgroundTasks
 from replication.addons.service.client_network import ClientNetwork, RequestReader, ResponseReader
 from replication.addons.service.messages import LEADER, READER
 from replication.addons.service.timeline import ClientConnection, Timeline

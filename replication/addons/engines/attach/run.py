@@ -29,7 +29,7 @@ from replication.system import Evidence, NoAnswer, NodeFailed
 from replication.v1 import event_pb2, storage_pb2
 
 T = TypeVar("T")
-CONNECT_TIMEOUT_S = 10.0  # timeout for connecting to a node
+CONNECT_TIMEOUT_S = 10.0
 ROLES_TIMEOUT_S = 5.0  # how long an election may delay the confirmation of the roles
 RECONNECT_TIMEOUT_S = 2.0  # timeout for a node's first response after a partition heals
 RECOVERY_TIMEOUT_S = 30.0  # timeout for all nodes to be available after recovery
@@ -152,7 +152,7 @@ class AttachedCluster(DatabaseCluster):
         return self._attached_nodes[host.node]
 
     def _require_disk_space(self) -> None:
-        """Skip the check for free disk space: an attached cluster stores nothing locally."""
+        """Do nothing: an attached cluster stores nothing locally."""
 
     async def _run_failover_monitor(self) -> None:
         """Run no failover monitor: an attached cluster manages its own failover."""

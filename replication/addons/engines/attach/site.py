@@ -15,7 +15,7 @@ from replication.plan.files import read_toml
 NonEmptyText = Annotated[str, Field(min_length=1)]
 Port = Annotated[int, Field(ge=1, le=65535)]
 Command = Literal["kill", "start", "stop", "pause", "resume", "cut", "heal"]
-BUILTIN_PLACEHOLDERS = ("node", "address", "peers")  # built-in placeholders of every command
+BUILTIN_PLACEHOLDERS = ("node", "address", "peers")  # of every command
 
 
 class _StrictModel(BaseModel):
@@ -55,9 +55,8 @@ class Site(_StrictModel):
 
     engine: NonEmptyText
     prefix: NonEmptyText  # of every key that is read or written
-    nodes: Annotated[
-        dict[NonEmptyText, NonEmptyText], Field(min_length=1)
-    ]  # name -> address, or address:port
+    # The address, or address:port, of each node by its name.
+    nodes: Annotated[dict[NonEmptyText, NonEmptyText], Field(min_length=1)]
     user: NonEmptyText = ""
     password_from: NonEmptyText = ""  # the environment variable that holds the password
     database: NonEmptyText = ""

@@ -28,11 +28,9 @@ from replication.protocol import Backend, NodeId
 from replication.system import Evidence
 from replication.tasks import gather_to_completion
 
-COMMAND_TIMEOUT_S = 60.0  # how long a command may take
-RECOVERY_TIMEOUT_S, RETRY_INTERVAL_S = (
-    15.0,
-    0.5,
-)  # timeout and interval for retrying a failed recovery command
+COMMAND_TIMEOUT_S = 60.0
+# These apply to the retries of a failed recovery command.
+RECOVERY_TIMEOUT_S, RETRY_INTERVAL_S = 15.0, 0.5
 RECOVERY_COMMANDS: Mapping[Command, Command] = {
     "cut": "heal",
     "pause": "resume",
@@ -69,11 +67,7 @@ def attached(file: str) -> Backend:
 def _guarantees_without_durability(
     base_guarantees: Callable[[Any, int], Promises], setting: str, settings: Any, members: int
 ) -> Promises:
-    """Return ``base_guarantees`` without the guarantee that writes survive a failover.
-
-    That guarantee needs the database option named ``setting``, which an attached cluster may not
-    have enabled.
-    """
+    """Drop the guarantee of durability: an attached cluster may not have ``setting`` enabled."""
     sentence = f"An acknowledged write survives a failover only with {setting}."
     return replace(base_guarantees(settings, members), durable=False, sentence=sentence)
 
@@ -165,9 +159,8 @@ class AttachedNode:
 
     def recovery_commands(self) -> Iterator[str]:
         """Yield the commands with which a user can undo every fault injected into the node."""
-        for command in dict.fromkeys(
-            RECOVERY_COMMANDS[fault] for fault in RECOVERY_COMMANDS if fault in self.injected_faults
-        ):
+        undo = [end for fault, end in RECOVERY_COMMANDS.items() if fault in self.injected_faults]
+        for command in dict.fromkeys(undo):
             yield self._site.command(command, self.host.node)
 
     def describe_exit(self) -> str:

@@ -139,9 +139,6 @@ class SimulatedDisks:
         """Whether the nodes use simulated disks."""
         return bool(self._disks)
 
-    def _mounted_disks(self, nodes: Iterable[NodeId]) -> list[SimulatedDisk]:
-        return [self._disks[node] for node in nodes if self._has_power(node)]
-
     def _has_power(self, node: NodeId) -> bool:
         return node in self._disks and self._disks[node].is_mounted
 
@@ -156,7 +153,8 @@ class SimulatedDisks:
 
     async def mark_synced(self, nodes: Iterable[NodeId]) -> None:
         """Mark all writes so far on the disks of ``nodes`` as synced."""
-        await gather_to_completion(disk.mark_synced() for disk in self._mounted_disks(nodes))
+        powered = filter(self._has_power, nodes)
+        await gather_to_completion(self._disks[node].mark_synced() for node in powered)
 
     async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
         """Discard the unsynced writes of a killed node; return evidence of what was lost.
@@ -175,10 +173,7 @@ class SimulatedDisks:
         return [Evidence(message, True)]
 
     async def set_faults(self, node: NodeId, state: DiskState, *, is_running: bool) -> DiskCounts:
-        """Set the faults of a simulated disk: slow syncs, stalled syncs or no free space.
-
-        Returns how many operations each kind of fault has affected so far.
-        """
+        """Call ``SimulatedDisk.set_faults``; raise NoAnswer if the node is powered off."""
         if not self._has_power(node):
             raise NoAnswer(f"{node} is powered off")
         if state.full:

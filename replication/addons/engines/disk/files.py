@@ -123,10 +123,7 @@ class FuseFileTree:
         return _encode_entry(self._lookup_node(folder, bytes(payload[:-1])))
 
     def _lookup_node(self, folder: FuseInode, name: bytes) -> FuseInode:
-        """Return the inode of ``name`` in ``folder``.
-
-        Each lookup adds one to the kernel's reference count of the inode.
-        """
+        """Return the inode of ``name`` in ``folder``, and count the kernel's new reference."""
         flags = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
         descriptor = os.open(name, flags, dir_fd=folder.descriptor)
         status = os.fstat(descriptor)

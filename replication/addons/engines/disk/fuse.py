@@ -50,9 +50,8 @@ class Opcode(IntEnum):
 VERSION: Final = 7, 31
 BLOCK: Final = 4096
 TRANSFER_MAX: Final = 1 << 20  # bytes of one read or write
-CACHE_TIMEOUT_S: Final = (
-    1 << 30
-)  # how long the kernel may cache names: no other process changes them
+# The kernel may cache names for this long, because no other process changes them.
+CACHE_TIMEOUT_S: Final = 1 << 30
 BIG_WRITES, MAX_PAGES = 1 << 5, 1 << 22  # capabilities: writes of more than 4, and 128 KB
 MAX_BACKGROUND, CONGESTION_THRESHOLD = 64, 48  # requests
 MS_NOSUID, MS_NODEV, MNT_DETACH = 2, 4, 2

@@ -57,11 +57,7 @@ class DiskServer:
         self._slowed_count = self._stalled_count = 0  # syncs
 
     def serve(self, command_fd: int, reply_fd: int) -> None:
-        """Serve FUSE requests and control commands until a power loss or the end of input.
-
-        Commands are read from the file descriptor ``command_fd``, and their replies are written to
-        ``reply_fd``. The command "cut" simulates the power loss.
-        """
+        """Serve FUSE requests and control commands until "cut" or the end of input."""
         buffer = bytearray(fuse.TRANSFER_MAX + fuse.BLOCK)
         poller = select.poll()
         poller.register(self._device, select.POLLIN)
@@ -84,7 +80,6 @@ class DiskServer:
                 write_back_s = time.monotonic() + WRITE_BACK_S
 
     def _poll_timeout_s(self) -> float:
-        """Return the timeout for the next poll, in seconds."""
         if not self._pending_syncs:
             return WRITE_BACK_S
         if self._stalled:
@@ -94,10 +89,7 @@ class DiskServer:
     # FUSE requests.
 
     def _handle_request(self, buffer: bytearray) -> None:
-        """Read one FUSE request from the kernel and execute it.
-
-        The reply is sent at once, unless the request is a delayed sync or needs no reply.
-        """
+        """Execute one FUSE request, and reply unless it is a delayed sync or needs no reply."""
         try:
             size = os.readv(self._device, (buffer,))
         except OSError as error:
@@ -143,7 +135,6 @@ class DiskServer:
         self._send_reply(sync.request, 0)
 
     def _complete_due_syncs(self) -> None:
-        """Complete the delayed syncs whose delay has passed, unless the disk is stalled."""
         while (
             self._pending_syncs
             and not self._stalled

@@ -23,17 +23,15 @@ class FileUndoLog:
     def __init__(self, descriptor: int, now_s: float) -> None:
         """Start tracking a file that has not changed since its last sync."""
         self.since_s = now_s
-        self.written_bytes = 0  # bytes
+        self.written_bytes = 0
         self.changes_layout = False  # if writing the data out changes the file's size or extents
         self._emptied = False
         self.replaces = False  # if it replaces older contents, it is written before the journal
         self._descriptor = descriptor
         self._blocks: dict[int, bytes] = {}  # durable contents of the changed blocks
         self._data_end = self._size = os.fstat(descriptor).st_size
-        self._pending_sizes = (
-            self._data_end,
-            self._size,
-        )  # data end and size after the next journal commit
+        # The next journal commit makes this end of the data and this size durable.
+        self._pending_sizes = self._data_end, self._size
 
     def save_blocks(self, start: int, end: int) -> None:
         """Save the blocks that are about to change; ``end`` may lie beyond the end of the file."""
@@ -135,10 +133,7 @@ class DirectoryUndoLog:
         self._moves.append(DirectoryChange(folder, name))
 
     def move(self, folder: FolderHandle, name: bytes, to: FolderHandle, new: bytes) -> None:
-        """Move ``name`` in ``folder`` to ``new`` in the folder ``to``, and log the change.
-
-        The new name must not exist yet.
-        """
+        """Move ``name`` to the name ``new``, which must not exist in ``to``, and log the change."""
         os.rename(name, new, src_dir_fd=folder.descriptor, dst_dir_fd=to.descriptor)
         self._moves.append(DirectoryChange(to, new, folder, name))
 

@@ -49,11 +49,8 @@ def write_trust_store(path: Path, packages: Path) -> None:
 
     The format is JKS. A Debian package would also write this file, but only when installed.
     """
-    files = (
-        [SYSTEM_CA_BUNDLE]
-        if SYSTEM_CA_BUNDLE.is_file()
-        else sorted(packages.glob(UNPACKED_CA_GLOB))
-    )
+    has_bundle = SYSTEM_CA_BUNDLE.is_file()
+    files = [SYSTEM_CA_BUNDLE] if has_bundle else sorted(packages.glob(UNPACKED_CA_GLOB))
     pem = "".join(file.read_text() for file in files)
     certificates = re.findall("-----BEGIN.*?-----END CERTIFICATE-----", pem, re.DOTALL)
     data = struct.pack(">III", 0xFEEDFEED, 2, len(certificates))

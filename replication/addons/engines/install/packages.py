@@ -39,13 +39,13 @@ def cache_path(name: str, package: Package) -> Path:
     return CACHE / (package.folder or name)
 
 
-def find_installation(name: str, package: Package, folder: Path | None = None) -> Installation:
+def find_installation(name: str, package: Package) -> Installation:
     """Locate the package of the backend ``name`` and its components, and list any missing parts.
 
     The download in our cache is used, unless the system has a newer version and the download is
-    not pinned. If ``folder`` is given, it is used instead of either.
+    not pinned.
     """
-    root = folder or _choose_root(name, package)
+    root = _choose_root(name, package)
     parts = [(_choose_root(other, needed), needed) for other, needed in package.components]
     parts.append((root, package))
     if root != SYSTEM_ROOT:  # earlier releases unpacked the components into the same folder

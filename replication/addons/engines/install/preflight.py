@@ -58,7 +58,7 @@ def _side_problems(plan: Plan, family: Family, backend: Backend) -> Iterator[str
             "without cluster.regions"
         )
     elif plan.regions and not namespaces.supports_netem():
-        yield f"{backend.title} cannot be placed in regions: {_packet_delay_unsupported_reason()}"
+        yield f"{backend.title} cannot be placed in regions: {_namespace_problem() or NO_DELAYS}"
     if plan.replica_counts:
         yield f"{backend.title} does not support workload.replicas; use workload.consistency"
 
@@ -103,10 +103,7 @@ def _free_memory_mb() -> int:
 
 
 def _site_mismatches(plan: Plan, site: Site) -> Iterator[str]:
-    """Yield a message for each reason why the plan cannot run on this attached cluster.
-
-    The node names may differ from the plan's, or credentials may be missing.
-    """
+    """Yield each reason why the plan cannot run on this attached cluster."""
     if list(site.nodes) != list(plan.nodes):
         planned, actual = ", ".join(plan.nodes), ", ".join(site.nodes)
         hint = f"; add --set cluster.nodes={len(site.nodes)}" * (len(site.nodes) != len(plan.nodes))
@@ -137,22 +134,14 @@ def _unsupported_fault_reason(
     if site is not None and fault.kind in partitions.LINK_FAULT_KINDS:
         return partitions.unsupported_partition_reason(fault, plan, family, site.faults["cut"])
     if fault.kind in (FaultKind.DELAY, FaultKind.JITTER) and not namespaces.supports_netem():
-        return _packet_delay_unsupported_reason()
+        return _namespace_problem() or NO_DELAYS
     if fault.kind is FaultKind.DISK and not control.can_mount_disks():
-        return (
-            "this needs "
-            f"{NO_FUSE if namespaces.supports_namespaces() else _missing_namespace_support()}"
-        )
+        return _namespace_problem() or f"this needs {NO_FUSE}"
     return ""
 
 
-def _packet_delay_unsupported_reason() -> str:
-    """Return why this machine cannot delay packets."""
-    return (
-        NO_DELAYS
-        if namespaces.supports_namespaces()
-        else f"this needs {_missing_namespace_support()}"
-    )
+def _namespace_problem() -> str:
+    return "" if namespaces.supports_namespaces() else f"this needs {_missing_namespace_support()}"
 
 
 def _missing_namespace_support() -> str:

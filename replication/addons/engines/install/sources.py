@@ -130,10 +130,7 @@ class Debian(Source):
 
 
 def _first_available_package(names: str) -> str:
-    """Choose among alternative Debian packages, written as "this|that".
-
-    Returns the first alternative that apt knows, or the last if it knows no other.
-    """
+    """Return the first package of "this|that" that apt knows, or else the last."""
     *others, last = names.split("|")
     for name in others:
         with suppress(DownloadFailed):
@@ -235,9 +232,8 @@ class GoModule(Source):
             command = ["go", "list", "-m", "-json", query]
             module = _run_for_json(command, Path(scratch), GO_ENVIRONMENT)
         have, needed = settings.get("GOVERSION", "").removeprefix("go"), module.get("GoVersion", "")
-        can_upgrade = version_key(have) >= GO_TOOLCHAIN_DOWNLOAD_SINCE and "auto" in settings.get(
-            "GOTOOLCHAIN", ""
-        )
+        may_upgrade = "auto" in settings.get("GOTOOLCHAIN", "")
+        can_upgrade = may_upgrade and version_key(have) >= GO_TOOLCHAIN_DOWNLOAD_SINCE
         if version_key(have) < version_key(needed) and not can_upgrade:
             raise DownloadFailed(f"it needs Go {needed}, but Go {have} is installed")
         return str(module["Version"]).removeprefix("v")

@@ -1,9 +1,6 @@
 """What a database adapter needs for runs on a cluster that is already running."""
 
-from collections.abc import (
-    Collection,
-    Sequence,
-)
+from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 from replication.addons.engines.host import Host

@@ -1,10 +1,6 @@
 """What a database adapter needs to serve applications, as the pytest fixture does."""
 
-from collections.abc import (
-    Collection,
-    Mapping,
-    Sequence,
-)
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, ClassVar
 
 from replication.addons.engines.host import Host

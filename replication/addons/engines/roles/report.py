@@ -1,8 +1,6 @@
 """What reports say about a database's configuration."""
 
-from collections.abc import (
-    Iterable,
-)
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, ClassVar
 

@@ -16,6 +16,7 @@ import socket
 import subprocess
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
+from itertools import combinations
 from pathlib import Path
 from typing import Final
 
@@ -53,11 +54,8 @@ DROP_ROOT_PREFIX = (
 
 ROUTES = Path("/proc/self/net/route")
 
-REQUIRED_TOOLS = {
-    "ip": "iproute2",
-    "unshare": "util-linux",
-    "nsenter": "util-linux",
-}  # and their packages
+# Each program is mapped to its package.
+REQUIRED_TOOLS = {"ip": "iproute2", "unshare": "util-linux", "nsenter": "util-linux"}
 
 
 @cache
@@ -76,11 +74,8 @@ def isolation_prefix() -> tuple[str, ...]:
     """Return the command prefix for a process that runs databases."""
     if supports_namespaces():
         return UNSHARE_PREFIX
-    return (
-        DROP_ROOT_PREFIX
-        if os.geteuid() == 0 and command_succeeds(*DROP_ROOT_PREFIX, "true")
-        else ()
-    )
+    can_drop_root = os.geteuid() == 0 and command_succeeds(*DROP_ROOT_PREFIX, "true")
+    return DROP_ROOT_PREFIX if can_drop_root else ()
 
 
 @cache
@@ -105,8 +100,7 @@ class AttachedNetwork:
     pid = None
 
     def __init__(self, addresses: Mapping[str, str]) -> None:
-        """Store ``addresses``, which maps each node's name to its address."""
-        self._addresses = addresses
+        self._addresses = addresses  # by node
 
     def address(self, node: str) -> str:
         """Return the address of a node."""
@@ -149,25 +143,19 @@ class NamespaceNetwork:
         self._hosts_file = folder / "hosts"
         self._host_numbers = {node: number for number, node in enumerate(nodes, 1)}
         self._host_numbers[RUNNER] = RUNNER_HOST_NUMBER
-        self._namespace_processes: dict[
-            str, asyncio.subprocess.Process
-        ] = {}  # one holds each namespace open
+        # One process holds each namespace open.
+        self._namespace_processes: dict[str, asyncio.subprocess.Process] = {}
         self._faults: dict[tuple[str, ...], MessageFault] = {}  # active faults, by link
         self._netem_links: set[Link] = set()  # links that have ever had a delay
         # Packet counts by effect ("dropped" or "delayed") and link:
         self._counts_at_fault_start: dict[tuple[str, Link], int] = {}  # when the active fault began
-        self._past_fault_counts: dict[
-            tuple[str, Link], int
-        ] = {}  # affected by faults that have ended
+        self._past_fault_counts: dict[tuple[str, Link], int] = {}  # of faults that have ended
 
     def address(self, node: str) -> str:
         """Return the address at which peers and clients reach ``node``."""
         number = self._host_numbers[node]
-        return (
-            f"10.77.0.{number}"
-            if self._address_block is None
-            else self._address_block.address(number)
-        )
+        block = self._address_block
+        return f"10.77.0.{number}" if block is None else block.address(number)
 
     bind_address = address
 
@@ -196,7 +184,7 @@ class NamespaceNetwork:
         )
         if self._address_block is not None:
             await gather_to_completion(
-                self._enable_route_localnet(node) for node in self._host_numbers
+                self._configure(node, *ENABLE_ROUTE_LOCALNET) for node in self._host_numbers
             )
         await self._mount_hosts_file()
 
@@ -207,19 +195,15 @@ class NamespaceNetwork:
         await run_subprocess("mount", "--bind", str(self._hosts_file), "/etc/hosts")
         self._hosts_file.unlink()  # the mount keeps the contents available
 
-    async def _enable_route_localnet(self, node: str) -> None:
-        result = await run_subprocess(*self.command_prefix(node), *ENABLE_ROUTE_LOCALNET)
+    async def _configure(self, node: str, *command: str, stdin_text: str = "") -> None:
+        result = await run_subprocess(*self.command_prefix(node), *command, stdin_text=stdin_text)
         if result.exit_code:
             raise NodeFailed(node, f"network setup of {node} failed: {result.stderr.strip()}")
 
     def _veth_commands(self) -> Iterator[str]:
-        nodes = list(self._host_numbers)
-        for index, one in enumerate(nodes):
-            for other in nodes[index + 1 :]:
-                yield (
-                    f"link add {self._interface_options(one, other)} "
-                    f"type veth peer {self._interface_options(other, one)}"
-                )
+        for one, other in combinations(self._host_numbers, 2):
+            ends = self._interface_options(one, other), self._interface_options(other, one)
+            yield f"link add {ends[0]} type veth peer {ends[1]}"
 
     def _interface_options(self, node: str, peer: str) -> str:
         place = "" if node == RUNNER else f" netns {self._namespace_processes[node].pid}"
@@ -248,12 +232,9 @@ class NamespaceNetwork:
 
     async def _run_batch(self, node: str, tool: str, lines: Iterable[str]) -> None:
         """Run a batch of ``ip`` or ``tc`` commands in the namespace of ``node``."""
-        result = await run_subprocess(
-            *(*self.command_prefix(node), *tool.split(), "-batch", "-"),
-            stdin_text="\n".join(lines) + "\n",
+        await self._configure(
+            node, *tool.split(), "-batch", "-", stdin_text="\n".join(lines) + "\n"
         )
-        if result.exit_code:
-            raise NodeFailed(node, f"network setup of {node} failed: {result.stderr.strip()}")
 
     # Faults.
 

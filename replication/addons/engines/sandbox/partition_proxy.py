@@ -34,11 +34,13 @@ from replication.addons.engines.sandbox.addresses import (
     CLIENT_PROXY_OCTET,
     AddressBlock,
 )
-from replication.addons.engines.sandbox.relay import BackgroundTasks, Listener, bind_socket, relay
+from replication.addons.engines.sandbox.relay import Listener, bind_socket, relay
+from replication.addons.engines.tasks import BackgroundTasks
 from replication.cluster.process import child_environment
 from replication.plan.model import LinkRule
 from replication.system import Link, NodeFailed
 
+PROXY_COMMAND = sys.executable, "-m", "replication.addons.engines.sandbox.partition_proxy"
 RECONNECT_INTERVAL_S = 0.05  # interval between connection attempts to a node that is down
 UNKNOWN_SOURCE: Final = ""  # a source that closed its connection before it was identified
 CLIENT_SOURCE: Final = "client"  # a source that is not a node
@@ -97,12 +99,7 @@ class PartitionProxy:
     async def start(self) -> None:
         """Start the proxy; return when it is listening."""
         self._process = await asyncio.create_subprocess_exec(
-            *(
-                sys.executable,
-                "-m",
-                "replication.addons.engines.sandbox.partition_proxy",
-                self._arguments,
-            ),
+            *(*PROXY_COMMAND, self._arguments),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
@@ -170,19 +167,14 @@ class _ProxyServer:
             for number, node in enumerate(arguments.nodes, 1)
         }
         self._client_ports = frozenset(arguments.client_ports)
-        self._blocked_links: dict[
-            Link, asyncio.Event
-        ] = {}  # partitioned links; set when each heals
+        # The event of a partitioned link is set when the link heals.
+        self._blocked_links: dict[Link, asyncio.Event] = {}
         self._held_back_counts: Counter[Link] = Counter()
         self._refusing_listeners: set[Listener] = set()  # listeners whose nodes are down
         self._tasks = BackgroundTasks()
 
     def set_blocked_links(self, links: Iterable[Link]) -> list[tuple[str, str, int]]:
-        """Partition ``links`` and heal all others.
-
-        Returns (source, destination, count) for each link, where count is how many times traffic
-        has been held back on it so far.
-        """
+        """Partition ``links`` and heal all others; return how often each has held back traffic."""
         wanted = set(links)
         # Unknown sources are blocked too.
         wanted |= {(UNKNOWN_SOURCE, destination) for _, destination in wanted}
@@ -259,7 +251,6 @@ class _ProxyServer:
         self._refusing_listeners.discard(listener)
 
     async def _wait_for_link(self, link: Link) -> None:
-        """Wait until ``link`` is not partitioned."""
         while link in self._blocked_links:
             self._held_back_counts[link] += 1
             await self._blocked_links[link].wait()

@@ -10,6 +10,7 @@ import os
 import shutil
 import signal
 import time
+from asyncio.subprocess import DEVNULL, PIPE
 from collections import deque
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -18,6 +19,7 @@ from typing import ClassVar
 from replication.addons.engines.host import Host
 from replication.addons.engines.sandbox.namespaces import supports_namespaces
 from replication.addons.engines.sandbox.shared_memory import remove_segments_created_by
+from replication.addons.engines.tasks import BackgroundTasks
 from replication.cluster.cpu_contention import process_cpu_s, process_tree
 from replication.cluster.process import pause_or_resume_processes
 from replication.system import Evidence, NodeFailed
@@ -56,21 +58,18 @@ class DatabaseNode:
         programs exits unexpectedly.
         """
         self.host = host
+        self.name = host.node
+        self.log = host.log
         self._stop_signal = stop_signal
         self.paused = False
         self.cpu_seconds = 0.0  # of earlier processes, which have exited
         self._on_failure = on_failure
         self._processes: list[asyncio.subprocess.Process] = []
         self._started_unix_s = 0.0
-        self._is_exit_expected = False  # whether an exit is expected
+        self._is_exit_expected = False
         self._released = False  # if set, the node never starts again
         self._start_lock = asyncio.Lock()
-        self._exit_watchers: set[asyncio.Task[None]] = set()
-
-    @property
-    def name(self) -> str:
-        """Return the name of the node."""
-        return self.host.node
+        self._exit_watchers = BackgroundTasks()
 
     @property
     def is_running(self) -> bool:
@@ -78,11 +77,6 @@ class DatabaseNode:
         return bool(self._processes) and all(
             process.returncode is None for process in self._processes
         )
-
-    @property
-    def log(self) -> Path:
-        """Return the file that receives the output of the node's processes."""
-        return self.host.log
 
     async def start(self, commands: Sequence[Sequence[str]]) -> None:
         """Start one program per command; raise NodeFailed if ``release`` has been called."""
@@ -96,27 +90,20 @@ class DatabaseNode:
         await self.kill()  # any processes left from the previous start
         self._processes, self._is_exit_expected, self.paused = [], False, False
         self._started_unix_s = time.time()
+        prefix = PID_NAMESPACE_PREFIX if supports_namespaces() else PARENT_DEATH_PREFIX
         with self.log.open("ab") as log:
             for command in commands:
                 process = await asyncio.create_subprocess_exec(
-                    *(
-                        *self.host.entrance,
-                        *(PID_NAMESPACE_PREFIX if supports_namespaces() else PARENT_DEATH_PREFIX),
-                        *command,
-                    ),
-                    stdin=asyncio.subprocess.PIPE
-                    if self.uses_stdio
-                    else asyncio.subprocess.DEVNULL,
-                    stdout=asyncio.subprocess.PIPE if self.uses_stdio else log,
+                    *(*self.host.entrance, *prefix, *command),
+                    stdin=PIPE if self.uses_stdio else DEVNULL,
+                    stdout=PIPE if self.uses_stdio else log,
                     stderr=log,
                     cwd=self.host.folder,
                     env={**os.environ, **self.host.environment},
                     start_new_session=True,
                 )
                 self._processes.append(process)
-                watching = asyncio.create_task(self._watch_for_exit(process))
-                self._exit_watchers.add(watching)
-                watching.add_done_callback(self._exit_watchers.discard)
+                self._exit_watchers.spawn(self._watch_for_exit(process))
 
     async def _watch_for_exit(self, process: asyncio.subprocess.Process) -> None:
         await process.wait()
@@ -126,11 +113,7 @@ class DatabaseNode:
 
     def describe_exit(self) -> str:
         """Return the message for an unexpected exit, with the last lines of the log."""
-        return f"node {self.name} exited unexpectedly; see {self.log}{self.log_tail()}"
-
-    def log_tail(self) -> str:
-        """Return the last lines of the node's log, as ``read_log_tail``."""
-        return read_log_tail(self.log)
+        return f"node {self.name} exited unexpectedly; see {self.log}{read_log_tail(self.log)}"
 
     @property
     def pid(self) -> int | None:

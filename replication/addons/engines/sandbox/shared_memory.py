@@ -11,10 +11,7 @@ from collections.abc import Collection
 from functools import cache
 from pathlib import Path
 
-from replication.addons.engines.sandbox.namespaces import (
-    command_succeeds,
-    supports_namespaces,
-)
+from replication.addons.engines.sandbox.namespaces import command_succeeds, supports_namespaces
 
 SHARED_MEMORY_FOLDER = Path("/dev/shm")
 SEGMENT_TABLE = Path("/proc/sysvipc/shm")

@@ -151,7 +151,7 @@ def test_failing_program_has_no_version(exit_code: int, version: str, tmp_path: 
     package = Package(
         programs=("fetched", "sh"), version=("fetched", "--version"), memory_mb=0, start_s=0
     )
-    installation = packages.find_installation("fetched", package, tmp_path)
+    installation = packages.installation_at(tmp_path, package)
     assert not installation.missing
     assert packages.detect_version(package, installation) == version
 

@@ -131,18 +131,13 @@ def _site_entries(cluster: DiscoveredCluster) -> Iterator[tuple[str, Any]]:
     yield from cluster.login.items()
     yield "nodes", {node: member.address for node, member in nodes.items()}
     if cluster.database.engine == "redis":
-        yield (
-            "sentinels",
-            {node: member.sentinel for node, member in nodes.items() if member.sentinel},
-        )
+        sentinels = {node: member.sentinel for node, member in nodes.items() if member.sentinel}
+        yield "sentinels", sentinels
     if aliases := {node: list(member.aliases) for node, member in nodes.items() if member.aliases}:
         yield "aliases", aliases
-    placeholders = list(cluster.members[0].names)
-    yield (
-        "names",
-        {
-            placeholder: {node: member.names[placeholder] for node, member in nodes.items()}
-            for placeholder in placeholders
-        },
-    )
+    names = {
+        placeholder: {node: member.names[placeholder] for node, member in nodes.items()}
+        for placeholder in cluster.members[0].names
+    }
+    yield "names", names
     yield "faults", cluster.faults

@@ -147,23 +147,18 @@ def _image_role(images: Sequence[str]) -> str:
     words = [word for name in names for word in _words(name)]
     if any(map(TOOL_WORDS.fullmatch, words)):
         return ""
-    return next(
-        (
-            role
-            for role, pattern in IMAGE_ROLES.items()
-            if any(re.fullmatch(pattern, word) for word in words)
-        ),
-        "",
-    )
+    for role, pattern in IMAGE_ROLES.items():
+        if any(re.fullmatch(pattern, word) for word in words):
+            return role
+    return ""
 
 
 def _is_configured_as_sentinel(container: Container) -> bool:
     monitors = re.search(r"^\s*sentinel monitor\s", container.configuration, re.MULTILINE)
-    return "--sentinel" in container.command.split() or (
-        (
-            SENTINEL in _words(container.name)
-            and not {"master", "primary", "slave", "replica"} & set(_words(container.name))
-        )
+    words = set(_words(container.name))
+    return (
+        "--sentinel" in container.command.split()
+        or (SENTINEL in words and not words & {"master", "primary", "slave", "replica"})
         or bool(monitors and not redis_setting(container, "replicaof|slaveof"))
     )
 

@@ -32,11 +32,8 @@ from replication.addons.engines.attach.discovery.selection import (
 from replication.addons.engines.attach.substitutes import POD_DELETION, with_fallback
 from replication.errors import ConfigError
 
-UNSTABLE_NAME_CONTROLLERS = (
-    "ReplicaSet",
-    "Job",
-    "DaemonSet",
-)  # controllers that give each new pod a new name
+# These controllers give each new pod a new name.
+UNSTABLE_NAME_CONTROLLERS = ("ReplicaSet", "Job", "DaemonSet")
 READY_TIMEOUT_S = 50  # shorter than the timeout for site commands
 KILL_POD_TIMEOUT_S = 30  # leaves time for the fallback
 # Kills the processes whose control group is named after the container ID $0. Anything shorter than
@@ -171,10 +168,7 @@ def _fault_commands(pods: Sequence[Mapping[str, Any]]) -> dict[str, str]:
 
 
 def _password_export_hints(pod: Mapping[str, Any], main: str, name: str | None) -> Iterator[str]:
-    """Yield a hint on how to export the database password from its Kubernetes Secret.
-
-    Yields nothing if the password does not come from a Secret.
-    """
+    """Yield a hint on how to export the password, if it comes from a Kubernetes Secret."""
     container = pod["spec"]["containers"][list(_containers_of(pod)).index(main)]
     variables = {variable["name"]: variable for variable in container.get("env", ())}
     secret = variables.get(name, {}).get("valueFrom", {}).get("secretKeyRef")

@@ -467,6 +467,11 @@ class _EngineInterface:
     def __init__(self, engine: object) -> None:
         object.__setattr__(self, "_engine", engine)
 
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        """The adapter's class, so that ``isinstance`` sees through the view."""
+        return type(self._engine)
+
     def __setattr__(self, name: str, value: object) -> None:
         vars(self).pop(name, None)
         setattr(self._engine, name, value)

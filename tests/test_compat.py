@@ -19,7 +19,7 @@ from replication import api, compat
 from replication.addons.engines.engine import Engine, StoredValue
 from replication.addons.engines.host import Host
 from replication.protocol import Core, Membership
-from replication.replica import Record, Replica, make
+from replication.replica import Record, Replica
 from tests.support.api_snapshot import import_name, members
 from tests.support.paths import ROOT
 
@@ -126,8 +126,8 @@ def adapter_class(**own: object) -> Any:
 
 
 def test_base_classes_leave_every_private_name_to_their_subclasses() -> None:
-    replica = make(Replica).create(Membership("n1", ("n1",)), None, Random(1))
-    instances = [vars(replica)["replica"], adapter_class()(None, {})]
+    replica = Replica(Membership("n1", ("n1",)), Random(1))
+    instances = [replica, adapter_class()(None, {})]
     names = {name for one in (*instances, Record, Core) for name in dir(one)}
     for base in (Replica, Record, Core, *Engine.__mro__[:-2]):
         names |= set(re.findall(r"(?:self|cls)\.(\w+)", getsource(base)))
@@ -163,3 +163,4 @@ def test_attributes_of_an_adapter_hide_no_later_method() -> None:
     assert (seen.starts_in_parallel, seen.conditions("Old")) == (False, "")
     seen.hosts = {"n1": "moved"}
     assert (adapter.hosts, adapter.first_host) == ({"n1": "moved"}, True)
+    assert isinstance(seen, Engine)

@@ -129,8 +129,8 @@ def _reject_nil_reads_option(is_given: bool) -> None:
 
 def _check_run(target: str, runs: Path, output: str) -> NoReturn:
     from replication import api
-    from replication.report.model import SideHeading
     from replication.report.run_directory import find_single_run
+    from replication.report.verdicts import describe_side_verdict
 
     findings = api.check_run(find_single_run(runs, target))
     if output == "json":
@@ -145,9 +145,7 @@ def _check_run(target: str, runs: Path, output: str) -> NoReturn:
             for finding in side.findings.values():
                 for line in _format_finding_lines(f"{name}  ", finding):
                     click.echo(line)
-        guarantees = "; ".join(
-            SideHeading(*entry).verdict_sentence for entry in findings.sides.items()
-        )
+        guarantees = "; ".join(map(describe_side_verdict, findings.sides.values()))
         click.echo(f"verdict: {findings.verdict.value} ({guarantees})")
     problems = [problem for side in findings.sides.values() for problem in side.problems]
     interrupted = any(side.interrupted for side in findings.sides.values())

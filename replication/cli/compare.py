@@ -172,11 +172,8 @@ def print_findings(
     Several runs are shown together in one table, or as a list in JSON. The exit code reflects the
     worst verdict among the runs. With ``full``, every table of every run is printed.
     """
-    from replication.report import variants
-    from replication.report.page import render_markdown
+    from replication.report import outputs, variants
     from replication.report.spreadsheet import as_csv
-    from replication.report.summary import summarize
-    from replication.report.terminal import print_short_summary, print_summary
 
     if output == JSON:
         documents = [findings_to_json(findings) for findings in runs]
@@ -185,15 +182,9 @@ def print_findings(
     elif output == CSV:
         sys.stdout.write(as_csv(runs))
     elif output == MARKDOWN:
-        reports = (render_markdown(summarize(run)) for run in runs)
-        sys.stdout.write("\n".join(reports) if full else variants.markdown_table(runs))
+        sys.stdout.write(outputs.markdown(runs, full=full))
     else:
-        show = print_summary if full else print_short_summary
-        for findings in runs if full or len(runs) == 1 else ():
-            page = None if findings.folder is None else f"{findings.folder}/report.html"
-            show(Console(), summarize(findings), page)
-        if len(runs) > 1:
-            variants.print_table(Console(), runs, comparison)
+        outputs.print_runs(runs, Console(), comparison, full=full)
     sides = [side for findings in runs for side in findings.sides.values()]
     problems = [problem for side in sides for problem in side.problems]
     for problem in problems:

@@ -84,7 +84,6 @@ def report_command(
     $ replication report runs/20261123T215503Z-leader-crash-1 --fresh
     """
     from replication.cli.compare import print_findings
-    from replication.report.page import render_overview_svg
     from replication.report.run_directory import (
         SUITE_FILE,
         find_run,
@@ -92,7 +91,8 @@ def report_command(
         read_all_findings,
         read_findings,
     )
-    from replication.report.summary import summarize
+    from replication.report.run_report import for_display
+    from replication.report.timeline_chart import outcomes_svg
 
     folder = find_run(runs, run)
     if (folder / SUITE_FILE).is_file():
@@ -105,7 +105,7 @@ def report_command(
         findings = read_all_findings(folder)
     if svg is not None:
         one = read_findings(find_single_run(runs, run))
-        svg.write_text(render_overview_svg(summarize(one)), encoding="utf-8")
+        svg.write_text(outcomes_svg(for_display(one)), encoding="utf-8")
     print_findings(findings, output, full)
 
 

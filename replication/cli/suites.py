@@ -23,7 +23,7 @@ from replication.plan.load import find_suite
 from replication.portability import is_linux, shell_join, sigterm_interrupts
 from replication.protocol import Family
 from replication.report import run_directory
-from replication.report.documents.render import to_markdown
+from replication.report.documents.markdown import to_markdown
 from replication.report.spreadsheet import rows_as_csv
 from replication.suite import terminal
 from replication.suite.cases import Case, Request, plan_cases

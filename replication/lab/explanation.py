@@ -29,7 +29,8 @@ from replication.lab.scripted import MEMBERS, TRACE_PREFIX
 from replication.lab.submission import OUT_OF_TIME, ReplicaHost, Source, load_submission, send
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import Family
-from replication.report import page, run_directory
+from replication.report import run_directory
+from replication.report.trace import trace_page
 from replication.simulation.execute import simulate
 from replication.simulation.recording import Recorder
 from replication.trace.focus import candidate_focuses, focus_on_rule_violation
@@ -194,9 +195,7 @@ def write_failure_report(
             return None
         runs.mkdir(parents=True, exist_ok=True)
         written = runs / f"part-{number}.html"
-        written.write_text(
-            page.render_trace_page(trace), encoding="utf-8", errors="backslashreplace"
-        )
+        written.write_text(trace_page(trace), encoding="utf-8", errors="backslashreplace")
         return written
     miss.findings.started_unix_ns = now_ns = time.time_ns()
     folder = run_directory.create(runs, miss.findings.name, miss.findings.seed, now_ns)

@@ -9,24 +9,28 @@ from itertools import compress
 from operator import attrgetter
 from typing import Any
 
-from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import NO_OUTAGE
 from replication.analysis.records.data import ConcurrentPair, Conflict
 from replication.analysis.records.service import Failover, FailoverPrediction
 from replication.report import formats, space_time
-from replication.report.model import Chapter, Table
-from replication.wording.phrases import join_names
+from replication.report.documents.model import Block, Paragraph, Table
+from replication.wording.amounts import (
+    DASH,
+    format_bytes,
+    format_count,
+    format_duration_ns,
+    format_exact_duration,
+    format_number,
+)
+from replication.wording.phrases import join_names, pluralize
 
 DIFFERING_KEYS_MAX = 50
 VERSIONS_MAX = 10
 ROWS_MAX = 100
 NAMES_MAX = 100
-_DURATION_FIELDS = (
-    "duration_ns",
-    "outage_ns",
-    "age_ns",
-    "after_fault_ns",
-)  # other _ns are timestamps
+# Other fields that end in _ns are timestamps.
+_DURATION_FIELDS = ("duration_ns", "outage_ns", "age_ns", "after_fault_ns")
 # Labels of the repair counters whose stored names are not self-explanatory.
 _COUNTER_LABELS = {
     "stand_ins_asked": "requests to fallback nodes",
@@ -59,12 +63,10 @@ def _record_table(
     ]
     if rows:
         left_out = formats.truncation_note(len(rows), len(records) if total is None else total)
-        non_empty = [
-            any(cell != formats.DASH for cell in column) for column in zip(*rows, strict=True)
-        ]
+        non_empty = [any(cell != DASH for cell in column) for column in zip(*rows, strict=True)]
         headings = [heading for heading, _, _ in specs]
         lines = [list(compress(line, non_empty)) for line in (headings, *rows)]
-        yield Table(title, lines[0], lines[1:], " ".join(filter(None, [note, left_out])))
+        yield Table(lines[0], lines[1:], title, f"{note} {left_out}".strip(), "records")
 
 
 def _format_field(field: str, value: Any, origin_ns: int) -> str:
@@ -72,7 +74,7 @@ def _format_field(field: str, value: Any, origin_ns: int) -> str:
     name = field.rpartition(".")[2]
     match value:
         case None | "" | []:
-            return formats.DASH
+            return DASH
         case bool():
             return "yes" if value else "no"
         case list():
@@ -80,24 +82,21 @@ def _format_field(field: str, value: Any, origin_ns: int) -> str:
         case 0 if name.endswith("outage_ns"):
             return NO_OUTAGE
         case int() | float() if name.endswith(_DURATION_FIELDS):
-            return formats.format_duration_ns(value)
+            return format_duration_ns(value)
         case int() if name.endswith("_ns"):
             return formats.format_time(value, origin_ns)
         case int() | float() if name.endswith("_ms"):
-            return formats.format_duration_ns(value * 1_000_000)
+            return format_duration_ns(value * 1_000_000)
         case int() if name.startswith("bytes"):
-            return formats.format_bytes(value)
+            return format_bytes(value)
         case int():
-            return formats.format_count(value)
+            return format_count(value)
     return str(value)
 
 
-def conflict_chapters(run: RunFindings) -> list[Chapter]:
-    """Return a report chapter for each system on its write conflicts and lost data."""
-    return [
-        Chapter(name, list(_conflict_sentences(side)), list(_conflict_tables(side)))
-        for name, side in run.sides.items()
-    ]
+def conflict_blocks(side: SideFindings) -> list[Block]:
+    """Return a system's write conflicts and lost data."""
+    return [*map(Paragraph, _conflict_sentences(side)), *_conflict_tables(side)]
 
 
 def _conflict_sentences(side: SideFindings) -> Iterable[str]:
@@ -125,10 +124,7 @@ def _conflict_sentences(side: SideFindings) -> Iterable[str]:
 
 def _format_counter(name: str, count: int) -> str:
     label = _COUNTER_LABELS.get(name) or name.replace("_", " ")
-    return (
-        f"{label} "
-        f"({formats.format_bytes(count) if 'bytes' in name else formats.format_count(count)})"
-    )
+    return f"{label} ({format_bytes(count) if 'bytes' in name else format_count(count)})"
 
 
 def _conflict_tables(side: SideFindings) -> Iterable[Table]:
@@ -148,19 +144,16 @@ def _conflict_tables(side: SideFindings) -> Iterable[Table]:
             side.gossip.spreads,
             "node; incarnation; announced = begun_ns; reached all = ended_ns; last node = last; "
             "rounds; nodes reached = heard; other live nodes = of",
-            f"A round takes {formats.format_exact_duration(side.gossip.round_ns)}; log2 of the "
-            "node "
-            "count is "
-            f"{formats.format_number(side.gossip.log2_nodes)}.",
+            f"A round takes {format_exact_duration(side.gossip.round_ns)}; log2 of the "
+            f"node count is {format_number(side.gossip.log2_nodes)}.",
             side.gossip.count,
         )
     yield from table(
         "Keys with the most conflicts",
         report.worst_keys,
         "key; lost writes = vanished; deletes undone = undone; differs at the end = differs;"
-        "unacknowledged writes applied = appeared; stale reads = stale_reads; most siblings = "
-        "sibling_count_max;"
-        "sibling sets = sibling_sets; pairs",
+        "unacknowledged writes applied = appeared; stale reads = stale_reads; "
+        "most siblings = sibling_count_max; sibling sets = sibling_sets; pairs",
     )
     yield from table(
         "Acknowledged writes overwritten by a write that had not read them",
@@ -186,17 +179,19 @@ def _conflict_tables(side: SideFindings) -> Iterable[Table]:
         yield space_time.timeline_table(report.space_time, origin_ns)
     if report.conflicts:
         yield Table(
-            "Concurrent versions and their resolution",
             ["key", "observed", "dot", "writer", "value", "coordinator", "outcome"],
             [row for conflict in report.conflicts for row in _conflict_rows(conflict, origin_ns)],
+            "Concurrent versions and their resolution",
             formats.truncation_note(len(report.conflicts), report.sibling_sets),
+            "records",
         )
     if report.pairs:
         yield Table(
-            "Pairs of concurrent writes",
             ["key", "writer", "coordinator", "time", "had read", "gap", "outcome"],
             [row for pair in report.pairs for row in _pair_rows(pair, origin_ns)],
+            "Pairs of concurrent writes",
             formats.truncation_note(len(report.pairs), report.pair_count),
+            "records",
         )
 
 
@@ -205,7 +200,7 @@ def _pair_rows(pair: ConcurrentPair, origin_ns: int) -> Iterable[list[str]]:
 
     The key, the time gap and the resolution appear only in the first row.
     """
-    apart = "overlap" if pair.apart_ns is None else formats.format_duration_ns(pair.apart_ns)
+    apart = "overlap" if pair.apart_ns is None else format_duration_ns(pair.apart_ns)
     shared = (pair.key, apart, pair.became)
     for write in (pair.first, pair.second):
         yield [
@@ -244,11 +239,11 @@ def _conflict_rows(conflict: Conflict, origin_ns: int) -> Iterable[list[str]]:
         shared = ("", "", "")
     hidden = len(conflict.versions) - VERSIONS_MAX
     if hidden > 0:
-        yield ["", "", f"and {formats.pluralize(hidden, 'more version')}", "", "", "", ""]
+        yield ["", "", f"and {pluralize(hidden, 'more version')}", "", "", "", ""]
 
 
 def _text_or_dash(value: object) -> str:
-    return formats.DASH if value is None else str(value)
+    return DASH if value is None else str(value)
 
 
 def _writer_label(name: str | None, outcome: str | None) -> str:
@@ -257,9 +252,9 @@ def _writer_label(name: str | None, outcome: str | None) -> str:
     return _text_or_dash(name) + suffix
 
 
-def convergence_chapters(run: RunFindings) -> list[Chapter]:
-    """Return a report chapter for each system on how its replicas converged after the faults."""
-    return [Chapter(name, list(_convergence_sentences(side))) for name, side in run.sides.items()]
+def convergence_blocks(side: SideFindings) -> list[Block]:
+    """Return how a system's replicas converged after the faults."""
+    return [*map(Paragraph, _convergence_sentences(side))]
 
 
 def _convergence_sentences(side: SideFindings) -> Iterable[str]:
@@ -271,12 +266,12 @@ def _convergence_sentences(side: SideFindings) -> Iterable[str]:
     if report.converged_ns is None:
         yield f"The faults ended at {healed}; the replicas did not converge before the run ended."
     else:
-        after = formats.format_duration_ns(report.after_heal_ns)
+        after = format_duration_ns(report.after_heal_ns)
         yield f"The faults ended at {healed}; all replicas converged {after} later."
-    keys = f"{formats.pluralize(report.keys, 'key')} compared"
+    keys = f"{pluralize(report.keys, 'key')} compared"
     if report.differing_at_heal is not None:
-        keys += f", {formats.format_count(report.differing_at_heal)} differed when healed"
-    yield f"{keys}, {formats.format_count(len(report.differing_at_end))} differ at the end."
+        keys += f", {format_count(report.differing_at_heal)} differed when healed"
+    yield f"{keys}, {format_count(len(report.differing_at_end))} differ at the end."
     if report.watched and report.watched[0][0] >= report.heal_ns:
         yield (
             "Replicas were compared only after healing, because scanning real nodes would "
@@ -286,16 +281,10 @@ def _convergence_sentences(side: SideFindings) -> Iterable[str]:
         yield f"Keys that differ: {join_names(report.differing_at_end, DIFFERING_KEYS_MAX)}."
 
 
-def failover_chapters(run: RunFindings) -> list[Chapter]:
-    """Return a report chapter for each system on its failovers."""
-    none = ["This run had no fault that could cause a failover."]
-    return [
-        Chapter(name, [] if side.failovers else none, list(_failover_tables(side)))
-        for name, side in run.sides.items()
-    ]
-
-
-def _failover_tables(side: SideFindings) -> Iterable[Table]:
+def failover_blocks(side: SideFindings) -> Iterable[Block]:
+    """Yield the steps and the impact of each of a system's failovers."""
+    if not side.failovers:
+        yield Paragraph("This run had no fault that could cause a failover.")
     table = partial(_record_table, side.load_start_ns)
     for failover in side.failovers:
         yield from table(
@@ -314,10 +303,9 @@ def _failover_tables(side: SideFindings) -> Iterable[Table]:
         side.failovers,
         "fault; write outage = write_outage_ns; read outage = read_outage_ns; failed; unknown; "
         "redirected; elections; terms; split votes = split_votes; pre-votes = pre_votes; "
-        "log entries truncated = truncated_entries; of which acknowledged = "
-        "truncated_acknowledged; "
-        "write ids = dropped_acknowledged; old leader = old_leader; "
-        "rejoined at = old_leader_returned_ns",
+        "log entries truncated = truncated_entries; "
+        "of which acknowledged = truncated_acknowledged; write ids = dropped_acknowledged; "
+        "old leader = old_leader; rejoined at = old_leader_returned_ns",
     )
     yield from table(
         "Leader leases (a lease holder may serve reads locally)",
@@ -358,7 +346,7 @@ def _failover_sentences(failover: Failover) -> Iterable[str]:
     expected = failover.prediction
     if expected is not None:
         mean, low, high = (
-            formats.format_duration_ns(delay_ns)
+            format_duration_ns(delay_ns)
             for delay_ns in (
                 expected.detected_ns,
                 expected.detected_low_ns,
@@ -366,11 +354,7 @@ def _failover_sentences(failover: Failover) -> Iterable[str]:
             )
         )
         elected_ns = expected.elected_ns
-        elected = (
-            ""
-            if elected_ns is None
-            else f"; elected after {formats.format_duration_ns(elected_ns)}"
-        )
+        elected = "" if elected_ns is None else f"; elected after {format_duration_ns(elected_ns)}"
         yield (
             f"Predicted from the timeouts: detected after {mean} on average, in 90 % of cases "
             f"between {low} and {high}{elected}."
@@ -381,19 +365,14 @@ def _failover_sentences(failover: Failover) -> Iterable[str]:
 def _explain_prediction(expected: FailoverPrediction) -> Iterable[str]:
     if expected.resigned_ns:
         yield (
-            f"The leader steps down {formats.format_exact_duration(expected.resigned_ns)} after "
-            "it last "
-            "heard from a majority, and the followers' election timeouts start then."
+            f"The leader steps down {format_exact_duration(expected.resigned_ns)} after "
+            "it last heard from a majority, and the followers' election timeouts start then."
         )
     spread_ns = expected.timeout_max_ns - expected.timeout_min_ns
-    first = formats.format_duration_ns(
-        expected.timeout_min_ns + spread_ns / (expected.followers + 1)
-    )
-    low = formats.format_exact_duration(expected.timeout_min_ns)
-    between = (
-        f"has a timeout between {low} and {formats.format_exact_duration(expected.timeout_max_ns)}"
-    )
-    nodes = formats.pluralize(expected.followers, "node")
+    first = format_duration_ns(expected.timeout_min_ns + spread_ns / (expected.followers + 1))
+    low = format_exact_duration(expected.timeout_min_ns)
+    between = f"has a timeout between {low} and {format_exact_duration(expected.timeout_max_ns)}"
+    nodes = pluralize(expected.followers, "node")
     if not spread_ns:
         waits = f"Each of {nodes} times out {low}"
     elif expected.followers > 1:
@@ -401,15 +380,14 @@ def _explain_prediction(expected: FailoverPrediction) -> Iterable[str]:
     else:
         waits = f"The highest-priority node {between}, and times out {first}"
     yield f"{waits} after the leader's last message, on average."
-    every = f"a heartbeat every {formats.format_exact_duration(expected.heartbeat_ns)}"
+    every = f"a heartbeat every {format_exact_duration(expected.heartbeat_ns)}"
     if expected.write_gap_ns is not None:
-        every += f" and a write every {formats.format_duration_ns(expected.write_gap_ns)}"
-    heard = formats.format_duration_ns(expected.heard_ns)
+        every += f" and a write every {format_duration_ns(expected.write_gap_ns)}"
+    heard = format_duration_ns(expected.heard_ns)
     yield f"With {every}, that message came {heard} before the fault, on average."
     if expected.round_ns is not None:
         yield (
-            f"The election adds {formats.pluralize(expected.rounds, 'voting round')}, each "
-            "estimated "
-            "as the median write latency before the fault "
-            f"({formats.format_duration_ns(expected.round_ns)})."
+            f"The election adds {pluralize(expected.rounds, 'voting round')}, each "
+            "estimated as the median write latency before the fault "
+            f"({format_duration_ns(expected.round_ns)})."
         )

@@ -7,14 +7,18 @@ at the scale of the whole failover.
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from itertools import pairwise
 
 from markupsafe import Markup
 
+from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.records.diagrams import FailoverDiagram
 from replication.analysis.records.service import Failover
-from replication.report import formats, lanes, svg, timeline_chart
-from replication.report.lanes import Drawing
-from replication.report.model import SideHeading, Summary
+from replication.report import lanes, svg
+from replication.report.documents import plot
+from replication.report.documents.model import Chart
+from replication.wording.amounts import SECOND_NS, format_duration_ns
+from replication.wording.phrases import pluralize
 
 WIDTH = 1040
 LEFT = 78
@@ -29,97 +33,54 @@ CLIENTS_MAX = 16
 MIN_SPAN_NS = 200_000_000
 LABEL_SIZE = 10.5
 
-STEPS_LEFT = 210
-STEPS_RIGHT = 90  # room for the last number
-STEP_HEIGHT = 24
-BAR_HEIGHT = 12
 
-Steps = Sequence[tuple[str, int]]  # label, nanoseconds after the fault
-
-
-def _failovers_by_fault(summary: Summary) -> dict[int, list[tuple[SideHeading, Failover]]]:
-    """Return (system heading, failover) pairs of all systems, grouped by fault number."""
-    failovers: dict[int, list[tuple[SideHeading, Failover]]] = {}
-    for head in summary.heads:
-        for failover in head.findings.failovers:
-            failovers.setdefault(failover.fault, []).append((head, failover))
+def _failovers_by_fault(run: RunFindings) -> dict[int, list[tuple[SideFindings, Failover]]]:
+    failovers: dict[int, list[tuple[SideFindings, Failover]]] = {}
+    for side in run.sides.values():
+        for failover in side.failovers:
+            failovers.setdefault(failover.fault, []).append((side, failover))
     return dict(sorted(failovers.items()))
 
 
-def waterfalls(summary: Summary) -> Iterable[tuple[str, Markup]]:
-    """Yield (title, SVG waterfall chart of the failover steps) for each fault that has steps."""
-    for number, failovers in _failovers_by_fault(summary).items():
-        blocks = [
-            (str(head), failover, steps)
-            for head, failover in failovers
-            if (steps := _observed_steps(failover))
-        ]
-        if blocks:
-            title = f"Fault {number}: {blocks[0][1].words}"
-            yield title, _draw_waterfall_chart([(title, steps) for title, _, steps in blocks])
+def step_charts(run: RunFindings) -> Iterable[Chart]:
+    """Yield a waterfall of the failover steps for each fault that has steps."""
+    for number, failovers in _failovers_by_fault(run).items():
+        bars = []
+        for side, failover in failovers:
+            for (_, before_ns), (name, after_ns) in pairwise([("", 0), *_observed_steps(failover)]):
+                label, text = f"{side.title}: {name}", format_duration_ns(after_ns)
+                bars.append(plot.Bar(label, side.family, after_ns, text, start=before_ns))
+        if bars:
+            caption = "Time after the fault. The solid part of a bar is the time of that step."
+            title = f"Fault {number}: {failovers[0][1].words}"
+            yield Chart(title, plot.draw_bars(bars), caption=caption)
 
 
-def _observed_steps(failover: Failover) -> Steps:
+def _observed_steps(failover: Failover) -> list[tuple[str, int]]:
     """Return (label, ns after the fault) for each failover step that occurred, in time order."""
     steps = [(step.label, step.after_fault_ns) for step in failover.steps]
     seen = [(name, after_ns) for name, after_ns in steps if after_ns is not None]
     return sorted(seen, key=lambda step: step[1])
 
 
-def _draw_waterfall_chart(blocks: Sequence[tuple[str, Steps]]) -> Markup:
-    longest = max(steps[-1][1] for _, steps in blocks)
-    x = svg.LinearScale(0.0, max(longest / 1_000_000, 1), STEPS_LEFT, WIDTH - STEPS_RIGHT)
-    parts: list[str] = []
-    top = 0.0
-    for title, steps in blocks:
-        parts.append(svg.text(title, STEPS_LEFT, top + 18, "side-title"))
-        top += 28
-        before = x.at(0)
-        for name, after_ns in steps:
-            parts += _draw_step(name, after_ns, x, before, top)
-            before = x.at(after_ns / 1_000_000)
-            top += STEP_HEIGHT
-        top += 8
-    grid: list[str] = []
-    for tick in x.ticks(8):
-        grid.append(svg.line(x.at(tick), 4, x.at(tick), top, "grid"))
-        label = formats.format_exact_duration(tick * 1_000_000) if tick else "fault"
-        grid.append(svg.text(label, x.at(tick), top + 16, "tick middle"))
-    label = "Steps of the failover after the fault; the table below has the same numbers"
-    return svg.drawing([*grid, *parts], WIDTH, top + AXIS_HEIGHT, label)
-
-
-def _draw_step(
-    name: str, after_ns: int, x: svg.LinearScale, before: float, top: float
-) -> Iterable[str]:
-    here, after = x.at(after_ns / 1_000_000), formats.format_duration_ns(after_ns)
-    bar_top, baseline = top + (STEP_HEIGHT - BAR_HEIGHT) / 2, top + STEP_HEIGHT / 2 + 4
-    tooltip = f"{name}: {after} after the fault"
-    yield svg.text(formats.truncate_text(name, 30), STEPS_LEFT - 12, baseline, "tick end")
-    # The pale bar is the time of the earlier steps, the solid bar the time of this step.
-    yield svg.rect(x.at(0), bar_top, before - x.at(0), BAR_HEIGHT, "step-before", tooltip)
-    yield svg.rect(before, bar_top, max(here - before, 2), BAR_HEIGHT, "step", tooltip, rx=2)
-    yield svg.text(after, max(here, before + 2) + 8, baseline, "value")
-
-
 @dataclass(frozen=True, slots=True)
 class _SideFailover:
     """One system's failover, together with its diagram data and the time of the fault."""
 
-    head: SideHeading
+    side: SideFindings
     failover: Failover
     picture: FailoverDiagram
     fault_ns: int
 
 
-def draw_failovers(summary: Summary) -> list[Drawing]:
-    faults = _failovers_by_fault(summary)
+def failover_diagrams(run: RunFindings) -> list[Chart]:
+    faults = _failovers_by_fault(run)
     charts = []
     for number, failovers in faults.items():
         subjects = [
-            _SideFailover(head, failover, failover.picture, fault.injected_ns)
-            for head, failover in failovers
-            for fault in head.findings.faults
+            _SideFailover(side, failover, failover.picture, fault.injected_ns)
+            for side, failover in failovers
+            for fault in side.faults
             if fault.number == number
             and fault.injected_ns is not None
             and failover.picture is not None
@@ -128,10 +89,10 @@ def draw_failovers(summary: Summary) -> list[Drawing]:
             title = f"Fault {number}: {subjects[0].failover.words}"
             marks = [mark for subject in subjects for mark in subject.picture.nodes]
             drawing, notes = _draw_fault(subjects)
-            charts.append(Drawing(title, drawing, lanes.mark_kinds(marks), " ".join(notes)))
+            charts.append(lanes.diagram(title, drawing, marks, " ".join(notes)))
     if charts and len(charts) < len(faults):
-        hidden = formats.pluralize(len(faults) - len(charts), "more fault")
-        charts[-1] = replace(charts[-1], note=f"{charts[-1].note} {hidden} not drawn.".strip())
+        hidden = pluralize(len(faults) - len(charts), "more fault")
+        charts[-1] = replace(charts[-1], caption=f"{charts[-1].caption} {hidden} not drawn.")
     return charts
 
 
@@ -142,7 +103,7 @@ def _draw_fault(subjects: list[_SideFailover]) -> tuple[Markup, list[str]]:
     notes: list[str] = []
     top = 0.0
     for subject in subjects:
-        side, picture, fault_ns = subject.head.side, subject.picture, subject.fault_ns
+        side, picture, fault_ns = subject.side.title, subject.picture, subject.fault_ns
         panel = _NodeTimelinePanel(
             subject, fault_ns - before_ns, fault_ns + after_ns, top, NODE_PITCH
         )
@@ -151,7 +112,7 @@ def _draw_fault(subjects: list[_SideFailover]) -> tuple[Markup, list[str]]:
         parts.append(svg.group(list(panel.draw_timeline(clients, bottom)), "side"))
         top = bottom + AXIS_HEIGHT + PANEL_GAP
         if hidden:
-            others = formats.pluralize(hidden, "more client")
+            others = pluralize(hidden, "more client")
             notes.append(f"{side}: {others} with fewer errors not shown.")
         if picture.left_out:
             notes.append(f"{side}: only {picture.left_out} shown.")
@@ -185,14 +146,12 @@ class _NodeTimelinePanel:
         self, subject: _SideFailover, start_ns: int, end_ns: int, top: float, pitch: float
     ) -> None:
         self.subject, self.top, self.pitch = subject, top, pitch
-        side = subject.head.findings
-        low, high = (
-            (at_ns - side.load_start_ns) / formats.SECOND_NS for at_ns in (start_ns, end_ns)
-        )
+        side = subject.side
+        low, high = ((at_ns - side.load_start_ns) / SECOND_NS for at_ns in (start_ns, end_ns))
         x = svg.LinearScale(low, max(high, low + 1e-6), LEFT, WIDTH - RIGHT)
-        self.frame = timeline_chart.TimelineFrame(side, x)
+        self.frame = lanes.TimelineFrame(side, x)
         self.lanes_top = top + HEAD_HEIGHT
-        nodes = side.nodes[: timeline_chart.NODES_SHOWN]
+        nodes = side.nodes[: lanes.NODES_SHOWN]
         self.rows = lanes.lane_centres(nodes, self.lanes_top, pitch)
         self.bottom = self.lanes_top + len(nodes) * pitch
         self.visible_marks = [
@@ -203,7 +162,9 @@ class _NodeTimelinePanel:
     def _draw_nodes(self, zero_ns: int, zero: str, bottom: float) -> Iterable[str]:
         zero_s = self.frame.seconds(zero_ns)
         yield from lanes.time_axis(self.frame, zero_s, self.lanes_top, bottom, zero)
-        yield from timeline_chart.draw_roles(self.frame, self.lanes_top, self.pitch)
+        x = plot.Axis(replace(self.frame.x, start=0, end=100))
+        roles = "".join(lanes.role_marks(self.frame.side, x, self.pitch))
+        yield svg.element("svg", roles, x=LEFT, y=self.lanes_top, width=WIDTH - LEFT - RIGHT)
 
     def _draw_marks(self) -> Iterable[str]:
         for mark in self.visible_marks:
@@ -213,15 +174,12 @@ class _NodeTimelinePanel:
     def draw_timeline(self, clients: Sequence[str], bottom: float) -> Iterable[str]:
         """Yield the SVG elements of the timeline around the fault, with clients below the nodes."""
         frame, subject, top = self.frame, self.subject, self.lanes_top
-        yield svg.text(str(subject.head), LEFT, self.top + 16, "side-title")
+        yield svg.text(subject.side.title, LEFT, self.top + 16, "side-title")
         yield from self._draw_nodes(subject.fault_ns, "fault", bottom)
         for step in subject.failover.steps:
             if step.at_ns is not None and frame.x.low <= frame.seconds(step.at_ns) <= frame.x.high:
                 x = frame.at(step.at_ns)
-                tooltip = (
-                    f"{step.label}: {formats.format_duration_ns(step.after_fault_ns)} "
-                    "after the fault"
-                )
+                tooltip = f"{step.label}: {format_duration_ns(step.after_fault_ns)} after the fault"
                 line = svg.line(x, top, x, bottom, "step-line")
                 yield svg.group([svg.tooltip(tooltip), line])
         end, clients_top = frame.at(subject.picture.end_ns), self.bottom + CLIENTS_GAP
@@ -237,7 +195,7 @@ class _NodeTimelinePanel:
     def draw_election(self, start_ns: int) -> Iterable[str]:
         """Yield the SVG elements of a magnified view of the election, including vote requests."""
         frame, rows = self.frame, self.rows
-        after = formats.format_duration_ns(start_ns - self.subject.fault_ns)
+        after = format_duration_ns(start_ns - self.subject.fault_ns)
         title = f"the election, which began {after} after the fault"
         yield svg.text(title, LEFT, self.top + 18, "panel-title")
         yield from self._draw_nodes(start_ns, "election start", self.bottom)
@@ -253,7 +211,7 @@ class _NodeTimelinePanel:
         """Yield an SVG label for each event marker, except labels that would overlap a marker."""
         for mark in self.visible_marks:
             x = self.frame.at(mark.at_ns) + 9
-            _, label = lanes.legend_entry(mark.kind)
+            label = lanes.mark_label(mark.kind)
             width = svg.text_width(label, LABEL_SIZE)
             others = [
                 self.frame.at(other.at_ns)

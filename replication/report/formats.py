@@ -10,20 +10,8 @@ from datetime import UTC, datetime
 from typing import Any, TypeVar, cast
 
 from replication.checker.findings import Verdict
-from replication.wording.amounts import DASH as DASH
-from replication.wording.amounts import SECOND_NS as SECOND_NS
-from replication.wording.amounts import format_bytes as format_bytes
-from replication.wording.amounts import format_count as format_count
-from replication.wording.amounts import format_duration_ns as format_duration_ns
-from replication.wording.amounts import format_exact_duration as format_exact_duration
-from replication.wording.amounts import format_exact_ms as format_exact_ms
-from replication.wording.amounts import format_number as format_number
-from replication.wording.amounts import format_percentage as format_percentage
-from replication.wording.amounts import format_rate as format_rate
-from replication.wording.amounts import format_significant as format_significant
-from replication.wording.phrases import pluralize as pluralize
+from replication.wording.amounts import DASH, SECOND_NS, format_count
 
-NOT_APPLICABLE = "not applicable"
 TIMES_SIGN = "\N{MULTIPLICATION SIGN}"
 KEY_CHARACTERS_MAX = 40
 VALUE_CHARACTERS_MAX = 48
@@ -165,6 +153,9 @@ def verdict_mark(verdict: Verdict, promised: bool = True) -> str:
     If the system does not guarantee the property (``promised`` is False), the form is neutral, such
     as "○ violated". The word keeps the verdict readable without colour.
     """
-    if promised:
-        return f"{SYMBOLS[verdict]} {VERDICT_LABELS[verdict]}"
-    return f"{INFORMATIONAL_SYMBOL} {INFORMATIONAL_LABELS[verdict]}"
+    labels = VERDICT_LABELS if promised else INFORMATIONAL_LABELS
+    return f"{verdict_symbol(verdict, promised)} {labels[verdict]}"
+
+
+def verdict_symbol(verdict: Verdict, promised: bool) -> str:
+    return SYMBOLS[verdict] if promised else INFORMATIONAL_SYMBOL

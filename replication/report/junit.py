@@ -10,15 +10,17 @@ show the ``message`` attribute in the test list and the element's text in the de
 from collections.abc import Iterable, Sequence
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
-from replication.analysis.findings import SideFindings, Verdict
-from replication.report import formats
-from replication.report.model import CheckResult, Summary
+from replication.analysis.findings import Finding, RunFindings, SideFindings, Verdict
+from replication.report import checks, formats, rows
+from replication.report.documents.model import plain_text
+from replication.report.variants import series_of
 
 Case = tuple[str, float, str, str, Sequence[str]]  # name, seconds, tag, message, lines
 
 
-def junit_xml(summary: Summary) -> str:
-    run = summary.run
+def junit_xml(run: RunFindings) -> str:
+    served = [side for side, findings in run.sides.items() if not findings.problems]
+    metrics = rows.headline_rows([series_of([run], side) for side in served], run.measures)
     root = Element("testsuites", name=run.name)
     for side, findings in run.sides.items():
         name = f"{run.name}.{side}"
@@ -33,7 +35,7 @@ def junit_xml(summary: Summary) -> str:
         }
         for key, value in metadata.items():
             SubElement(properties, "property", name=key, value=value)
-        for title, seconds, tag, message, lines in _test_cases(summary, side, findings):
+        for title, seconds, tag, message, lines in _test_cases(run, findings):
             case = SubElement(suite, "testcase", classname=name, name=title, time=f"{seconds:.3f}")
             text = "\n".join(lines)
             if tag in ("failure", "error"):
@@ -44,7 +46,10 @@ def junit_xml(summary: Summary) -> str:
             if text:
                 SubElement(case, "system-out").text = text
         lines = [f"guarantees: {findings.promise}"]
-        lines += [f"{row.label}: {row.text(side)}" for row in summary.headline_rows]
+        if side in served:
+            lines += [
+                f"{row.label}: {plain_text(row.cells[served.index(side)])}" for row in metrics
+            ]
         SubElement(suite, "system-out").text = "\n".join(lines)
         _set_totals(suite)
     _set_totals(root)
@@ -52,22 +57,23 @@ def junit_xml(summary: Summary) -> str:
     return '<?xml version="1.0" encoding="utf-8"?>\n' + tostring(root, encoding="unicode") + "\n"
 
 
-def _test_cases(summary: Summary, side: str, findings: SideFindings) -> Iterable[Case]:
+def _test_cases(run: RunFindings, findings: SideFindings) -> Iterable[Case]:
     # A failed run must not pass in CI just because it has no test cases.
     broken = [
         *([findings.inconclusive_reason] if findings.inconclusive_reason else []),
         *findings.problems,
     ]
     yield "run completed", 0, "error" if broken else "", "; ".join(broken), broken
-    for judgement in (judgement for judgement in summary.check_results if judgement.side == side):
-        finding, message = judgement.finding, judgement.finding.summary
+    for finding in (finding for side, finding in checks.by_importance(run) if side is findings):
+        mark, message = formats.verdict_mark(finding.verdict, finding.promised), finding.summary
+        lines = [f"{mark}: {message}", *_detail_lines(findings, finding)]
         if finding.verdict is Verdict.UNKNOWN:
             message = f"could not be checked: {finding.reason}"
         if not finding.promised:
-            message = f"not guaranteed by this side ({judgement.mark}): {message}"
+            message = f"not guaranteed by this side ({mark}): {message}"
         tag = _result_tag(finding.verdict, finding.promised)
-        yield finding.title, finding.seconds, tag, message, list(_detail_lines(judgement))
-    for result in (result for result in summary.run.expectations if result.side == side):
+        yield finding.title, finding.seconds, tag, message, lines
+    for result in (result for result in run.expectations if result.side == findings.family):
         message = f"{formats.EXPECTATION_LABELS[result.verdict]}: {result.observed}"
         yield f"{result.place}: {result.words}", 0, _result_tag(result.verdict), message, [message]
 
@@ -80,15 +86,13 @@ def _result_tag(verdict: Verdict, promised: bool = True) -> str:
     return "failure" if verdict is Verdict.VIOLATED else "error"
 
 
-def _detail_lines(judgement: CheckResult) -> Iterable[str]:
-    yield f"{judgement.mark}: {judgement.finding.summary}"
-    for witness in judgement.witnesses:
-        yield f"witness: {witness.text_with_causes} [{witness.place}]"
-    if judgement.omitted_note:
-        yield judgement.omitted_note
-    for note in judgement.finding.coverage.notes:
-        yield f"note: {note}"
-    yield "coverage: " + "; ".join(judgement.coverage)
+def _detail_lines(side: SideFindings, finding: Finding) -> Iterable[str]:
+    for witness in finding.witnesses:
+        text = " ".join([witness.words, *witness.causes[:2]])
+        yield f"witness: {text} [{checks.describe_place(side, witness)}]"
+    yield from filter(None, [checks.describe_omitted(finding)])
+    yield from (f"note: {note}" for note in finding.coverage.notes)
+    yield f"coverage: {checks.describe_coverage(finding.coverage)}"
 
 
 def _set_totals(element: Element) -> None:

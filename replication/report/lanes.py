@@ -1,13 +1,23 @@
-"""Draws event markers and operation bars on the rows (lanes) of timeline diagrams."""
+"""Draws node roles, event markers and operation bars on the rows (lanes) of timeline diagrams."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from html import escape
 
 from markupsafe import Markup
 
+from replication.analysis.findings import SideFindings
 from replication.analysis.records.diagrams import NodeMark, OperationMark
-from replication.report import formats, svg, timeline_chart
+from replication.analysis.records.service import RolePeriod
+from replication.report import formats, svg
+from replication.report.documents import plot
+from replication.report.documents.model import Chart
+from replication.report.documents.timelines import seconds
+from replication.wording.amounts import format_exact_duration
 
+NODES_SHOWN = 51  # the largest cluster of real processes
+ROLES = ("leader", "follower", "candidate", "replica", "down", "paused")
+ROLE_HEIGHT = 15
 CLIENT_PITCH = 14
 BAR_HEIGHTS = {"get": 5.0}  # reads are thin, all writes are thick
 WRITE_HEIGHT = 9.0
@@ -42,39 +52,81 @@ _SOLID = ("stood", "leads", "starts", "truncated")
 
 
 @dataclass(frozen=True, slots=True)
-class Drawing:
-    """A drawing with its title, legend and caption."""
+class TimelineFrame:
+    """One system's findings, with the scale that maps its timestamps to x coordinates."""
 
-    title: str
-    drawing: Markup
-    kinds: list[str]  # of marks, for the legend
-    note: str
+    side: SideFindings
+    x: svg.LinearScale  # seconds after the load began -> coordinate
+
+    def seconds(self, at_ns: int) -> float:
+        return seconds(self.side, at_ns)
+
+    def at(self, at_ns: int) -> float:
+        return self.x.at(self.seconds(at_ns))
+
+
+def diagram(title: str, drawing: Markup, marks: Iterable[NodeMark], note: str) -> Chart:
+    """Return a diagram with the legend of its operations and of the ``marks`` that it has."""
+    present = {event.kind if event.kind in _MARKS else "event" for event in marks}
+    legend = plot.draw_legend(
+        [
+            (svg.rect(1, 3.5, 20, BAR_HEIGHTS["get"], "op ok", rx=2), "read"),
+            (plot.swatch("op ok"), "write"),
+            *((plot.swatch(f"op {outcome}"), outcome) for outcome in ("unknown", "fail")),
+            (svg.path(["M9 1.5l4 4.5l-4 4.5"], "turn"), "switched to another node"),
+            *((_marker(kind, 11, 6), mark_label(kind)) for kind in _MARKS if kind in present),
+        ]
+    )
+    return Chart(title, legend + plot.scrollable(drawing), caption=note)
+
+
+def role_marks(side: SideFindings, x: plot.Axis, pitch: float) -> Iterable[str]:
+    """Yield a strip for each node, ``pitch`` apart, with its roles over time and its terms."""
+    for node, middle in lane_centres(side.nodes[:NODES_SHOWN], 0, pitch).items():
+        yield svg.text(node, -10, middle + 4, "end")
+        for period in side.roles:
+            start, end = seconds(side, period.start_ns), seconds(side, period.end_ns)
+            if period.node != node or end <= x.scale.low or start >= x.scale.high:
+                continue
+            role = period.role if period.role in ROLES else "other"
+            term = f", term {period.term}" if period.term else ""
+            tooltip = svg.tooltip(f"{node}: {period.role}{term}, {start:.3f} s to {end:.3f} s")
+            # Elections take milliseconds, and stay visible.
+            box = {"x": x.left(start), "width": x.length(start, end, 0.2)}
+            top = middle - ROLE_HEIGHT / 2
+            yield svg.element(
+                "rect", tooltip, **box, y=top, height=ROLE_HEIGHT, class_=f"role {role}"
+            )
+            left, right = x.scale.at(start), x.scale.at(end)
+            if label := _role_label(period, (right - left) * plot.NOMINAL_WIDTH / 100):
+                centre, css = f"{(left + right) / 2:.2f}%", f"role-text on-{role}"
+                yield svg.element("text", escape(label), x=centre, y=middle + 4, class_=css)
+
+
+def _role_label(period: RolePeriod, width: float) -> str:
+    """Return the longest label that fits in ``width``; followers and replicas get none."""
+    choices: list[str] = []
+    if period.role == "leader":
+        choices = [f"leader, term {period.term}", f"term {period.term}", str(period.term)]
+    elif period.role not in ("follower", "replica"):
+        choices = [period.role]
+    return next((label for label in choices if svg.text_width(label, 10.5) <= width - 6), "")
 
 
 def draw_mark(event: NodeMark, x: float, y: float, origin_ns: int) -> str:
     """Return the SVG marker of a node event, with the event's description as its tooltip."""
-    shape, _ = _MARKS.get(event.kind, _MARKS["event"])
-    solid = "solid" if event.kind in _SOLID else "open"
     tooltip = f"{event.node} {event.words}, at {formats.format_time(event.at_ns, origin_ns)}"
-    return svg.element(
-        "path",
-        svg.tooltip(tooltip),
-        d=svg.move_to(x, y) + shape,
-        class_=f"mark {solid} {event.kind}",
-    )
+    return _marker(event.kind, x, y, tooltip)
 
 
-def legend_entry(kind: str) -> tuple[str, str]:
-    """Return (SVG symbol, label) for the legend entry of one kind of event marker."""
-    shape, label = _MARKS.get(kind, _MARKS["event"])
-    solid = "solid" if kind in _SOLID else "open"
-    return svg.path([f"M11 6{shape}"], f"mark {solid} {kind}"), label
+def _marker(kind: str, x: float, y: float, tooltip: str = "") -> str:
+    shape, _ = _MARKS.get(kind, _MARKS["event"])
+    css = f"mark {'solid' if kind in _SOLID else 'open'} {kind}"
+    return svg.element("path", svg.tooltip(tooltip), d=svg.move_to(x, y) + shape, class_=css)
 
 
-def mark_kinds(marks: Iterable[NodeMark]) -> list[str]:
-    """Return the distinct kinds of the given event markers, in the order used by the legend."""
-    present = {event.kind if event.kind in _MARKS else "event" for event in marks}
-    return [kind for kind in _MARKS if kind in present]
+def mark_label(kind: str) -> str:
+    return _MARKS.get(kind, _MARKS["event"])[1]
 
 
 def select_clients(operations: Iterable[OperationMark], limit: int) -> tuple[list[str], int]:
@@ -96,7 +148,7 @@ def lane_centres(names: Iterable[str], top: float, pitch: float) -> dict[str, fl
 
 
 def client_lanes(
-    frame: timeline_chart.TimelineFrame,
+    frame: TimelineFrame,
     names: Sequence[str],
     operations: Iterable[OperationMark],
     top: float,
@@ -135,12 +187,11 @@ def operation_bar(
     height = BAR_HEIGHTS.get(operation.kind, WRITE_HEIGHT)
     begun = formats.format_time(operation.start_ns, origin_ns)
     box = (start, middle - height / 2, max(end - start, 2.0), height)
-    bar = svg.rect(*box, f"op {operation.outcome}", f"{operation.words}; started at {begun}", rx=2)
-    return bar + (svg.rect(*box, "hatched passive", rx=2) if operation.outcome == "fail" else "")
+    return svg.rect(*box, f"op {operation.outcome}", f"{operation.words}; started at {begun}", rx=2)
 
 
 def time_axis(
-    frame: timeline_chart.TimelineFrame, zero_s: float, top: float, bottom: float, zero: str
+    frame: TimelineFrame, zero_s: float, top: float, bottom: float, zero: str
 ) -> Iterable[str]:
     """Yield the SVG grid lines and tick labels of a time axis.
 
@@ -153,6 +204,6 @@ def time_axis(
     for second in shifted.ticks(9):
         x = shifted.at(second)
         yield svg.line(x, top, x, bottom + 4, "grid")
-        after = formats.format_exact_duration(round(abs(second) * 1e9))
+        after = format_exact_duration(round(abs(second) * 1e9))
         label = zero if abs(second) < 1e-9 else f"-{after}" if second < 0 else after
         yield svg.text(label, x, bottom + 17, "tick middle")

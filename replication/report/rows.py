@@ -1,10 +1,9 @@
 """Rows of the side-by-side metrics table, built from the metric definitions in ``METRICS``."""
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import replace
-from statistics import median
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
 
-from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import (
     format_metric,
     have_mixed_disks,
@@ -23,8 +22,10 @@ from replication.plan.metrics import (
     find_metric,
 )
 from replication.report import formats
-from replication.report.model import Cell, Row, Section
-from replication.wording.phrases import upper_first
+from replication.report.documents.model import Cell, Line, Span, Table, plain_text
+from replication.report.documents.series import Series
+from replication.wording.amounts import DASH
+from replication.wording.phrases import pluralize, upper_first
 
 _GROUP_NOTES = {
     MetricGroup.CLIENTS: (
@@ -52,7 +53,37 @@ NOT_OBSERVABLE = "not observable"  # cannot be observed from outside the nodes
 SIMULATED_DISK = "simulated disk"  # a simulated disk, while other sides use real disks
 
 
-Columns = Mapping[str, Sequence[SideFindings]]  # one entry per seed; cells show the median
+Columns = Sequence[Series]
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """A label, and the value in each column."""
+
+    label: str
+    cells: Sequence[Line]
+    note: str = ""  # the second column compared with the first: "2.4 times longer"
+    headline: bool = True  # belongs on the first screen; the others only where there is room
+
+
+def _sides(columns: Columns) -> list[SideFindings]:
+    return [run.side for column in columns for run in column.runs]
+
+
+def metrics_table(columns: Columns, rows: Sequence[Row]) -> Table:
+    """Return ``rows`` below the name and the settings of each column."""
+    heads: list[Cell] = [[column.system, column.label] for column in columns]
+    settings = [Span(column.runs[0].side.configuration, "note") for column in columns]
+    lines: list[list[Cell]] = [["", *settings]] if rows and plain_text(settings) else []
+    lines += ([row.label, *([cell] for cell in row.cells)] for row in rows)
+    return Table(["", *heads], lines, content="numbers")
+
+
+def busy_row(columns: Columns) -> Row:
+    """Return the row that says for which columns the timings are not valid."""
+    counts = [(sum(run.side.machine.too_busy for run in c.runs), len(c.runs)) for c in columns]
+    texts = [f"{busy} of {pluralize(runs, 'run')}" if busy else DASH for busy, runs in counts]
+    return Row("Machine too busy", [[Span(text)] for text in texts])
 
 
 def headline_rows(columns: Columns, requested: Sequence[str]) -> list[Row]:
@@ -61,8 +92,7 @@ def headline_rows(columns: Columns, requested: Sequence[str]) -> list[Row]:
     The metrics in ``requested`` come first, followed by metrics on which the systems differ. Among
     those, data integrity metrics lead, because a lost write matters more than latency.
     """
-
-    sides = [side for several in columns.values() for side in several]
+    sides = _sides(columns)
     # A whole-run average hides the effect of faults, so the fault-window metric replaces it.
     windowed = {
         metric.name.removeprefix("fault-")
@@ -92,37 +122,32 @@ def headline_rows(columns: Columns, requested: Sequence[str]) -> list[Row]:
     return [row for group in list(shown.values())[:ROWS_MAX] for row in group]
 
 
-def metric_sections(run: RunFindings) -> list[Section]:
-    """Return the table rows of all metrics of a run, grouped into sections by subject."""
-    result = []
-    columns = {name: [side] for name, side in run.sides.items()}
+def tables_by_subject(columns: Columns, requested: Sequence[str]) -> Iterator[Table]:
+    """Yield all metrics of one run, with a column that compares the second side with the first."""
+    sides = _sides(columns)
+    compared = [" vs. ".join(column.system for column in columns[::-1])] * (len(columns) == 2)
+    heads = ["", *(column.system for column in columns), *compared]
     for subject in MetricGroup:
-        rows = [
-            row
-            for metric in _expand_metrics(columns, run.measures)
-            if metric.subject is subject and (row := _metric_row(metric, columns, run.measures))
+        metrics = (m for m in _expand_metrics(columns, requested) if m.subject is subject)
+        rows = [row for metric in metrics if (row := _metric_row(metric, columns, requested))]
+        # The leader's region determines the latency that clients see.
+        if subject is MetricGroup.CLIENTS and any(side.leader_regions for side in sides):
+            regions = [", then ".join(side.leader_regions) or DASH for side in sides]
+            rows.append(Row("Leader's region", [[Span(text)] for text in regions]))
+        lines: list[list[Cell]] = [
+            [
+                row.label,
+                *([cell] for cell in row.cells),
+                *(Span(row.note, "note") for _ in compared),
+            ]
+            for row in rows
         ]
-        if subject is MetricGroup.CLIENTS and any(
-            side.leader_regions for side in run.sides.values()
-        ):
-            rows.append(_leader_region_row(run))
-        if rows:
-            result.append(Section(subject.value, rows, _GROUP_NOTES.get(subject, "")))
-    return result
-
-
-def _leader_region_row(run: RunFindings) -> Row:
-    """Return the row with the region of each side's leader, which determines client latency."""
-    cells = {
-        name: Cell(formats.sanitize_prose(", then ".join(side.leader_regions) or formats.DASH))
-        for name, side in run.sides.items()
-    }
-    return Row("Leader's region", cells)
+        yield Table(heads, lines, subject.value, _GROUP_NOTES.get(subject, ""), "numbers")
 
 
 def _expand_metrics(columns: Columns, requested: Sequence[str]) -> Iterator[Metric]:
     """Yield the metrics to display, with a copy per region or partition side where that applies."""
-    sides = [side for several in columns.values() for side in several]
+    sides = _sides(columns)
     regions = dict.fromkeys(region.name for side in sides for region in side.regions)
     groups = dict.fromkeys(group for side in sides for group in side.client_groups)
     named = (metric for name in requested if (metric := find_metric(name)) and metric.name == name)
@@ -155,7 +180,7 @@ def _metric_row_label(metric: Metric, columns: Columns) -> str:
     resolution = find_metric(f"{metric.name}-resolution")
     if resolution is None:
         return label
-    values = (metric_value(side, resolution.path) for sides in columns.values() for side in sides)
+    values = (metric_value(side, resolution.path) for side in _sides(columns))
     coarsest = max(filter(None, values), default=None)
     return f"{label} (resolution {format_metric(resolution.path, coarsest)})" if coarsest else label
 
@@ -165,38 +190,31 @@ def _metric_row(metric: Metric, columns: Columns, requested: Collection[str]) ->
 
     Requested metrics and most primary metrics get a row even in that case.
     """
-    mixed = have_mixed_disks(side for sides in columns.values() for side in sides)
-    withheld = {
-        name: "".join({_placeholder_for_hidden_metric(metric, side, mixed=mixed) for side in sides})
-        for name, sides in columns.items()
-    }
-    samples = {
-        name: []
-        if withheld[name]
-        else [value for side in sides if (value := metric_value(side, metric.path)) is not None]
-        for name, sides in columns.items()
-    }
-    values = {name: median(several) if several else None for name, several in samples.items()}
-    if not any(any(several) for several in samples.values()) and not (
-        (metric.is_primary and (metric.subject not in _OPTIONAL_GROUPS or any(samples.values())))
-        or metric.name in requested
-    ):
+    sides = _sides(columns)
+    mixed = have_mixed_disks(sides)
+    cells: list[Line] = []
+    medians, samples = [], []
+    for column in columns:
+        own = _sides([column])
+        withheld = "".join({_placeholder_for_hidden_metric(metric, s, mixed=mixed) for s in own})
+        figure = None if withheld else column.figure(metric.path)
+        values = [sample.value for sample in figure.samples] if figure else []
+        medians.append(figure.median.value if figure else None)
+        samples += values
+        bound = "≥ " if figure and any(is_lower_bound(side, metric.path) for side in own) else ""
+        shown = [Span(bound), *median_and_range(metric.path, medians[-1], values)]
+        cells.append([Span(withheld)] if withheld else shown)
+    is_expected = metric.is_primary and (metric.subject not in _OPTIONAL_GROUPS or samples)
+    if not (any(samples) or is_expected or metric.name in requested):
         return None
-    texts = {
-        name: withheld[name] or format_median_and_range(metric, several)
-        for name, several in samples.items()
-    }
-    for name, sides in columns.items():
-        if samples[name] and any(is_lower_bound(side, metric.path) for side in sides):
-            texts[name] = f"≥ {texts[name]}"
     # Sides run one after the other, so on a busy machine they ran under different background load.
-    busy = any(side.machine.too_busy for sides in columns.values() for side in sides)
+    busy = any(side.machine.too_busy for side in sides)
     return Row(
         label=_metric_row_label(metric, columns),
-        cells={name: Cell(text) for name, text in texts.items()},
-        note="" if busy else _comparison_note(metric, list(values.values())),
+        cells=cells,
+        note="" if busy else _comparison_note(metric, medians),
         headline=metric.name in requested
-        or (metric.is_primary and _is_informative(list(texts.values()))),
+        or (metric.is_primary and _is_informative([*map(plain_text, cells)])),
     )
 
 
@@ -213,13 +231,11 @@ def _placeholder_for_hidden_metric(metric: Metric, side: SideFindings, *, mixed:
     return SIMULATED_DISK if mixed and side.simulated_disks and metric.is_latency else ""
 
 
-def format_median_and_range(metric: Metric, values: Sequence[float]) -> str:
-    """Return the median of ``values``, followed by their range if they differ."""
-    if not values:
-        return formats.DASH
-    low, high = format_metric(metric.path, min(values)), format_metric(metric.path, max(values))
-    text = format_metric(metric.path, median(values))
-    return text if low == high else f"{text} ({low} to {high})"
+def median_and_range(metric: str, median: float | None, values: Sequence[float]) -> Line:
+    """Return the median of a metric, followed by the range of its ``values`` if they differ."""
+    low, high = (format_metric(metric, end(values, default=None)) for end in (min, max))
+    spread = "" if low == high else f" ({low} to {high})"
+    return [Span(format_metric(metric, median)), Span(spread, "note")]
 
 
 def _is_informative(texts: Sequence[str]) -> bool:
@@ -228,8 +244,8 @@ def _is_informative(texts: Sequence[str]) -> bool:
     A count of 0 next to a dash (not applicable) is not a difference.
     """
     if len(texts) == 1:
-        return texts[0] != formats.DASH
-    return len({*texts}) > 1 and {*texts} != {formats.DASH, "0"}
+        return texts[0] != DASH
+    return len({*texts}) > 1 and {*texts} != {DASH, "0"}
 
 
 def _comparison_note(metric: Metric, values: list[float | None]) -> str:

@@ -33,7 +33,7 @@ from replication.portability import (
     reserve_space,
     try_lock,
 )
-from replication.report import formats
+from replication.wording.amounts import SECOND_NS
 from replication.wording.phrases import join_names
 
 log = logging.getLogger("replication")
@@ -87,7 +87,7 @@ def create(runs: Path, scenario: str, seed: int, started_unix_ns: int) -> Path:
     Runs that start in the same second get the suffixes ``.2``, ``.3`` and so on.
     """
     runs.mkdir(parents=True, exist_ok=True)
-    started = datetime.fromtimestamp(started_unix_ns // formats.SECOND_NS, UTC)
+    started = datetime.fromtimestamp(started_unix_ns // SECOND_NS, UTC)
     slug = re.sub(r"[^A-Za-z0-9_-]+", "-", scenario)[:_SCENARIO_CHARACTERS_MAX].strip("-")
     base = f"{started.strftime(_TIME_FORMAT)}-{slug or 'run'}-{seed}"
     for number in range(1, _SAME_SECOND_MAX):
@@ -175,7 +175,7 @@ def find_old_runs(runs: Path, before_unix_ns: int) -> list[Path]:
     old, compared = [], set()
     for folder, match in _list_run_directories(runs):
         started = datetime.strptime(match[1], _TIME_FORMAT).replace(tzinfo=UTC)
-        if started.timestamp() * formats.SECOND_NS >= before_unix_ns:
+        if started.timestamp() * SECOND_NS >= before_unix_ns:
             compared.update(compared_run_names(folder))
         elif _has_files_of_run(folder) and not _is_locked(folder):
             old.append(folder)
@@ -283,18 +283,19 @@ def write_findings(folder: Path, run: RunFindings) -> None:
 
 def write_pages(folder: Path, run: RunFindings) -> Path:
     """Write the reports of a run. The HTML report comes last, because it links to the others."""
-    from replication.report import junit, page
-    from replication.report.documents.render import to_html, to_markdown
+    from replication.report import junit
+    from replication.report.documents.html import to_html
+    from replication.report.documents.markdown import to_markdown
     from replication.report.documents.single_run import reports_of_run
-    from replication.report.summary import summarize
+    from replication.report.run_report import for_display, run_report
 
-    summary = summarize(run)
-    write_atomically(folder / "report.md", page.render_markdown(summary))
-    for stem, document in reports_of_run(run, PAGE):
-        write_atomically(folder / f"{stem}.html", to_html(document))
+    shown = for_display(run)
+    write_atomically(folder / "junit.xml", junit.junit_xml(shown))
+    report = run_report(shown, read_trace(folder))
+    for stem, document in [*reports_of_run(shown, PAGE), ("report", report)]:
         write_atomically(folder / f"{stem}.md", to_markdown(document))
-    write_atomically(folder / "junit.xml", junit.junit_xml(summary))
-    return write_page(folder, page.render_html_report(summary, read_trace(folder)))
+        write_atomically(folder / f"{stem}.html", to_html(document))
+    return folder / PAGE
 
 
 def write_trace(folder: Path, trace: Trace) -> None:
@@ -319,7 +320,9 @@ def write_comparison(runs: Path, compared_runs: Sequence[RunFindings]) -> Path:
 
     Its findings.json lists the directories of those runs, for ``read_all_findings``.
     """
-    from replication.report.variants import render_comparison_page, split_controls
+    from replication.report.documents.html import to_html
+    from replication.report.sweep_report import sweep_report
+    from replication.report.variants import split_controls
 
     scenario, _, _ = compared_runs[0].name.partition(":")
     folder = create(
@@ -331,7 +334,7 @@ def write_comparison(runs: Path, compared_runs: Sequence[RunFindings]) -> Path:
         RUNS: names,
     }
     write_atomically(folder / FINDINGS, json.dumps(record, indent=2) + "\n")
-    return write_page(folder, render_comparison_page(compared_runs))
+    return write_page(folder, to_html(sweep_report(compared_runs)))
 
 
 def write_page(folder: Path, text: str) -> Path:

@@ -10,9 +10,8 @@ from string import ascii_uppercase
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.records.diagrams import NodeMark, OperationMark, SpaceTimeDiagram
-from replication.report import formats, lanes, svg, timeline_chart
-from replication.report.lanes import Drawing
-from replication.report.model import Summary, Table
+from replication.report import formats, lanes, svg
+from replication.report.documents.model import Chart, Table
 
 WIDTH = 1040
 LEFT = 78
@@ -67,6 +66,7 @@ def timeline_table(picture: SpaceTimeDiagram, origin_ns: int) -> Table:
         columns=["time", "client or node", "event", "versions", "new versions"],
         rows=rows,
         note=f"Chosen because {picture.why}.{left_out}",
+        content="records",
     )
 
 
@@ -86,25 +86,22 @@ def _version_label(event: OperationMark | NodeMark, short: dict[str, str]) -> st
     return "{" + shown + "}"
 
 
-def draw_space_time_diagrams(summary: Summary) -> Iterable[Drawing]:
-    """Yield a space-time diagram of the most affected key for each system that had conflicts."""
-    for head in summary.heads:
-        picture = head.findings.conflicts.space_time
-        if picture is None:
-            continue
-        note = (
-            "Not to scale: events are evenly spaced in time order. A line joins an operation to "
-            "the last node it contacted; rings mark the replicas in its quorum. The letters are "
-            "explained in the table. Chosen "
-            f"because {picture.why}."
-        )
-        if picture.left_out:
-            note += f" {picture.left_out} not shown."
-        title = f"{head.side}: space-time diagram of key {picture.key}"
-        label = "Writes, reads and versions of one key; the table contains the same data"
-        space = _DiagramLayout(head.findings, picture)
-        drawing = svg.drawing(space.draw(), WIDTH, space.bottom, label)
-        yield Drawing(title, drawing, lanes.mark_kinds(picture.nodes), note)
+def space_time_diagram(side: SideFindings) -> Chart | None:
+    """Return the diagram of the most affected key, if the system had conflicts."""
+    if (picture := side.conflicts.space_time) is None:
+        return None
+    note = (
+        "Not to scale: events are evenly spaced in time order. A line joins an operation to the "
+        "last node it contacted; rings mark the replicas in its quorum. The letters are explained "
+        f"in the table. Chosen because {picture.why}."
+    )
+    if picture.left_out:
+        note += f" {picture.left_out} not shown."
+    label = "Writes, reads and versions of one key; the table contains the same data"
+    layout = _DiagramLayout(side, picture)
+    drawing = svg.drawing(layout.draw(), WIDTH, layout.bottom, label)
+    title = f"{side.title}: space-time diagram of key {picture.key}"
+    return lanes.diagram(title, drawing, picture.nodes, note)
 
 
 class _DiagramLayout:
@@ -123,7 +120,7 @@ class _DiagramLayout:
         clients, _ = lanes.select_clients(picture.operations, len(picture.operations))
         self.clients = lanes.lane_centres(clients, TOP, CLIENT_PITCH)
         names = side.nodes
-        if len(names) > timeline_chart.NODES_SHOWN:  # show only the nodes involved
+        if len(names) > lanes.NODES_SHOWN:  # show only the nodes involved
             involved = {mark.node for mark in picture.nodes}
             involved.update(*([op.node or "", *op.replicas] for op in picture.operations))
             names = [name for name in names if name in involved]

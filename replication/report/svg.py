@@ -1,12 +1,10 @@
-"""Generic SVG primitives: elements, scales and ticks.
+"""SVG elements and scales, for the chart toolkit and the sequence diagrams.
 
 Drawings are embedded in an HTML page, so they have no namespace. Colours come from the page's style
 sheet by class, so one drawing serves the light, dark and print themes.
 """
 
-from __future__ import annotations
-
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from html import escape
 from math import ceil, floor, log10
@@ -85,20 +83,6 @@ def circle(x: float, y: float, radius: float, class_: str) -> str:
     return element("circle", cx=x, cy=y, r=radius, class_=class_)
 
 
-def horizontal_grid(
-    y: LinearScale,
-    ticks: Iterable[float],
-    left: float,
-    right: float,
-    format_tick: Callable[[float], str],
-) -> Iterable[str]:
-    """Yield a horizontal grid line for each tick of an axis, with its label on the left."""
-    for tick in ticks:
-        at = y.at(tick)
-        yield line(left, at, right, at, "grid" if tick else "base")
-        yield text(format_tick(tick), left - 10, at + 4, "tick end")
-
-
 def path(parts: Sequence[str], class_: str) -> str:
     """Join path commands into a single SVG ``<path>`` element; return "" if there are none.
 
@@ -114,6 +98,13 @@ def group(parts: Sequence[str], class_: str = "", **attributes: str | float) -> 
 def text_width(content: str, font_size: float = 11) -> float:
     """Estimate the width of a line of text; the exact width depends on the reader's fonts."""
     return len(content) * font_size * CHARACTER_WIDTH_EM
+
+
+def truncate_to_width(label: str, width: float) -> str:
+    """Shorten ``label`` with an ellipsis until its estimated drawn width fits in ``width``."""
+    while text_width(label) > width and len(label) > 2:
+        label = label[:-2].rstrip() + "…"
+    return label
 
 
 @dataclass(frozen=True, slots=True)

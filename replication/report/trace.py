@@ -9,7 +9,8 @@ The narrowest, for phones, omits the message labels and relies on the list of st
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from html import escape
 from itertools import count
 from string import ascii_uppercase
@@ -18,6 +19,8 @@ from markupsafe import Markup
 
 from replication.history.steps import Arrow, Trace
 from replication.report import formats, svg
+from replication.report.documents.html import template_environment, to_html
+from replication.report.documents.model import Chart, Document
 
 TOP = 82
 ROW, LOW_ROW = 42, 34
@@ -66,13 +69,22 @@ def highlight_versions(trace: Trace, text: str) -> Markup:
     return Markup(_VERSION.sub(badge, escape(formats.escape_unprintable(text), quote=False)))
 
 
-def draw_trace(trace: Trace) -> Markup:
-    """Return the trace's SVG diagram in several widths; CSS shows the one that fits the screen."""
-    return Markup("".join(_TraceDiagram(trace, size).render() for size in SIZES))
+def trace_chart(trace: Trace, heading: str) -> Chart:
+    """Return the trace with its list of steps, under an HTML heading such as "h2"."""
+    template = template_environment().get_template("trace.html")
+    html = template.render(
+        trace=trace,
+        level=heading,
+        marked=partial(highlight_versions, trace),
+        moment=lambda at_ns: formats.format_time(at_ns, trace.origin_ns),
+        drawings=Markup("".join(_TraceDiagram(trace, size).render() for size in SIZES)),
+    )
+    return Chart("", Markup(html))
 
 
-def format_trace_time(trace: Trace, at_ns: int) -> str:
-    return formats.format_time(at_ns, trace.origin_ns)
+def trace_page(trace: Trace) -> str:
+    """Return a standalone HTML page that shows the trace of a failure."""
+    return to_html(Document(trace.title, [trace_chart(replace(trace, title=""), "h2")]))
 
 
 class _TraceDiagram:
@@ -238,7 +250,7 @@ class _TraceDiagram:
         """Yield the times and the message labels, each placed where the fewest lines cross it."""
         before = ""
         for place, row in enumerate(self.trace.rows):
-            at = format_trace_time(self.trace, row.at_ns)
+            at = formats.format_time(row.at_ns, self.trace.origin_ns)
             if at != before and self.size.labels:
                 yield svg.text(at, self.size.gutter - 8, self.y(place) + 4, "tick end")
             before = at

@@ -3,27 +3,23 @@
 from collections.abc import Iterable
 from math import sqrt
 
-from replication.analysis.findings import RunFindings
+from replication.analysis.findings import SideFindings
 from replication.analysis.records.data import PbsReport, VisibilityBin
-from replication.report import formats, svg
-from replication.report.model import Chapter, Summary, Table
+from replication.report.documents import plot
+from replication.report.documents.model import Block, Chart, Paragraph, Table
+from replication.wording.amounts import format_count, format_number, format_percentage
+from replication.wording.phrases import pluralize
 
-WIDTH = 1040
-LEFT = 78
-RIGHT = 24
-HEIGHT = 190
-TOP = 34
-AXIS_HEIGHT = 44
 Z95 = 1.96
 
 
-def pbs_chapters(run: RunFindings) -> list[Chapter]:
-    """Return a report chapter on measured and predicted staleness for each quorum system."""
-    return [
-        Chapter(name, list(_staleness_sentences(side.pbs)), list(_staleness_tables(side.pbs)))
-        for name, side in run.sides.items()
-        if side.pbs is not None
-    ]
+def staleness_blocks(side: SideFindings) -> Iterable[Block]:
+    """Yield the measured and the predicted staleness of a quorum system."""
+    if (pbs := side.pbs) is not None:
+        if len(pbs.bins) > 2 and pbs.r + pbs.w <= pbs.n:
+            yield _freshness_chart(pbs)
+        yield from map(Paragraph, _staleness_sentences(pbs))
+        yield from _staleness_tables(pbs)
 
 
 def _staleness_sentences(pbs: PbsReport) -> Iterable[str]:
@@ -32,29 +28,27 @@ def _staleness_sentences(pbs: PbsReport) -> Iterable[str]:
     if r + w > n:
         yield (
             f"R={r} and W={w} of N={n} replicas overlap: the model predicts no stale reads "
-            f"without faults. Of {formats.pluralize(reads, 'read')} outside of faults, "
-            f"{formats.format_count(sum(b.reads - b.fresh for b in pbs.bins))} missed the "
+            f"without faults. Of {pluralize(reads, 'read')} outside of faults, "
+            f"{format_count(sum(b.reads - b.fresh for b in pbs.bins))} missed the "
             "newest write."
         )
     else:
         yield (
             f"R={r} and W={w} of N={n} replicas need not overlap: a read may miss the newest write "
-            f"with probability {formats.format_percentage(1 - pbs.within_predicted[0])} "
-            "immediately after "
-            "it. The probability falls as the write propagates."
+            f"with probability {format_percentage(1 - pbs.within_predicted[0])} "
+            "immediately after it. The probability falls as the write propagates."
         )
     if r + w <= n and pbs.rmse is not None and pbs.rmse_by_chance is not None:
         yield (
-            f"Over {formats.pluralize(reads, 'read')} outside of faults, prediction and "
+            f"Over {pluralize(reads, 'read')} outside of faults, prediction and "
             f"measurement differ by {_percentage_points(pbs.rmse)} (root mean square over the "
-            "rows with at "
-            "least 30 reads); sampling noise alone would account for "
+            "rows with at least 30 reads); sampling noise alone would account for "
             f"{_percentage_points(pbs.rmse_by_chance)}."
         )
     if pbs.drawn_from:
         delays = sum(pbs.drawn_from.values())
         yield (
-            f"The prediction samples {formats.pluralize(delays, 'one-way delay')} of the run's own "
+            f"The prediction samples {pluralize(delays, 'one-way delay')} of the run's own "
             "messages. The model ignores faults, read repair, hinted handoff and anti-entropy; "
             "with repair enabled, reads are fresher than predicted."
         )
@@ -73,13 +67,14 @@ def _staleness_tables(pbs: PbsReport) -> Iterable[Table]:
             columns=["since the write", "reads", "fresh, measured", "95 % confidence interval",
                      "fresh, predicted"],
             rows=[_bin_row(bucket) for bucket in pbs.bins],
+            content="numbers",
         )  # fmt: skip
     if pbs.within_measured:
         yield Table(
             title="Reads within the last k versions",
             columns=["k", "measured", "predicted lower bound"],
             rows=[
-                [str(k), formats.format_percentage(measured), formats.format_percentage(predicted)]
+                [str(k), format_percentage(measured), format_percentage(predicted)]
                 for k, (measured, predicted) in enumerate(
                     zip(pbs.within_measured, pbs.within_predicted, strict=True), 1
                 )
@@ -87,17 +82,18 @@ def _staleness_tables(pbs: PbsReport) -> Iterable[Table]:
             ],
             note="The bound assumes that a write reaches only W replicas; here every write is "
             "sent to all replicas.",
+            content="numbers",
         )
 
 
 def _bin_row(bucket: VisibilityBin) -> list[str]:
     low, high = confidence_interval(bucket)
     return [
-        f"{formats.format_number(bucket.from_ms)} to {formats.format_number(bucket.to_ms)} ms",
-        formats.format_count(bucket.reads),
-        formats.format_percentage(bucket.fresh_fraction),
-        f"{formats.format_percentage(low)} to {formats.format_percentage(high)}",
-        formats.format_percentage(bucket.predicted),
+        f"{format_number(bucket.from_ms)} to {format_number(bucket.to_ms)} ms",
+        format_count(bucket.reads),
+        format_percentage(bucket.fresh_fraction),
+        f"{format_percentage(low)} to {format_percentage(high)}",
+        format_percentage(bucket.predicted),
     ]
 
 
@@ -110,61 +106,23 @@ def confidence_interval(bucket: VisibilityBin) -> tuple[float, float]:
     return max((middle - spread) / scale, 0.0), min((middle + spread) / scale, 1.0)
 
 
-def draw_freshness_curves(summary: Summary) -> str:
-    """Return an SVG chart of the fraction of fresh reads over the time since the write.
-
-    Only systems with R + W <= N are drawn. Return "" if there is no such system with enough data.
-    """
-    shown = [
-        (str(head), pbs)
-        for head in summary.heads
-        if (pbs := head.findings.pbs) is not None and len(pbs.bins) > 2 and pbs.r + pbs.w <= pbs.n
-    ]
-    if not shown:
-        return ""
-    pitch = TOP + HEIGHT + AXIS_HEIGHT
-    curves = [_draw_freshness_curve(*entry, number * pitch) for number, entry in enumerate(shown)]
-    parts = [svg.group(list(curve), "side") for curve in curves]
-    label = "Percentage of fresh reads by the time since the write; the table has the numbers"
-    return svg.drawing(parts, WIDTH, len(shown) * pitch, label)
-
-
-def _draw_freshness_curve(title: str, pbs: PbsReport, top: float) -> Iterable[str]:
+def _freshness_chart(pbs: PbsReport) -> Chart:
     # The last bin extends to the end of the run, beyond the axis, so it is not drawn.
-    bins = pbs.bins[:-1]
-    predicted = [(bucket, bucket.predicted) for bucket in bins if bucket.predicted is not None]
-    lows = [confidence_interval(bucket)[0] for bucket in bins] + [share for _, share in predicted]
-    y = svg.LinearScale(max(min(lows) - 0.05, 0.0), 1.0, top + TOP + HEIGHT, top + TOP)
-    x = svg.LinearScale(0.0, bins[-1].to_ms, LEFT, WIDTH - RIGHT)
-    yield svg.text(f"{title}: percentage of fresh reads", LEFT, top + 16, "side-title")
-    yield from svg.horizontal_grid(y, y.ticks(4), LEFT, WIDTH - RIGHT, formats.format_percentage)
-    for tick in x.ticks(8):
-        yield svg.line(x.at(tick), y.end, x.at(tick), y.start + 4, "grid")
-        label = formats.format_exact_ms(tick) if tick else "0"
-        yield svg.text(label, x.at(tick), y.start + 17, "tick middle")
-    text = "time from the acknowledgement of the newest write to the start of the read"
-    yield svg.text(text, WIDTH - RIGHT, y.start + 34, "panel-title end")
-    if predicted:
-        points = [
-            f"{svg.format_coordinate(_bin_centre(x, bucket))} {svg.format_coordinate(y.at(share))}"
-            for bucket, share in predicted
-        ]
-        yield svg.path(["M", "L".join(points)], "predicted")
-        last = bins[-1].predicted or 0
-        yield svg.text("predicted", x.end - 6, y.at(last) + 18, "predicted-text end")
-    for bucket in bins:
-        (low, high), at = confidence_interval(bucket), _bin_centre(x, bucket)
-        text = (
-            f"{formats.format_number(bucket.from_ms)} to {formats.format_number(bucket.to_ms)} ms: "
-            f"{formats.format_percentage(bucket.fresh_fraction)} of "
-            f"{formats.pluralize(bucket.reads, 'read')} fresh"
-        )
-        if bucket.predicted is not None:
-            text += f", predicted {formats.format_percentage(bucket.predicted)}"
-        bar = svg.line(at, y.at(low), at, y.at(high), "measured-bar")
-        dot = svg.circle(at, y.at(bucket.fresh_fraction), 4, "measured")
-        yield svg.group([svg.tooltip(text), bar, dot])
-
-
-def _bin_centre(x: svg.LinearScale, bucket: VisibilityBin) -> float:
-    return x.at((bucket.from_ms + bucket.to_ms) / 2)
+    bins = {(bucket.from_ms + bucket.to_ms) / 2: bucket for bucket in pbs.bins[:-1]}
+    predicted = [(at, b.predicted) for at, b in bins.items() if b.predicted is not None]
+    lows = [confidence_interval(b)[0] for b in bins.values()] + [share for _, share in predicted]
+    y = plot.range_axis(max(min(lows) - 0.05, 0), 1, format_percentage)
+    x = plot.range_axis(0, pbs.bins[-2].to_ms, "{:g} ms".format, 6)
+    marks = [plot.polyline(x, y, predicted, "line leader dash1")]
+    for at, bucket in bins.items():
+        interval = [(at, share) for share in confidence_interval(bucket)]
+        tooltip = "{}: {} reads, {} fresh ({}), predicted {}".format(*_bin_row(bucket))
+        marks.append(plot.polyline(x, y, interval, "line leaderless"))
+        marks.append(plot.dot(x, y, (at, bucket.fresh_fraction), "leaderless", tooltip))
+    meanings = {
+        "line leaderless": "measured, with 95 % confidence",
+        "line leader dash1": "predicted",
+    }
+    legend = plot.draw_legend((plot.swatch(css), text) for css, text in meanings.items())
+    x_title = "time from the acknowledgement of the newest write to the start of the read"
+    return Chart("Percentage of fresh reads", legend + plot.draw_plot(x, y, marks, x_title=x_title))

@@ -11,8 +11,9 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.analysis.records.windows import ALL_CLIENTS, PERIODS, window_name
 from replication.report import formats
-from replication.report.model import Table
+from replication.report.documents.model import Table
 from replication.report.rows import SIMULATED_DISK
+from replication.wording.amounts import DASH
 
 FAULTS_MAX = 12  # findings.json and results.db have all of them
 # Label, path within a window, and whether each region and side of a partition has the row too.
@@ -45,10 +46,11 @@ def fault_window_tables(run: RunFindings) -> list[Table]:
     note = " ".join(filter(None, [_NOTE, formats.truncation_note(len(shown), len(numbers))]))
     return [
         Table(
-            _fault_table_title(sides, n),
             columns,
             list(_fault_table_rows(sides, n)),
+            _fault_table_title(sides, n),
             note if n == shown[-1] else "",
+            "numbers",
         )
         for n in shown
     ]
@@ -76,7 +78,7 @@ def _fault_table_rows(sides: Sequence[SideFindings], number: int) -> Iterator[li
             ]
             if group == ALL_CLIENTS:
                 yield [label, *cells]
-                if set(cells) <= {"0", formats.DASH}:
+                if set(cells) <= {"0", DASH}:
                     break  # every group would be zero or empty too
             else:
                 yield [f"… {group}", *cells]

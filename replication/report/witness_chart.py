@@ -5,7 +5,6 @@ from collections.abc import Iterable
 from replication.analysis.findings import SideFindings
 from replication.checker.findings import WitnessBar, WitnessDiagram
 from replication.report import formats, svg
-from replication.report.timeline_chart import truncate_to_width
 
 WIDTH = 860
 LEFT = 212
@@ -29,7 +28,7 @@ def draw_witness(side: SideFindings, picture: WitnessDiagram) -> str:
         parts.append(svg.rect(start, 0, end - start, bottom, "fault-band", label))
         parts.append(svg.line(start, 0, start, bottom, "fault-edge"))
         parts.append(svg.line(end, 0, end, bottom, "fault-edge"))
-        shown = truncate_to_width(label, WIDTH - LEFT - 4)
+        shown = svg.truncate_to_width(label, WIDTH - LEFT - 4)
         parts.append(svg.text(shown, LEFT + 4, BAND_HEIGHT * row + 11, "fault-text"))
     for row, bar in enumerate(picture.bars):
         parts += _draw_bar(side, x, bar, top + ROW_HEIGHT * row)

@@ -12,13 +12,13 @@ from replication.report.documents.model import (
     Bullets,
     Cell,
     Chart,
+    Details,
     Document,
     Heading,
     Line,
     Paragraph,
     Span,
     Table,
-    text_cell,
 )
 from replication.report.documents.products import products_table
 from replication.report.documents.series import Figure, Series, describe_source
@@ -46,7 +46,7 @@ _PROVENANCE = (
 def compose(results: Results) -> Document:
     """Return the whole report."""
     suite = results.suite
-    blocks: list[Block] = [*_warnings(results)]
+    blocks: list[Block] = [*warning_blocks(results)]
     if introduction := fill_text(suite.introduction, results):
         blocks.append(Paragraph(introduction))
     if conclusions := [*conclusion_lines(results)]:
@@ -56,16 +56,16 @@ def compose(results: Results) -> Document:
     blocks.append(Paragraph([Span(_PROVENANCE), Span(results.command, "code")], "small"))
     for section in suite.section:
         blocks += section_blocks(section, results)
-    blocks += [Heading("Runs"), _runs_table(results)]
+    blocks += [Details("Every run, and the command that reproduces it", [_runs_table(results)])]
     return Document(suite.title, blocks)
 
 
-def _warnings(results: Results) -> Iterator[Block]:
+def warning_blocks(results: Results) -> Iterator[Block]:
     for warning in (*dict.fromkeys(results.warnings), *results.doubts()):
         yield Paragraph([Span(warning)], "warning")
     for series, run in results.violations():
         text = f"{series.name} violated one of its own guarantees: "
-        yield Paragraph([Span(text), Span(f"seed {run.side.seed}", "", run.href)], "warning")
+        yield Paragraph([Span(text), Span(run.command, "code", run.href)], "warning")
 
 
 def fill_text(
@@ -239,7 +239,7 @@ def _results_table(wanted: Sequence[ResultTable], results: Results) -> Table:
     """Return a row for each result and a column for each side, with the control runs' values."""
     rows = []
     for result in wanted:
-        row = [text_cell(result.label or metric_label(result.metric))]
+        row: list[Cell] = [result.label or metric_label(result.metric)]
         for side in SIDES:
             row.append(
                 [
@@ -266,10 +266,10 @@ def _runs_table(results: Results) -> Table:
             for run, role in runs
         ]
         command = runs[0][0].command if runs else ""
-        detail = text_cell(command, "code") if runs else text_cell(series.unavailable, "note")
-        rows.append([text_cell(case_id), series_cell(series), links, detail])
+        detail = Span(command, "code") if runs else Span(series.unavailable, "note")
+        rows.append([case_id, series_cell(series), links, detail])
     columns = ["Experiment", "System", "Reports", "Command of the first run"]
-    return Table(columns, rows, summary="Every run, and the command that reproduces it")
+    return Table(columns, rows)
 
 
 def cases_of_section(section: SectionTable, results: Results) -> set[str]:

@@ -22,8 +22,9 @@ from replication.plan.load import PLAN_FILE
 from replication.portability import replace_file, reserve_space, try_lock
 from replication.protocol import Family
 from replication.report import run_directory
+from replication.report.documents.html import to_html
+from replication.report.documents.markdown import to_markdown
 from replication.report.documents.model import Block, Document, Heading, Paragraph, Span
-from replication.report.documents.render import to_html, to_markdown
 from replication.report.run_directory import FINDINGS, LOCK_FILE, PAGE, RUN_FILE
 from replication.report.run_file import make_folder
 from replication.suite.compose import compose

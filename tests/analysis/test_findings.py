@@ -22,9 +22,8 @@ from replication.history.files import read_history, write_history
 from replication.plan.model import Expectation
 from replication.promises import Promises
 from replication.protocol import Family
-from replication.report.junit import junit_xml
-from replication.report.page import render_markdown
-from replication.report.summary import summarize
+from replication.report.verdicts import conclusion, describe_verdict
+from tests.support import reports
 from tests.support.faulty.planted_histories import backward_read, lost_write, vanished_write
 from tests.support.histories import (
     MS,
@@ -93,9 +92,8 @@ def test_a_latency_bound_does_not_pass_a_side_without_guarantees() -> None:
     assert result.expectations[0].verdict is Verdict.VALID
     assert result.verdict is Verdict.UNKNOWN
     result.answer = "Something was measured."
-    summary = summarize(result)
-    assert "Dynamo makes no guarantees that can be checked; 1 of 1 exp" in summary.conclusion
-    cases = ElementTree.fromstring(junit_xml(summary)).findall("*[2]/testcase/error")
+    assert "Dynamo makes no guarantees that can be checked; 1 of 1 exp" in conclusion([result])
+    cases = ElementTree.fromstring(reports.junit(result)).findall("*[2]/testcase/error")
     assert [element.get("message") for element in cases] == [
         "it makes no guarantees that can be checked"
     ]
@@ -106,10 +104,9 @@ def test_an_inconclusive_check_is_shown_with_its_reason() -> None:
     sides["leader"].faults[0].effective = False
     result = run(sides)
     reason = "could not be checked: fault 1 (kill n2) left no evidence that it took effect"
-    summary = summarize(result)
-    assert f"Raft {reason}; Dynamo met its guarantees." in summary.verdict_sentence
-    assert reason in junit_xml(summary)
-    assert reason in render_markdown(summary)
+    assert f"Raft {reason}; Dynamo met its guarantees." in describe_verdict(result)
+    assert reason in reports.junit(result)
+    assert reason in reports.markdown(result)
 
 
 def test_a_violated_guarantee_fails_a_run_unless_it_was_expected() -> None:

@@ -12,7 +12,7 @@ from replication.cli import main
 from replication.plan.configuration import configuration
 from replication.plan.load import load_scenario
 from replication.protocol import Family
-from replication.report.variants import markdown_table
+from replication.report import outputs
 
 SHORT = ["--set", "run.duration=400ms", "--set", "run.warmup=0s", "--set", "rate=50/s"]
 RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict, siblings"
@@ -62,12 +62,12 @@ def test_every_report_shows_the_configuration_and_older_findings_render_without(
     assert all(text in table for text in ("300-600 ms", "N=3 R=2 W=2", "strict", "siblings"))
     assert max(map(len, table.splitlines())) <= 80
     stored = next(tmp_path.glob("*/findings.json"))
-    assert f'<span class="configuration">{DYNAMO}' in stored.with_name("report.html").read_text()
+    assert DYNAMO in stored.with_name("report.html").read_text()
     record = json.loads(stored.read_text())
-    assert f"| Raft ({RAFT}) |" in markdown_table([findings_from_json(json.dumps(record))])
+    assert f"| {RAFT} | {DYNAMO} |" in outputs.markdown([findings_from_json(json.dumps(record))])
     for side in record["sides"].values():
         del side["configuration"]
-    assert "| Raft | Dynamo |" in markdown_table([findings_from_json(json.dumps(record))])
+    assert RAFT not in outputs.markdown([findings_from_json(json.dumps(record))])
 
 
 @pytest.mark.long

@@ -1,38 +1,26 @@
 """The diagrams of the HTML report: their content, labels and size limits."""
 
-import io
-import re
 from dataclasses import replace
-from itertools import combinations, pairwise
 from random import Random
 from xml.etree.ElementTree import Element, fromstring
 
 import pytest
-from rich.console import Console
 
 from replication.analysis.findings import RunFindings
 from replication.analysis.records.data import VisibilityBin
 from replication.report import svg, timeline_chart
-from replication.report.page import render_html_report, render_markdown
-from replication.report.summary import summarize
-from replication.report.terminal import print_summary
-from replication.report.timeline_chart import ViolationFlag
-from replication.report.visibility import confidence_interval
+from replication.report.documents import plot
+from replication.report.visibility import confidence_interval, staleness_blocks
 from tests.support import diagrams_sample as sample
-from tests.support.findings_sample import MS
-
-SVG = re.compile(r"<svg\b.*?</svg>", re.DOTALL)
+from tests.support import reports
 
 
 def render_html(run: RunFindings) -> str:
-    return render_html_report(summarize(run))
+    return reports.html(run)
 
 
 def first_diagram(text: str) -> Element:
-    """Return the first diagram."""
-    inside = text[text.index('<figure class="picture">') :]
-    result = [svg_part for svg_part in SVG.findall(inside) if "swatch" not in svg_part]
-    return fromstring(result[0])
+    return next(item for item in reports.drawings(text) if item.get("class") == "figure")
 
 
 def elements_with_class(drawing: Element, name: str) -> list[Element]:
@@ -67,46 +55,6 @@ def test_only_the_first_faults_are_drawn_and_the_others_are_counted() -> None:
     assert "1 more fault not drawn." in render_html(run)
 
 
-def test_fault_labels_in_one_lane_do_not_overlap() -> None:
-    side = sample.leader_crash().sides["leader"]
-    (fault,) = side.faults
-    side.faults = [
-        replace(
-            fault,
-            number=number + 1,
-            words="cut one way: the leader (n4) and others send, and hear nothing"[
-                : 20 + 7 * number
-            ],
-            injected_ns=side.load_start_ns + number * 900 * MS,
-            healed_ns=side.load_start_ns + number * 900 * MS + 300 * MS,
-        )
-        for number in range(7)
-    ]
-    frame = timeline_chart.TimelineFrame(side, svg.LinearScale(0, 8, 200, 1000))
-    lanes = timeline_chart.fault_lanes(frame)
-    assert sorted(lane_fault.number for lane in lanes for lane_fault in lane) == [
-        1,
-        2,
-        3,
-        4,
-        5,
-        6,
-        7,
-    ]
-    assert 1 < len(lanes) < 7
-    for lane in lanes:
-        drawn = "".join(timeline_chart.fault_labels(frame, [lane], 0))
-        texts = re.findall(r'<text x="([\d.]+)"[^>]*class="([^"]+)"[^>]*>([^<]+)<', drawn)
-        assert len(texts) == len(lane)
-        spans = sorted(
-            (float(x) - svg.text_width(phrase), float(x))
-            if class_.endswith("end")
-            else (float(x), float(x) + svg.text_width(phrase))
-            for x, class_, phrase in texts
-        )
-        assert all(before[1] < after[0] for before, after in pairwise(spans))
-
-
 def test_a_mark_of_an_unknown_kind_is_still_drawn() -> None:
     text = render_html(sample.leader_crash())
     assert "other event" in text
@@ -138,7 +86,7 @@ def test_hostile_text_is_escaped_in_a_diagram() -> None:
 
 def test_html_and_markdown_both_show_prediction_and_split_brain() -> None:
     run = sample.leader_crash()
-    text, markdown_text = render_html(run), render_markdown(summarize(run)).replace("\\", "")
+    text, markdown_text = render_html(run), reports.markdown(run).replace("\\", "")
     for phrase in (
         "detected after 335 ms on average, in 90 % of cases between 270 ms and 435 ms; "
         "elected after 354 ms.",
@@ -165,7 +113,7 @@ def test_a_conflicting_key_is_drawn_across_clients_and_nodes() -> None:
 
 def test_html_and_markdown_both_show_the_timeline_of_a_key() -> None:
     run = sample.conflicting_key()
-    text, markdown_text = render_html(run), render_markdown(summarize(run)).replace("\\", "")
+    text, markdown_text = render_html(run), reports.markdown(run).replace("\\", "")
     for phrase in (
         "Timeline of k7, the most affected key",
         "A = c1:1 (put ",
@@ -185,7 +133,7 @@ def test_read_repair_and_failure_detector_counters_are_reported() -> None:
         "hedges_won": 2, "tombstones_purged": 9, "deletes_undone": 1, "taken_for_dead": 0,
         "false_suspicions": 4,
     }  # fmt: skip
-    markdown_text = render_markdown(summarize(run)).replace("\\", "")
+    markdown_text = reports.markdown(run).replace("\\", "")
     for phrase in (
         "read bytes (2.00 KiB)",
         "digest reads (12), digest mismatches (3)",
@@ -196,14 +144,11 @@ def test_read_repair_and_failure_detector_counters_are_reported() -> None:
 
 
 def test_divergent_keys_are_drawn_over_time_with_the_fault() -> None:
-    text = render_html(sample.conflicting_key())
-    result = next(
-        svg_part for svg_part in SVG.findall(text) if "keys whose replicas differ" in svg_part
-    )
-    drawing = fromstring(result)
-    assert len(elements_with_class(drawing, "stair")) == 2  # keys that differ, open sibling sets
-    assert elements_with_class(drawing, "fault-band")
-    assert ">converged<" in result
+    panels = reports.drawings(timeline_chart.divergence_chart(sample.conflicting_key()).html)
+    for panel, css in zip(panels, ("differing", "sibling"), strict=True):
+        assert [line.get("class") for line in panel.iter("polyline")] == [f"line {css}"]
+        assert elements_with_class(panel, "fault")
+        assert elements_with_class(panel, "converged")
 
 
 def test_a_hostile_value_is_escaped_in_a_space_time_diagram() -> None:
@@ -214,22 +159,19 @@ def test_a_hostile_value_is_escaped_in_a_space_time_diagram() -> None:
 def test_the_reproduce_command_is_never_wrapped_in_a_narrow_terminal() -> None:
     run = sample.leader_crash()
     run.again = "replication simulate leader-crash --seed 7 " + "--set leader.raft.x=1 " * 9
-    stream = io.StringIO()
-    print_summary(Console(file=stream, width=60), summarize(run), "runs/" + "deep/" * 30)
-    lines = [line.rstrip() for line in stream.getvalue().splitlines()]
+    run.folder = "runs" + "/deep" * 30
+    lines = reports.terminal(run, width=60, full=True).splitlines()
     assert f"Reproduce: {run.again.strip()}" in lines
-    assert "Report: runs/" + "deep/" * 30 in lines
+    assert f"Report: {run.folder}/report.html" in lines
 
 
 def test_measured_freshness_is_shown_with_its_prediction() -> None:
     run = sample.partial_quorums()
-    text, markdown_text = render_html(run), render_markdown(summarize(run)).replace("\\", "")
-    result = next(
-        svg_part for svg_part in SVG.findall(text) if "percentage of fresh reads" in svg_part
-    )
-    drawing = fromstring(result)
-    assert len(elements_with_class(drawing, "measured")) == 2  # the last bin lies beyond the axis
-    assert len(elements_with_class(drawing, "predicted")) == 1
+    text, markdown_text = render_html(run), reports.markdown(run).replace("\\", "")
+    chart, *_ = staleness_blocks(run.sides["leaderless"])
+    drawing = reports.drawings(chart.html)[-1]
+    assert len([*drawing.iter("circle")]) == 2  # the last bin lies beyond the axis
+    assert len(elements_with_class(drawing, "dash1")) == 1
     for phrase in (
         "R=1 and W=1 of N=3 replicas need not overlap",
         "differ by 0.84 percentage points",
@@ -248,20 +190,16 @@ def test_more_reads_give_a_narrower_confidence_interval() -> None:
 
 
 @pytest.mark.parametrize("seed", range(50))
-def test_no_flag_covers_the_label_of_another(seed: int) -> None:
+def test_no_annotation_covers_another_or_leaves_the_frame(seed: int) -> None:
     rng = Random(seed)
-    times = [rng.randrange(80, 1028) for _ in range(3)]  # several at one moment are common
-    result = [
-        ViolationFlag(
-            float(rng.choice([*times, rng.randrange(80, 1028)])), "w" * rng.randrange(12, 28), *"pa"
-        )
-        for _ in range(rng.randrange(1, 9))
-    ]
-    rows = timeline_chart.place_flags(result, 1040)
-    assert {item.row for item in result} == set(range(rows))
-    for one, other in combinations(result, 2):
-        (low, high), (other_low, other_high) = one.span, other.span
-        assert one.row != other.row or high <= other_low or other_high <= low
-        for line, phrase in ((one, other), (other, one)):
-            start, end = phrase.span
-            assert line.row >= phrase.row or not start < line.x < end, "a line runs through a label"
+    starts = [rng.uniform(0, 10) for _ in range(rng.randint(1, 8))]
+    items = [plot.Annotation(at, at, "x" * rng.randint(5, 40), "violation") for at in starts]
+    drawing, _ = plot.annotations(plot.range_axis(0, 10, str), items)
+    rows: dict[str, list[tuple[float, float]]] = {}
+    for text in fromstring(drawing).iter("text"):
+        left = float(text.get("x")[:-1]) * plot.NOMINAL_WIDTH / 100
+        rows.setdefault(text.get("y"), []).append((left, left + svg.text_width(text.text, 12)))
+    assert sum(map(len, rows.values())) == len(items)
+    for spans in rows.values():
+        edges = [0, *(edge for span in sorted(spans) for edge in span), plot.NOMINAL_WIDTH + 1]
+        assert edges == sorted(edges)

@@ -1,18 +1,16 @@
 """Reports name the client differences between the sides, and the cause of a slow tail."""
 
-from io import StringIO
 from pathlib import Path
 
 import pytest
-from rich.console import Console
 
 from replication.analysis.analyse import RunHeader, analyse_run
 from replication.analysis.findings import RunFindings
 from replication.plan.load import load_scenario
-from replication.report import page, terminal, variants
+from replication.report import outputs
 from replication.report.clients import client_remarks
-from replication.report.summary import summarize
 from replication.simulation.execute import simulate
+from tests.support import reports
 
 SCENARIO = """
 title = "Clients"
@@ -68,17 +66,13 @@ def test_a_strict_quorum_is_named_as_the_cause_of_failed_requests(tmp_path: Path
 
 def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> None:
     findings = run(tmp_path, COUNTER)
-    summary = summarize(findings)
-    short, table = StringIO(), StringIO()
-    terminal.print_short_summary(Console(file=short), summary)
-    variants.print_table(Console(file=table), [findings, findings])
     for text in (
-        short.getvalue(),
-        table.getvalue(),
-        page.render_html_report(summary),
-        page.render_markdown(summary),
-        variants.markdown_table([findings]),
-        variants.render_comparison_page([findings, findings]),
+        reports.terminal(findings),
+        reports.terminal(findings, findings),
+        reports.html(findings),
+        reports.markdown(findings),
+        outputs.markdown([findings]),
+        reports.html(*[findings, findings]),
     ):
         remark = "Read-modify-write: compare-and-set with Raft; put with Dynamo."
         assert " ".join(text.split()).count(remark) == 1

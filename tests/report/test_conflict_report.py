@@ -43,7 +43,7 @@ def series(tmp_path_factory):
 def count_and_denominator(series, metric):
     [table] = [block for block in conflicts.conflict_blocks([series]) if isinstance(block, Table)]
     [label] = [label for label, name in conflicts._METRICS if name == metric]
-    [cell] = [row[1] for row in table.rows if plain_text(row[0][0]) == label]
+    [cell] = [row[1] for row in table.rows if row[0] == label]
     return tuple(map(int, re.findall(r"\d+", plain_text(cell[0]))[:2]))
 
 

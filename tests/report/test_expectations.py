@@ -1,17 +1,12 @@
 """Expectations are named in every format."""
 
-import io
 from dataclasses import replace
-
-from rich.console import Console
 
 from replication.analysis.findings import ExpectationResult, RunFindings, Verdict
 from replication.history import MachineReport
-from replication.report import variants
-from replication.report.expectations import name_expectations
-from replication.report.page import render_html_report
-from replication.report.summary import summarize
-from replication.report.terminal import print_short_summary
+from replication.report import outputs
+from replication.report.verdicts import name_expectations
+from tests.support import reports
 from tests.support.findings_sample import leader_crash
 
 
@@ -30,9 +25,7 @@ def run_with(outage: Verdict) -> RunFindings:
 
 
 def printed(run: RunFindings) -> list[str]:
-    stream = io.StringIO()
-    print_short_summary(Console(file=stream, width=80), summarize(run))
-    return stream.getvalue().splitlines()
+    return reports.terminal(run, width=80).splitlines()
 
 
 def test_systems_share_a_line_and_unmet_expectations_come_first() -> None:
@@ -48,15 +41,14 @@ def test_several_runs_say_how_often_an_expectation_was_met() -> None:
 
 
 def test_every_format_names_the_expectations() -> None:
-    run, stream = run_with(Verdict.VALID), io.StringIO()
-    variants.print_table(Console(file=stream), [run, run])
+    run = run_with(Verdict.VALID)
     for text in (
         "\n".join(printed(run)),
-        stream.getvalue(),
-        render_html_report(summarize(run)),
-        variants.render_comparison_page([run, run]),
-        variants.markdown_table([run]),
-        variants.markdown_table([run, run]),
+        reports.terminal(run, run),
+        reports.html(run),
+        reports.html(*[run, run]),
+        outputs.markdown([run]),
+        outputs.markdown([run, run]),
     ):
         assert "✔ Raft, Dynamo-style: durability is valid" in text
 
@@ -68,8 +60,13 @@ def test_a_busy_machine_gets_one_line_and_the_simulate_command() -> None:
     for side in run.sides.values():
         side.machine = MachineReport(0.85, 0.385)
     command = "replication simulate leader-crash --seed 7"
-    assert printed(run) == [warning, f"Try: {command}", f"Reproduce: {run.again}"]
-    assert command in render_html_report(summarize(run))
+    assert printed(run) == [
+        warning,
+        f"Try: {command}",
+        f"Report: {run.folder}/report.html",
+        f"Reproduce: {run.again}",
+    ]
+    assert command in reports.html(run)
     run.verdict = run.expectations[2].verdict = Verdict.VIOLATED
     assert "  ✘ Raft: outage is below 1s (observed: 2 s)" in printed(run), (
         "a failure is never hidden"
@@ -79,4 +76,4 @@ def test_a_busy_machine_gets_one_line_and_the_simulate_command() -> None:
 def test_the_headline_is_not_wrapped_between_a_number_and_its_unit() -> None:
     run = replace(run_with(Verdict.VALID), answer=f"{'x' * 75} 82.3 % of writes.")
     assert printed(run)[1] == "82.3 % of writes."
-    assert "82.3\N{NO-BREAK SPACE}% of writes.</h1>" in render_html_report(summarize(run))
+    assert "82.3\N{NO-BREAK SPACE}% of writes.</h1>" in reports.html(run)

@@ -6,6 +6,16 @@ from hypothesis import strategies as st
 
 from replication.checker.findings import Verdict
 from replication.report import formats, svg
+from replication.wording.amounts import (
+    DASH,
+    format_bytes,
+    format_count,
+    format_duration_ns,
+    format_exact_duration,
+    format_number,
+    format_percentage,
+    format_rate,
+)
 
 
 @pytest.mark.parametrize(
@@ -29,12 +39,12 @@ from replication.report import formats, svg
 def test_a_duration_has_three_digits_and_the_unit_of_its_size(
     nanoseconds: int | None, text: str
 ) -> None:
-    assert formats.format_duration_ns(nanoseconds) == text
+    assert format_duration_ns(nanoseconds) == text
 
 
 def test_a_configured_duration_is_formatted_without_padding() -> None:
-    assert formats.format_exact_duration(30_000_000) == "30 ms"
-    assert formats.format_exact_duration(1_500_000_000) == "1.5 s"
+    assert format_exact_duration(30_000_000) == "30 ms"
+    assert format_exact_duration(1_500_000_000) == "1.5 s"
 
 
 @pytest.mark.parametrize(
@@ -51,7 +61,7 @@ def test_a_configured_duration_is_formatted_without_padding() -> None:
     ],
 )
 def test_a_percentage_never_rounds_to_0_or_100(part: float | None, text: str) -> None:
-    assert formats.format_percentage(part) == text
+    assert format_percentage(part) == text
 
 
 @pytest.mark.parametrize(
@@ -74,15 +84,10 @@ def test_a_comparison_has_no_ratio_with_zero_or_a_missing_value(
 
 
 def test_bytes_and_rates_keep_their_units() -> None:
-    assert formats.format_bytes(812.4) == "812 B"
-    assert formats.format_bytes(1480) == "1.45 KiB"
-    assert formats.format_rate(339.2) == "339/s"
-    assert (
-        formats.format_rate(None)
-        == formats.format_number(None)
-        == formats.format_count(None)
-        == formats.DASH
-    )
+    assert format_bytes(812.4) == "812 B"
+    assert format_bytes(1480) == "1.45 KiB"
+    assert format_rate(339.2) == "339/s"
+    assert format_rate(None) == format_number(None) == format_count(None) == DASH
 
 
 @given(st.text())

@@ -6,14 +6,13 @@ from xml.etree.ElementTree import Element, fromstring
 import pytest
 
 from replication.analysis.findings import RunFindings, Verdict
-from replication.report.junit import junit_xml
-from replication.report.page import ROWS_MAX, render_markdown
-from replication.report.summary import summarize
+from replication.report.documents.markdown import RECORDS_MAX
 from tests.support import findings_sample as sample
+from tests.support import reports
 
 
 def junit(run: RunFindings) -> Element:
-    return fromstring(junit_xml(summarize(run)))
+    return fromstring(reports.junit(run))
 
 
 def cases(root: Element, side: str) -> dict[str, Element]:
@@ -96,16 +95,16 @@ def table_rows(text: str) -> list[list[list[str]]]:
 
 @pytest.mark.parametrize("build", [sample.leader_crash, sample.hostile, sample.split_writers])
 def test_every_table_row_has_as_many_columns_as_its_header(build: object) -> None:
-    tables = table_rows(render_markdown(summarize(build())))  # type: ignore[operator]
+    tables = table_rows(reports.markdown(build()))  # type: ignore[operator]
     assert len(tables) > 6
     for table in tables:
         assert {len(row) for row in table} == {len(table[0])}
-        assert set("".join(table[1]).replace(" ", "")) == {"-"}
+        assert set("".join(table[1]).replace(" ", "")) <= {"-", ":"}
 
 
 def test_markdown_escapes_markup_from_a_run() -> None:
-    text = render_markdown(summarize(sample.hostile()))
-    assert not re.search(r"(?<!\\)<(?!details>|summary>|/details>|/summary>)", text)
+    text = reports.markdown(sample.hostile())
+    assert not re.search(r"(?<!\\)<(?!br>)", text)
     assert "\\<script\\>" in text
     assert "\x1b" not in text
 
@@ -114,5 +113,5 @@ def test_a_long_table_is_truncated_with_a_note() -> None:
     run = sample.split_writers()
     report = run.sides["leaderless"].conflicts
     report.conflicts = report.conflicts * 5  # 30 conflicts of 2 versions
-    text = render_markdown(summarize(run))
-    assert f"{60 - ROWS_MAX} more rows are in report.html." in text
+    text = reports.markdown(run)
+    assert f"{60 - RECORDS_MAX} more rows are in report.html." in text

@@ -1,19 +1,19 @@
 """The HTML report: one well-formed file that works offline and escapes untrusted text."""
 
-import json
 import re
 from dataclasses import replace
 from html.parser import HTMLParser
-from xml.etree.ElementTree import Element, fromstring
+from xml.etree.ElementTree import Element
 
 import pytest
 
 from replication.analysis.findings import RunFindings
 from replication.analysis.records.service import Gossip, GossipUpdate, RolePeriod
-from replication.report import svg, timeline_chart
-from replication.report.page import render_html_report, render_markdown
-from replication.report.summary import summarize
+from replication.report import timeline_chart
+from replication.report.documents.model import Chart
 from tests.support import findings_sample as sample
+from tests.support import reports
+from tests.support.reports import drawings
 
 PAGE_BYTES_MAX = 1_500_000
 VOID = {"meta", "br", "hr", "link", "img", "input"}
@@ -52,11 +52,7 @@ class StrictParser(HTMLParser):
 
 
 def render_html(run: RunFindings) -> str:
-    return render_html_report(summarize(run))
-
-
-def drawings(text: str) -> list[Element]:
-    return [fromstring(item) for item in re.findall(r"<svg\b.*?</svg>", text, re.DOTALL)]
+    return reports.html(run)
 
 
 @pytest.fixture(
@@ -82,18 +78,14 @@ def test_the_page_is_well_formed_and_has_no_external_links(run: RunFindings) -> 
     assert "https://" not in text
     assert "@import" not in text
     assert not re.findall(r"url\((?!#)", text)
-    assert parser.scripts == 2  # the page's own: chart data and tooltips
+    assert parser.scripts == 1
 
 
 def test_every_drawing_is_well_formed(run: RunFindings) -> None:
-    result = drawings(render_html(run))
-    assert result[-1] is not None
-    figures = [item for item in result if item.get("class") == "figure"]
-    assert figures
-    for svg_part in figures:
-        for element in svg_part.iter("rect"):
-            assert float(element.get("width", "-1")) >= 0
-            assert float(element.get("height", "-1")) >= 0
+    rectangles = [item for drawing in drawings(render_html(run)) for item in drawing.iter("rect")]
+    assert rectangles
+    for size in (item.get(name) for item in rectangles for name in ("width", "height")):
+        assert float(size.removesuffix("%")) >= 0
 
 
 def test_hostile_text_is_escaped() -> None:
@@ -120,50 +112,55 @@ def test_a_long_run_merges_buckets_into_wider_bars() -> None:
             group.buckets = [(30, 1, 2)] * 36_000
     text = render_html(run)
     assert len(text.encode()) < PAGE_BYTES_MAX
-    data = json.loads(re.findall(r'id="marks">(.*?)</script>', text)[0])
-    assert data["seconds"] == pytest.approx(3.8)
-    bars = data["sides"][0]["buckets"]
-    assert len(bars) <= timeline_chart.BARS_MAX
-    assert sum(ok for ok, _, _ in bars) == 2 * 30 * 36_000
+    bars = re.findall(
+        r"<title>([\d.]+) s: ([\d,]+) ok</title>", timeline_chart.outcomes_chart(run).html
+    )
+    assert len(bars) <= 2 * timeline_chart.BARS_MAX
+    assert sum(int(count.replace(",", "")) for _, count in bars) == 2 * 2 * 30 * 36_000
+
+
+def panels(chart: Chart) -> list[Element]:
+    return [item for item in drawings(chart.html) if item.get("class") == "plot"]
+
+
+def marks(chart: Chart, css: str) -> list[Element]:
+    return [mark for panel in panels(chart) for mark in panel.iter() if mark.get("class") == css]
+
+
+def percent_at(run: RunFindings, at_ns: int) -> object:
+    side = run.sides["leader"]
+    percent = 100 * (at_ns - side.load_start_ns) / (side.settle_end_ns - side.load_start_ns)
+    return pytest.approx(percent, abs=0.01)
 
 
 def test_both_sides_share_every_axis() -> None:
     run = sample.leader_crash()
-    _, marks = timeline_chart.draw_timeline(summarize(run))
-    first, second = marks["sides"]  # type: ignore[misc]
-    offset = second["top"] - first["top"]
-    assert offset > 0
-    # The same latency at the same time has the same position on both sides.
-    points = {(x, latency): y for x, y, latency, *_ in first["points"]}
-    side = run.sides["leaderless"]
-    side.latency_points = [
-        replace(side_findings) for side_findings in run.sides["leader"].latency_points
+    run.sides["leaderless"].latency_points = run.sides["leaderless"].latency_points[:5]
+    labels = [
+        [
+            (text.text, text.get("x"), text.get("y"))
+            for text in panel
+            if text.get("dy") in ("4", "16")
+        ]
+        for panel in panels(timeline_chart.timeline_chart(run))
     ]
-    _, again = timeline_chart.draw_timeline(summarize(run))
-    for x, y, latency, *_ in again["sides"][1]["points"]:  # type: ignore[index]
-        assert y - points[x, latency] == pytest.approx(offset, abs=0.11)
+    assert any(labels)
+    assert labels[: len(labels) // 2] == labels[len(labels) // 2 :]
 
 
 def test_a_fault_window_starts_where_its_time_is() -> None:
     run = sample.leader_crash()
-    result = next(
-        svg_part for svg_part in drawings(render_html(run)) if svg_part.get("id") == "figure"
-    )
-    bands = [element for element in result.iter("rect") if element.get("class") == "fault-band"]
-    assert len(bands) == 2  # one a side
-    span = timeline_chart.WIDTH - timeline_chart.RIGHT - timeline_chart.LEFT
-    seconds = 13.4 - 1.23 + 1.23  # the load of the sample to the end of its settling
-    expected = timeline_chart.LEFT + 4.002 / seconds * span
-    for band in bands:
-        assert float(band.get("x", "0")) == pytest.approx(expected, abs=0.1)
+    starts = [
+        float(band.get("x")[:-1]) for band in marks(timeline_chart.outcomes_chart(run), "fault")
+    ]
+    assert starts == [percent_at(run, run.sides["leader"].faults[0].injected_ns)] * 2
 
 
 def test_each_nodes_role_is_drawn_with_the_term_of_its_leader() -> None:
     text = render_html(sample.leader_crash())
     for phrase in ("leader, term 3", "leader, term 4", ">down<"):
         assert phrase in text
-    result = next(svg_part for svg_part in drawings(text) if svg_part.get("id") == "figure")
-    titles = [element.text or "" for element in result.iter("title")]
+    titles = re.findall(r"<title>(.*?)</title>", text)
     assert "n3: down, 4.000 s to 8.240 s" in titles
     assert "n1: candidate, term 4, 4.171 s to 4.200 s" in titles
 
@@ -172,20 +169,15 @@ def test_a_role_period_of_no_length_can_still_be_seen() -> None:
     run = sample.leader_crash()
     moment = sample.FAULT_AT
     run.sides["leader"].roles = [RolePeriod("n1", moment, moment, "candidate", 4)]
-    result = next(
-        svg_part for svg_part in drawings(render_html(run)) if svg_part.get("id") == "figure"
-    )
-    (role,) = [
-        element for element in result.iter("rect") if element.get("class") == "role candidate"
-    ]
-    assert float(role.get("width", "0")) >= 2
+    (role,) = marks(timeline_chart.timeline_chart(run), "role candidate")
+    assert float(role.get("width")[:-1]) >= 0.2
 
 
 def test_a_fault_without_evidence_looks_different() -> None:
     run = sample.leader_crash()
     run.sides["leader"].faults[0].effective = False
     text = render_html(run)
-    assert 'class="fault-bar unproven"' in text
+    assert 'class="annotation fault unproven"' in text
     assert "1. kill the leader (n3) (no evidence)" in text
 
 
@@ -193,12 +185,8 @@ def test_overlapping_faults_get_separate_lanes() -> None:
     run = sample.leader_crash()
     side = run.sides["leader"]
     side.faults = [replace(side.faults[0], number=number) for number in (1, 2, 3)]
-    text = render_html(run)
-    result = next(svg_part for svg_part in drawings(text) if svg_part.get("id") == "figure")
-    rows = {
-        element.get("y") for element in result.iter("rect") if element.get("class") == "fault-bar"
-    }
-    assert len(rows) == 4  # three of the leader's side, one of the other
+    annotations = marks(timeline_chart.outcomes_chart(run), "annotation fault")
+    assert [item.find("rect").get("y") for item in annotations] == ["2", "22", "42", "2"]
 
 
 def test_the_first_violation_is_linked_from_the_top_and_flagged_in_the_figure() -> None:
@@ -223,19 +211,19 @@ def test_only_headline_chart_and_main_table_are_expanded() -> None:
     run = replace(sample.leader_crash(), answer="Raft was unavailable for 347 ms.")
     text = render_html(run)
     head = text[text.index("<main>") : text.index("<details")]
-    order = ("Raft was unavailable for 347\xa0ms.", "<svg", "compare few", "--seed 7")
+    order = ("Raft was unavailable for 347\xa0ms.", "<svg", "<table", "--seed 7")
     assert [head.index(phrase) for phrase in order] == sorted(
         head.index(phrase) for phrase in order
     )
     assert head.count("<tr>") <= 10
-    assert len(re.findall(r"<details id=", text)) >= 9
+    assert len(re.findall(r'<details class="fold"', text)) >= 9
 
 
 def test_only_the_first_nodes_of_a_large_cluster_have_a_row() -> None:
     run = sample.leader_crash()
     for side in run.sides.values():
         side.nodes = [f"n{number}" for number in range(1, 1_001)]
-    text = render_html_report(summarize(run))
+    text = reports.html(run)
     assert text.count("role of the first 51 of 1,000 nodes") == 2
     assert ">n51</text>" in text
     assert ">n52</text>" not in text
@@ -247,7 +235,7 @@ def test_gossip_rounds_are_reported_for_every_update() -> None:
     begun_ns = side.load_start_ns + 1_000_000_000
     spread = GossipUpdate("n2", 1, begun_ns, 4, 4, begun_ns + 21_000_000, "n4", 3)
     side.gossip = Gossip(5, 10_000_000, 40, 1, 2.5, 4, 2.38, 1.05, 2.32, [spread])
-    for text in (render_html_report(summarize(run)), render_markdown(summarize(run))):
+    for text in (reports.html(run), reports.markdown(run)):
         assert "A round takes 10 ms" in " ".join(text.split())
         assert "Gossip updates: suspected nodes" in text
         assert "1.021 s" in text
@@ -255,26 +243,23 @@ def test_gossip_rounds_are_reported_for_every_update() -> None:
 
 def test_lost_writes_are_marked_where_they_were_acknowledged() -> None:
     run = sample.leader_crash()
-    assert "bar lost" not in render_html(run)
+    assert marks(timeline_chart.outcomes_chart(run), "loss") == []
     side = run.sides["leaderless"]
-    side.conflicts.losses_over_time = [(side.measure_start_ns + 2_000_000_000, 3)]
-    summary = summarize(run)
-    drawing = timeline_chart.draw_overview(summary)
-    (left,) = re.findall(r'd="M([\d.]+) [^"M]*" class="bar lost"', drawing)
-    seconds = timeline_chart.TimelineScales(run.sides).seconds
-    axis = svg.LinearScale(
-        0, seconds, timeline_chart.LEFT, timeline_chart.WIDTH - timeline_chart.RIGHT
-    )
-    expected = timeline_chart.TimelineFrame(side, axis).at(side.measure_start_ns + 2_000_000_000)
-    assert float(left) == pytest.approx(expected, abs=0.1)
-    assert ">3 acknowledged writes lost or overwritten<" in drawing
+    at_ns = side.load_start_ns + 3_000_000_000
+    side.conflicts.losses_over_time = [(at_ns, 3)]
+    chart = timeline_chart.outcomes_chart(run)
+    (bar,) = marks(chart, "loss")
+    assert float(bar.get("x")[:-1]) == percent_at(run, at_ns)
+    assert "3 acknowledged writes lost or overwritten" in chart.html
 
 
 def test_a_page_about_latencies_begins_with_their_distribution() -> None:
     run = replace(sample.leader_crash(), measures=["write-p50", "cpu"], answer_form="{write-p50}")
     text = render_html(run)
-    assert text.index("write latency (logarithmic)") < text.index('id="answer"')
-    assert 'id="latencies"' not in render_html(replace(run, answer_form="{write-outage}"))
+    assert text.index("write latency (logarithmic)") < text.index("Operations per second")
+    assert "write latency (logarithmic)" not in render_html(
+        replace(run, answer_form="{write-outage}")
+    )
 
 
 def test_the_page_links_only_to_the_reports_that_the_run_has() -> None:
@@ -293,4 +278,4 @@ def test_a_long_fault_label_is_not_cut() -> None:
         "isolate n4 (on the other side the leader) and n5 from all the other nodes of the cluster"
     )
     run.sides["leader"].faults[0].words = label
-    assert f">1. {label}</text>" in timeline_chart.draw_overview(summarize(run))
+    assert f">1. {label}</text>" in timeline_chart.outcomes_chart(run).html

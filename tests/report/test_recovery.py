@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from replication import api
-from replication.report.model import collect_remarks
+from replication.report.recovery import recovery_remarks
 from replication.wording.amounts import format_duration_ns
 
 SHORT = [
@@ -18,11 +18,11 @@ def test_the_wait_for_a_recovery_is_reported_and_so_is_its_absence():
     [run] = api.simulate_each([api.SimulationRequest(scenario, 1)], runs=None)
     side = run.sides["leaderless"]
     assert side.consensus.recovery_wait_ns > 200_000_000
-    [remark] = collect_remarks([run])
+    [remark] = [*recovery_remarks([run])]
     assert remark.endswith(f"waited up to {format_duration_ns(side.consensus.recovery_wait_ns)}.")
-    assert collect_remarks([run, run])[0].startswith("EPaxos, in 2 runs: recovered ")
+    assert next(recovery_remarks([run, run])).startswith("EPaxos, in 2 runs: recovered ")
 
     side.consensus = replace(side.consensus, recoveries=0, recovery_dependents=0)
-    assert "no command waited for a recovery" in collect_remarks([run])[0]
+    assert "no command waited for a recovery" in next(recovery_remarks([run]))
     side.faults = []
-    assert collect_remarks([run]) == []
+    assert [*recovery_remarks([run])] == []

@@ -6,8 +6,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from replication.analysis.findings import RunFindings
-from replication.report import variants
 from replication.report.documents.model import Chart
+from replication.report.summary import main_table
+from replication.report.sweep_report import sweep_report
+from tests.support import reports
 from tests.support.findings_sample import leader_crash
 
 RUN = leader_crash()
@@ -31,13 +33,13 @@ def run_of(folder: Path, name: str, scenario: object, outage_ms: int, seed: int 
 
 
 def first_chart(runs: list[RunFindings]) -> Chart:
-    return next(b for b in variants.comparison_document(runs).blocks if isinstance(b, Chart))
+    return next(b for b in sweep_report(runs).blocks if isinstance(b, Chart))
 
 
 def test_a_varied_number_gives_a_curve_in_numerical_order(tmp_path: Path) -> None:
     runs = [run_of(tmp_path, f"n{n}", {"cluster": {"nodes": n}}, 100 * n) for n in (11, 3, 5)]
     html = first_chart(runs).html
-    assert re.findall(r'x-tick"[^>]*>(\d+)<', html) == ["3", "5", "11"]
+    assert re.findall(r'class="middle">(\d+)<', html) == ["3", "5", "11"]
     assert html.count("<polyline") == 1
     assert ">cluster.nodes<" in html
     assert ">500 ms<" in html
@@ -60,11 +62,17 @@ def test_other_variants_are_bars_whose_median_is_that_of_the_table(tmp_path: Pat
         for seed in (1, 2)
     ]
     html = first_chart(runs).html
-    assert (html.count('class="bar-row"'), html.count("<i "), html.count(">150 ms<")) == (2, 4, 2)
-    page = variants.render_comparison_page(runs)
-    assert "150\N{NO-BREAK SPACE}ms (100" in page
+    assert (html.count('class="bar-row"'), html.count('"sample"'), html.count(">150 ms<")) == (
+        2,
+        4,
+        2,
+    )
+    page = reports.html(*runs)
+    assert (
+        reports.rows_of(main_table(runs))["Longest write outage"][0] == "150 ms (100 ms to 200 ms)"
+    )
     assert "<code>quorum=sloppy</code>" in page
     assert "run.seed" not in page
     assert 'href="../sloppy-2/report.html"' in page
-    assert "Measured on real processes. 4 runs. Reproduce:" in page
-    assert page.count('class="plot low"') == 2, "one panel of writes over time for each variant"
+    assert "Measured on real processes. 4 runs." in page
+    assert page.count('class="panel"') == 2, "one panel of writes over time for each variant"

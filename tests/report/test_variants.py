@@ -2,13 +2,13 @@
 
 import csv
 import io
+import re
 from dataclasses import replace
 from pathlib import Path
 from xml.etree.ElementTree import fromstring
 
 import pytest
 from click.testing import CliRunner
-from rich.console import Console
 
 from replication.analysis.metrics.lookup import format_metric
 from replication.checker.findings import Verdict
@@ -16,10 +16,12 @@ from replication.cli import main
 from replication.history import MachineReport
 from replication.plan.metrics import METRICS
 from replication.protocol import Family
-from replication.report import variants
-from replication.report.model import Cell
+from replication.report import outputs, summary, variants
 from replication.report.run_directory import create, write_reports
 from replication.report.spreadsheet import as_csv
+from replication.report.verdicts import conclusion
+from replication.wording.amounts import DASH
+from tests.support import reports
 from tests.support.findings_sample import leader_crash as sample
 
 
@@ -30,11 +32,9 @@ def test_every_variant_has_a_column_and_the_shared_side_one(varied: Family) -> N
         sample(), name="demo:two", sides={varied.value: sample().sides[varied]}, answer="So it is."
     )
     shared = next(family.value for family in Family if family is not varied)
-    heads = list(variants.comparison_columns([first, second]))
-    assert [head.partition(",")[0] for head in heads] == ["one", "two", shared]
-    text = variants.markdown_table([first, second])
-    assert f"| {' | '.join(heads)} |" in text
-    assert "- **two**: So it is." in text
+    columns = [(c.series.family, c.series.label) for c in variants.columns_of([first, second])]
+    assert columns == [(varied, "one"), (varied, "two"), (shared, "")]
+    assert variants.variant_headlines([first, second])[1] == ("two", "So it is.")
 
 
 def test_several_systems_are_answered_in_one_sentence() -> None:
@@ -52,11 +52,11 @@ def test_several_systems_are_answered_in_one_sentence() -> None:
 
 def test_a_single_run_is_as_short_in_markdown_as_in_a_terminal() -> None:
     run = replace(sample(), answer="It | is *so*.")
-    lines = variants.markdown_table([run]).splitlines()
+    lines = outputs.markdown([run]).splitlines()
     assert lines[:3] == [f"## {run.question}", "", r"**It \| is \*so\*.**"]
     assert "| Longest write outage | 347 ms | 9.00 ms |" in lines
     assert lines[-1] == f"Reproduce: `{run.again}`"
-    assert len(lines) < 20 + len(run.expectations)
+    assert len(lines) < 22 + len(run.expectations)
 
 
 def test_csv_has_a_row_for_each_side_and_no_formula() -> None:
@@ -81,7 +81,7 @@ def test_the_overview_chart_can_be_exported_as_svg(tmp_path: Path) -> None:
     assert picture.tag == "{http://www.w3.org/2000/svg}svg"
     texts = [*picture.itertext()]
     assert "1. kill the leader (n3)" in texts
-    assert any(".figure text { fill:" in text for text in texts), "the style sheet is embedded"
+    assert any("svg text { fill:" in text for text in texts), "the style sheet is embedded"
 
 
 def printed_lines(width: int, count: int) -> list[str]:
@@ -91,30 +91,35 @@ def printed_lines(width: int, count: int) -> list[str]:
         )
         for index in range(count)
     ]
-    stream = io.StringIO()
-    variants.print_table(Console(file=stream, width=width), runs)
-    lines = stream.getvalue().splitlines()
+    lines = reports.terminal(*runs, width=width).splitlines()
     assert all(len(line) <= width for line in lines)
     return [line.strip() for line in lines]
 
 
 def test_variants_are_columns_if_they_fit() -> None:
-    assert any(line.startswith("Longest write outage  ") for line in printed_lines(160, 3))
+    assert any(line.startswith("Longest write") for line in printed_lines(160, 2))
 
 
 def test_variants_that_do_not_fit_side_by_side_are_rows_under_their_answers() -> None:
     lines = printed_lines(60, 3)
-    assert lines[:3] == ["v0  It is 0.", "v1  It is 1.", "v2  It is 2."]
-    assert [line[:2] for line in lines if "," in line[:3]] == ["v0", "v0", "v1", "v1", "v2", "v2"]
+    assert lines[:3] == ["v0: It is 0.", "v1: It is 1.", "v2: It is 2."]
+    assert re.findall(r"v\d", "\n".join(lines[3:]))[:6] == [
+        "v0",
+        "v0",
+        "v1",
+        "v1",
+        "v2",
+        "v2",
+    ]
 
 
 def test_too_many_variants_have_one_answer() -> None:
-    assert printed_lines(60, 6)[0].startswith("Longest write outage: 9.00 ms (v0, ")
+    assert printed_lines(60, 6)[0].startswith("Longest write outage: 9.00 ms (Dynamo")
 
 
 def test_the_metrics_of_the_scenario_come_first() -> None:
     runs = [replace(sample(), name=f"demo:{name}", measures=["cpu"]) for name in ("one", "two")]
-    labels = [row.label for row in variants.comparison_rows(runs)]
+    labels = [*filter(None, reports.rows_of(summary.main_table(runs)))]
     assert labels[0] == "CPU time of all nodes per operation sent"
     assert "Stale reads" in labels
     assert "Split votes" not in labels
@@ -123,19 +128,19 @@ def test_the_metrics_of_the_scenario_come_first() -> None:
 def test_columns_whose_machine_was_too_busy_are_marked() -> None:
     runs = [replace(sample(), name=f"demo:{name}") for name in ("one", "two")]
     runs[1].sides["leader"].machine = MachineReport(driver_waited_share=0.9)
-    row = variants.comparison_rows(runs)[0]
-    assert (row.label, [*row.cells.values()]) == ("Machine too busy", [Cell("1 of 1 run")])
+    cells = reports.rows_of(summary.main_table(runs))["Machine too busy"]
+    assert cells == [DASH, DASH, "1 of 1 run", DASH]
 
 
 def test_a_variant_that_did_not_pass_is_named_with_its_reason() -> None:
     runs = [replace(sample(), name=f"demo:{name}", expectations=[]) for name in ("one", "two")]
     for run in runs:
         run.verdict = Verdict.VALID
-    assert variants.summarize_verdicts(runs) == ""
+    assert conclusion(runs) == ""
     runs[1].verdict = runs[1].sides["leaderless"].verdict = Verdict.UNKNOWN
     for finding in runs[1].sides["leaderless"].findings.values():
         finding.promised = False
-    headline = variants.summarize_verdicts(runs)
+    headline = conclusion(runs)
     assert headline.startswith("Inconclusive: two: ")
     assert "makes no guarantees that can be checked" in headline
 

@@ -17,6 +17,7 @@ from replication.node.progress import KeyProgress, LogProgress, decode_reports, 
 from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
+from replication.report.documents.series import Series
 from replication.report.rows import headline_rows
 from replication.runner.lag import replication_lag_samples
 from replication.simulation.execute import simulate
@@ -126,9 +127,7 @@ def test_lost_writes_are_censored_and_shown_as_a_lower_bound() -> None:
     ]
     assert len(history.replication_lag.censored_ns) == sum(map(len, dropped)) > 0
     side = analyse(history)
-    assert (
-        headline_rows({"leader": [side]}, ["replication-lag-max"])[0].cells["leader"].text[0] == "≥"
-    )
+    assert headline_rows([Series.of([side])], ["replication-lag-max"])[0].cells[0][0].text[0] == "≥"
     limit = Expectation("expect[1]", Family.LEADER, measure="replication-lag-max", below=60_000)
     results = judge([limit, replace(limit, below=100)], {"leader": side})
     assert [result.verdict for result in results] == [Verdict.UNKNOWN, Verdict.VIOLATED]
@@ -143,7 +142,8 @@ def test_measuring_changes_nothing_and_unmeasured_lag_is_not_zero(backend: str) 
     side = analyse(unmeasured)
     assert metric_value(side, "replication-lag-max") is None
     assert (
-        headline_rows({"a": [side]}, ["replication-lag-max"])[0].cells["a"].text == "not observable"
+        headline_rows([Series.of([side])], ["replication-lag-max"])[0].cells[0][0].text
+        == "not observable"
     )
 
 

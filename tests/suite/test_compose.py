@@ -13,7 +13,15 @@ from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.backends.measured import find_measurement
 from replication.checker.findings import Verdict
 from replication.cli.suites import print_results
-from replication.report.documents.model import Bullets, Chart, Paragraph, Table, plain_text
+from replication.report.documents import model
+from replication.report.documents.model import (
+    Bullets,
+    Chart,
+    Paragraph,
+    Table,
+    plain_text,
+    spans_of,
+)
 from replication.report.documents.products import products_table
 from replication.report.run_directory import read_findings
 from replication.suite.compose import compose, conclusion_lines, fill_text, overview_table
@@ -25,13 +33,13 @@ from tests.support.harness.small_suite import invoke
 def lines_of(block):
     match block:
         case Paragraph():
-            return [block.line]
+            return [spans_of(block.line)]
         case Bullets():
-            return block.lines
+            return [*map(spans_of, block.lines)]
         case Chart():
             return lines_of(block.data)
         case Table():
-            return [line for row in block.rows for cell in row for line in cell]
+            return [line for row in block.rows for cell in row for line in model.lines_of(cell)]
     return []
 
 
@@ -54,11 +62,11 @@ def test_headline_table_and_chart_show_the_median_and_link_to_the_worse_run(fini
 
 
 def test_products_are_listed_with_our_measurements_of_one_fault():
-    rows = {plain_text(row[0][0]): row for row in products_table("", []).rows}
+    rows = {plain_text(row[0]): row for row in products_table("", []).rows}
     for name, row in {"etcd": "etcd", "ZooKeeper": "zookeeper", "Raft (ours)": "raft"}.items():
         worst = find_measurement(row, "write-outage")
         assert worst.scenario == "real-machine-failure"
-        assert format_metric("write-outage", worst.value) in plain_text(rows[name][1][0])
+        assert format_metric("write-outage", worst.value) in rows[name][1]
     assert plain_text(rows["Amazon RDS Multi-AZ"][2][0]) == "documented"
 
 

@@ -59,7 +59,7 @@ def test_a_busy_machine_gives_simulated_results_and_one_line(suite_file, monkeyp
 
     result, started = compare(suite_file, monkeypatch, overload)
     assert (result.exit_code, started) == (0, ["Raft"])
-    assert result.stdout.count(BUSY_WARNING) == 1
+    assert " ".join(result.stdout.split()).count(BUSY_WARNING) == 1
     assert "(measured" not in result.stdout
 
 

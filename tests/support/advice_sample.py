@@ -3,12 +3,18 @@
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache
+from io import StringIO
+
+from rich.console import Console
 
 from replication.addons.decide.candidates import Candidate, candidates
+from replication.addons.decide.explain import headline
 from replication.addons.decide.needs import Needs
-from replication.addons.decide.page import terminal_lines
+from replication.addons.decide.page import recommendation
 from replication.addons.decide.recommend import Advice, advise
 from replication.addons.decide.trials import CRASH, FAULT_FREE, Trial, Trials
+from replication.report.documents.model import Heading
+from replication.report.documents.terminal import print_blocks
 from tests.support.findings_sample import leader_crash
 
 # Fake results per candidate: longest outage, write latency and read latency, in milliseconds.
@@ -52,4 +58,11 @@ def advice_for(needs: Needs) -> Advice:
 
 
 def output_for(needs: Needs) -> str:
-    return "\n".join(terminal_lines(advice_for(needs)))
+    return printed(advice_for(needs))
+
+
+def printed(advice: Advice) -> str:
+    """Return the terminal's output, without its line breaks."""
+    stream = StringIO()
+    print_blocks([Heading(headline(advice)), *recommendation(advice)], Console(file=stream))
+    return " ".join(stream.getvalue().split())

@@ -14,8 +14,8 @@ from replication.lab.catalogue import Task
 from replication.lab.checker import check_lab, read_source
 from replication.lab.explanation import explain_failure, write_failure_report
 from replication.lab.failure_time import find_failure_point
-from replication.report.page import render_trace_page
 from replication.report.run_directory import read_trace
+from replication.report.trace import trace_page
 from tests.support.labs import KnownBug, apply_edits, known_bugs, read_solution
 
 ODD = [  # a student's class that prints HTML
@@ -67,7 +67,7 @@ def test_text_from_students_is_escaped() -> None:
     arrows = [Arrow("n2", "n1", evil, None, 0), Arrow("n1", "n2", evil, 0, None, "lost")]
     kinds = {"c1:1": "missed"}
     trace = Trace(evil, evil, [evil], "k", [], ["n1", "n2"], [row], arrows, [], kinds, title=evil)
-    page = render_trace_page(trace)
+    page = trace_page(trace)
     assert "<script>alert" not in page
     assert page.count("<script>") == page.count("</script>") == 1
     assert '<b class="version missed">A</b>' in page

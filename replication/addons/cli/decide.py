@@ -50,9 +50,12 @@ def decide_command(
     $ replication decide needs.toml
     """
     from replication.addons.decide import measure
+    from replication.addons.decide.explain import headline
     from replication.addons.decide.needs import make_needs, needs_toml
-    from replication.addons.decide.page import terminal_lines
+    from replication.addons.decide.page import recommendation
     from replication.plan.files import read_toml
+    from replication.report.documents.model import Command, Heading
+    from replication.report.documents.terminal import print_blocks
 
     if real and workers is not None:
         raise click.UsageError("--workers cannot be used with --real, which runs sequentially")
@@ -72,9 +75,7 @@ def decide_command(
         advice, page = measure.decide(
             requirements, runs, on_progress, real=real, workers=workers, seed=seed, source=source
         )
-    for sentence in terminal_lines(advice):
-        click.echo(sentence)
-    click.echo(f"\nReport: {page}")
+    print_blocks([Heading(headline(advice)), *recommendation(advice), Command(str(page), "Report")])
 
 
 @contextmanager

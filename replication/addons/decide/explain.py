@@ -31,9 +31,9 @@ from replication.addons.decide.trials import (
     trial_rate,
 )
 from replication.analysis.metrics.lookup import format_metric
-from replication.plan.metrics import find_metric
 from replication.plan.regions import REGION_ALIASES, ROUND_TRIP_SOURCE
-from replication.report.rows import format_median_and_range
+from replication.report.documents.model import plain_text
+from replication.report.rows import median_and_range
 from replication.wording.amounts import format_bytes, format_exact_ms, format_percentage
 from replication.wording.phrases import join_names, lower_first, pluralize, upper_first
 
@@ -415,6 +415,4 @@ def region_display_name(region: str) -> str:
 
 def format_with_range(metric: MetricSummary) -> str:
     """Format the median of a metric, followed by its range over the seeds."""
-    row = find_metric(metric.measure)
-    assert row is not None, "the metric is defined"
-    return format_median_and_range(row, metric.values)
+    return plain_text(median_and_range(metric.measure, metric.value, metric.values))

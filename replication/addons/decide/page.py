@@ -1,7 +1,7 @@
-"""Renders the recommendation of ``replication decide`` for the terminal and as an HTML page."""
+"""The report of ``replication decide``: the recommendation, then the evidence for it."""
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from replication.addons.decide.candidates import Candidate, leader_region
@@ -15,8 +15,9 @@ from replication.addons.decide.explain import (
     recommended_products,
     region_display_name,
 )
+from replication.addons.decide.figures import Figure
 from replication.addons.decide.partition import summarize_partition
-from replication.addons.decide.products import Product, product_test_command, recommended_settings
+from replication.addons.decide.products import product_test_command, recommended_settings
 from replication.addons.decide.recommend import Advice
 from replication.addons.decide.trials import (
     CRASH,
@@ -26,7 +27,20 @@ from replication.addons.decide.trials import (
     summarize_metric,
 )
 from replication.analysis.metrics.lookup import format_metric
-from replication.report.page import template_environment
+from replication.report.documents.html import to_html
+from replication.report.documents.model import (
+    Block,
+    Bullets,
+    Cell,
+    Command,
+    Details,
+    Document,
+    Heading,
+    Paragraph,
+    Span,
+    Table,
+)
+from replication.wording.phrases import upper_first
 
 # Rows of the table that compares all candidates: (label, trial, metric).
 LATENCY_ROWS = (
@@ -43,74 +57,83 @@ ROWS = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class _Cell:
-    """A result in the table of all designs, which links to the report of a run."""
+_DESIGNS_NOTE = (
+    "Each linked value leads to a run. A design has the settings that your requirements allow, "
+    "such as local reads if reads may be stale. A check mark means that the design guarantees the "
+    "property and that no known figure contradicts it."
+)
+_METHOD = (
+    "Latencies were measured without faults, with enough clients that no operation had to queue. "
+    f"The outage after a crash was measured with {CRASH_WRITES} writes per run, since it depends "
+    "on timeouts and not on the load; single-leader designs use the default timeouts of etcd or "
+    "Patroni. Each design has its own scenario. To reproduce a run:"
+)
 
-    text: str
-    trial: Trial
-    metric: str = ""  # set if ``text`` is the value of this metric in that run
-    title: str = ""
 
-    @property
-    def link(self) -> str:
-        return f"{Path(self.trial.run.folder or '.').name}/report.html"
-
-
-def terminal_lines(advice: Advice) -> list[str]:
-    """Return the recommendation as lines of terminal output."""
-    lines = [headline(advice), f"For {describe_workload(advice.work)}."]
-    lines += [f"Note: {caution}" for caution in cautions(advice)]
+def recommendation(advice: Advice) -> Iterator[Block]:
+    """Yield what follows the headline: the answers, and the products with their settings."""
+    yield Paragraph(f"For {describe_workload(advice.work)}.")
+    yield from (Paragraph(caution, "warning") for caution in cautions(advice))
     for answer in explain_advice(advice):
-        lines += ["", answer.question, *(f"  {sentence}" for sentence in answer.sentences)]
-    if rows := list(_product_rows(advice)):
-        lines += ["", "Systems"]
-    for product, settings, command in rows:
-        lines.append(f"  {product.name}: {settings} ({product.source})")
-        lines += [f"    test it: {command}"] if command else []
-    return lines
+        yield from (Heading(answer.question, 3), Bullets(answer.sentences))
+    products = recommended_products(advice, advice.advised)
+    yield from [Heading("Systems", 3)] if products else []
+    for product in products:
+        settings = Span(f": {recommended_settings(advice.work, product)} (")
+        source = Span(product.source, href=f"https://{product.source}")
+        yield Paragraph([Span(product.name, "strong"), settings, source, Span(")")])
+        if command := product_test_command(advice.work, advice.advised, product):
+            yield Command(command, "Test it")
 
 
 def render_page(advice: Advice) -> str:
-    """Return the recommendation as an HTML page, with relative links to the reports of its runs."""
-    return (
-        template_environment()
-        .get_template("advice.html")
-        .render(
-            advice=advice,
-            headline=headline(advice),
-            workload=describe_workload(advice.work),
-            cautions=list(cautions(advice)),
-            answers=explain_advice(advice),
-            systems=list(_product_rows(advice)),
-            rows=_result_rows(advice),
-            crash_writes=CRASH_WRITES,
-            repeats=list(_reproduce_commands(advice)),
-        )
-    )
+    """Return the report as an HTML page, with relative links to the reports of its runs."""
+    method: list[Block] = [Paragraph(_METHOD), *map(Command, _reproduce_commands(advice))]
+    details = [
+        Details("All compared designs", [_designs_table(advice)]),
+        Details("All known figures of the products", [_figures_table(advice)]),
+        Details("Method and reproduction", method),
+    ]
+    return to_html(Document(headline(advice), [*recommendation(advice), *details]))
 
 
 def linked_trials(advice: Advice) -> Iterator[Trial]:
     """Yield the runs that the page links to. Only these need a report."""
-    return (cell.trial for cells in _result_rows(advice).values() for cell in cells)
+    return (trial for design in advice.trials for _, _, trial in _results(advice, design))
 
 
-def _result_rows(advice: Advice) -> dict[str, list[_Cell]]:
-    """Return the rows of results by their labels, with one cell for each design."""
-    rows: dict[str, list[_Cell]] = {}
-    for candidate in advice.trials:
-        for label, cell in _result_cells(advice, candidate):
-            rows.setdefault(label, []).append(cell)
-    return rows
+def _designs_table(advice: Advice) -> Table:
+    judged = [options[0] for options in advice.options.values()]
+    products = (option.product.name if option.product else "none known" for option in judged)
+    rows: list[list[Cell]] = [["Judged by the product", *products]]
+    for need in advice.needs:
+        met, unmet = Span("✔", "held"), Span("✘", "failed" if need.is_required else "")
+        label = upper_first(need.description) + ("" if need.is_required else " (not required)")
+        rows.append([label, *(met if need.met_by[design] else unmet for design in advice.trials)])
+    for label, figures in (
+        ("Worst known write outage", [option.outage for option in judged]),
+        ("Worst known loss of writes", [option.loss for option in judged]),
+    ):
+        cells = ((f.text, Span(f.provenance, "note", tooltip=f.basis)) for f in figures)
+        rows.append([label, *cells])
+    results: dict[str, list[Cell]] = {}
+    for design in advice.trials:
+        for label, value, trial in _results(advice, design):
+            link = f"{Path(trial.run.folder or '.').name}/report.html"
+            results.setdefault(label, []).append(replace(value, href=link))
+    rows += ([label, *cells] for label, cells in results.items())
+    columns = [(d.name, Span("recommended" * (d == advice.advised), "held")) for d in advice.trials]
+    return Table(["", *columns], rows, note=_DESIGNS_NOTE, content="numbers")
 
 
-def _result_cells(advice: Advice, candidate: Candidate) -> Iterator[tuple[str, _Cell]]:
+def _results(advice: Advice, candidate: Candidate) -> Iterator[tuple[str, Span, Trial]]:
+    """Yield the label and value of each result of a design, and the run that it comes from."""
     trials = advice.trials[candidate]
     latency_rows = REGIONAL_ROWS if len(advice.work.regions) > 1 else LATENCY_ROWS
     for label, trial, name in (*latency_rows, *ROWS):
         metric = summarize_metric(trials, trial, name)
-        text = format_metric(name, metric.value)
-        yield label, _Cell(text, metric.trial, name, format_with_range(metric))
+        value = Span(format_metric(name, metric.value), tooltip=format_with_range(metric))
+        yield label, value, metric.trial
     if partition := summarize_partition(advice.work, trials):
         region = region_display_name(leader_region(advice.work))
         for label, text in (
@@ -118,7 +141,33 @@ def _result_cells(advice: Advice, candidate: Candidate) -> Iterator[tuple[str, _
             ("other clients (median)", describe_side(partition.others)),
             ("acknowledged writes lost (most)", f"{partition.lost_writes:,}"),
         ):
-            yield f"Partition isolates {region}: {label}", _Cell(text, partition.trial)
+            yield f"Partition isolates {region}: {label}", Span(text), partition.trial
+
+
+def _figures_table(advice: Advice) -> Table:
+    def cell(figures: Sequence[Figure], used: Figure) -> Cell:
+        return [
+            [
+                Span(f.text, "strong" if f is used else ""),
+                Span(f" ({f.provenance}: {f.basis})", "note"),
+            ]
+            for f in figures
+        ]
+
+    rows: list[list[Cell]] = []
+    for design, options in advice.options.items():
+        for option in options:
+            if (product := option.product) is None:
+                continue
+            notes = []
+            if product.synced:
+                notes.append(f"Power loss on all machines: {product.synced.description}")
+            if advice.work.together and product.transactions:
+                notes.append(f"Transactions: {product.transactions}.")
+            figures = cell(option.outages, option.outage), cell(option.losses, option.loss)
+            rows.append([[product.name, Span(design.name, "note")], *figures, notes])
+    note = "The requirements were judged by the figures in bold."
+    return Table(["Product", "Write outage", "Lost writes", "Notes"], rows, note=note)
 
 
 def _reproduce_commands(advice: Advice) -> Iterator[str]:
@@ -128,13 +177,3 @@ def _reproduce_commands(advice: Advice) -> Iterator[str]:
         for trial in trials:
             first.setdefault(trial.name, trial.run.again)
         yield from first.values()
-
-
-def _product_rows(advice: Advice) -> Iterator[tuple[Product, str, str]]:
-    """Yield each recommended product with its settings and the command that tests it."""
-    for product in recommended_products(advice, advice.advised):
-        yield (
-            product,
-            recommended_settings(advice.work, product),
-            product_test_command(advice.work, advice.advised, product),
-        )

@@ -14,8 +14,9 @@ from replication.addons.record.experiments import (
     TOTAL,
     Experiment,
 )
-from replication.addons.record.page import PAGE, describe_release
+from replication.addons.record.page import PAGE, describe_release, prose, published_blocks
 from replication.addons.record.runs import Run
+from replication.report.documents.model import Block, Bullets, Command, Document, Heading, Paragraph
 from replication.wording.amounts import format_duration_ns, format_exact_duration
 from replication.wording.phrases import upper_first
 
@@ -26,38 +27,32 @@ _STALE_READ_CAUSES = {
 }
 
 
-def database_page(database: Database, results: Results) -> str:
-    """Return the page of ``database`` in Markdown."""
+def database_page(database: Database, results: Results) -> Document:
     version, day, support = describe_release(database, results)
     components = results.database_runs(database)[0].components
     releases = ",".join(f"{name}={number}" for name, number in reversed(components.items()))
-    parts = [
-        f"# {database.title}",
+    tested = (
         f"Version {version}, tested on {day}: {support}. "
-        f"[Database results](../{PAGE}) compares all databases and explains the experiments.",
-        database.introduction.strip(),
-        "" if database.is_built_in else f"```\nreplication systems --get {releases}\n```",
-    ]
+        f"[Database results](../{PAGE}) compares all databases and explains the experiments."
+    )
+    parts: list[Block] = [Paragraph(prose(tested)), Paragraph(prose(database.introduction.strip()))]
+    parts += [] if database.is_built_in else [Command(f"replication systems --get {releases}")]
     first_settings: Sequence[str] | None = None
     for row in database.rows:
         runs = [run for experiment in EXPERIMENTS for run in results.runs(row, experiment)]
         if not runs:
             continue
-        label = row.label or "default settings"
-        parts.append(f"## {upper_first(label)}")
+        parts.append(Heading(prose(upper_first(row.label or "default settings"))))
         if not database.is_built_in:
-            parts.append(_describe_settings(runs[0].settings, first_settings))
+            parts.append(Paragraph(prose(_describe_settings(runs[0].settings, first_settings))))
         first_settings = runs[0].settings if first_settings is None else first_settings
         for experiment in EXPERIMENTS:
             if results.runs(row, experiment):
                 parts += _experiment_section(row, experiment, results)
-    for title, items in (
-        ("Published findings that these runs do not show", database.published),
-        ("Limits of these results", database.limits),
-    ):
-        if items:
-            parts += [f"## {title}", "\n".join(f"- {item}" for item in items)]
-    return "\n\n".join(filter(None, parts))
+    parts += published_blocks(database.published)
+    if database.limits:
+        parts += [Heading("Limits of these results"), Bullets([*map(prose, database.limits)])]
+    return Document(database.title, parts)
 
 
 def _describe_settings(settings: Sequence[str], first: Sequence[str] | None) -> str:
@@ -74,16 +69,16 @@ def _describe_settings(settings: Sequence[str], first: Sequence[str] | None) -> 
     return f"The settings are those of the first configuration{changes}."
 
 
-def _experiment_section(row: Row, experiment: Experiment, results: Results) -> Iterator[str]:
-    yield f"### {experiment.title}"
+def _experiment_section(row: Row, experiment: Experiment, results: Results) -> Iterator[Block]:
+    yield Heading(experiment.title, 3)
     lines = [_describe_downtime(row, results)] if experiment is FAILURE else []
     for column in COLUMNS:
         if column.experiment is experiment:
             cell = results.cell(row, column)
             lines.append(" ".join(filter(None, _describe_cell(cell, results))))
-    yield "\n".join(f"- {line}" for line in lines)
+    yield Bullets([*map(prose, lines)])
     seeds = [run.seed for run in results.runs(row, experiment)]
-    yield f"```\n{row.command(experiment)} --seeds {min(seeds)}-{max(seeds)}\n```"
+    yield Command(f"{row.command(experiment)} --seeds {min(seeds)}-{max(seeds)}")
 
 
 def _describe_downtime(row: Row, results: Results) -> str:

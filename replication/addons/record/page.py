@@ -8,6 +8,17 @@ from replication.addons.record import experiments
 from replication.addons.record.cells import RUNS_MIN, Result, Results
 from replication.addons.record.databases import Database, Row
 from replication.addons.record.experiments import Column
+from replication.report.documents.model import (
+    Block,
+    Bullets,
+    Cell,
+    Details,
+    Document,
+    Heading,
+    Paragraph,
+    Span,
+    Table,
+)
 from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import join_names, pluralize
 
@@ -67,42 +78,47 @@ Each database's page has the commands that install its release and repeat each c
 `replication record FOLDER` does all runs that FOLDER lacks, and writes these pages."""
 
 
-def summary_page(results: Results) -> str:
-    """Return the main page in Markdown."""
+def prose(text: str) -> Span:
+    """Return this project's own text, which may have Markdown's links and emphasis."""
+    return Span(text, "markdown")
+
+
+def published_blocks(findings: Sequence[str]) -> list[Block]:
+    title = "Published findings that these runs do not show"
+    return [Details(title, [Bullets([*map(prose, findings)])])] if findings else []
+
+
+def summary_page(results: Results) -> Document:
     failover = {"Detection timeout": _detection_timeout, "Write downtime": results.downtime}
-    published = [
-        f"- **{_link(database)}.** {database.published[0]}"
-        for database in results.databases
-        if database.published
+    published = [f"**{_link(d)}.** {d.published[0]}" for d in results.databases if d.published]
+    versions: list[list[Cell]] = [
+        [prose(_link(d)), *describe_release(d, results)] for d in results.databases
     ]
     hidden = (
         f"`record.json` also has {pluralize(results.hidden_runs, 'run')} of older releases or "
         "earlier experiments, which these pages do not show."
     )
-    parts = [
-        "# Database results",
-        "\n".join(f"- {sentence}" for sentence in _headline(results)),
-        READING,
-        "## Failover: downtime and lost writes",
-        _table(results, failover, experiments.LOSS_COLUMNS),
-        FAILOVER,
-        "## Stale reads",
-        _table(results, {}, experiments.STALE_COLUMNS),
-        STALE_READS,
-        "## Lost updates in concurrent transfers",
-        _table(results, {"Recommended client": _transfer_client}, experiments.TRANSFER_COLUMNS),
-        TRANSFERS,
-        *(
-            ["## Published findings that these runs do not show", "\n".join(published)]
-            * bool(published)
+    notes = [_describe_load(results), REPRODUCE, hidden if results.hidden_runs else ""]
+    blocks = [
+        Bullets([*map(prose, _headline(results))]),
+        Paragraph(prose(READING)),
+        Heading("Failover: downtime and lost writes"),
+        _table(results, failover, experiments.LOSS_COLUMNS, FAILOVER),
+        Heading("Stale reads"),
+        _table(results, {}, experiments.STALE_COLUMNS, STALE_READS),
+        Heading("Lost updates in concurrent transfers"),
+        _table(
+            results,
+            {"Recommended client": _transfer_client},
+            experiments.TRANSFER_COLUMNS,
+            TRANSFERS,
         ),
-        "## Versions",
-        markdown_table(["", "version", "tested", "support"], [*_version_rows(results)]),
-        _describe_load(results),
-        REPRODUCE,
-        hidden if results.hidden_runs else "",
+        *published_blocks(published),
+        Heading("Versions"),
+        Table(["", "version", "tested", "support"], versions),
+        *(Paragraph(prose(note)) for note in notes),
     ]
-    return "\n\n".join(filter(None, parts))
+    return Document("Database results", blocks)
 
 
 def _describe_load(results: Results) -> str:
@@ -115,12 +131,6 @@ def _describe_load(results: Results) -> str:
         "downtime, or to show that a power loss loses nothing. Its anomalies are real, but an idle "
         "machine completes more operations and gives other counts."
     )
-
-
-def markdown_table(headings: Sequence[str], rows: Sequence[Sequence[object]]) -> str:
-    """Return a Markdown table, or "" if there are no rows."""
-    lines = [headings, ["---"] * len(headings), *rows]
-    return "\n".join(f"| {' | '.join(map(str, line))} |" for line in lines) if rows else ""
 
 
 def _headline(results: Results) -> Iterator[str]:
@@ -181,8 +191,11 @@ def _link(database: Database) -> str:
 
 
 def _table(
-    results: Results, facts: Mapping[str, Callable[[Row], str]], columns: Sequence[Column]
-) -> str:
+    results: Results,
+    facts: Mapping[str, Callable[[Row], str]],
+    columns: Sequence[Column],
+    note: str,
+) -> Table:
     """Return a table of the rows that ran one of ``columns``; ``facts`` are further columns."""
     lines = []
     for database in results.databases:
@@ -194,8 +207,8 @@ def _table(
             if row is rows[0]:
                 name = ", ".join(filter(None, [_link(database), row.label]))
             cells = [results.text(results.cell(row, column)) for column in columns]
-            lines.append([name, *(fact(row) for fact in facts.values()), *cells])
-    return markdown_table(["", *facts, *(column.heading for column in columns)], lines)
+            lines.append([*map(prose, [name, *(fact(row) for fact in facts.values()), *cells])])
+    return Table(["", *facts, *(column.heading for column in columns)], lines, note=prose(note))
 
 
 def describe_release(database: Database, results: Results) -> tuple[str, str, str]:
@@ -208,8 +221,3 @@ def describe_release(database: Database, results: Results) -> tuple[str, str, st
     day = date.fromisoformat(last.date)
     notes = (support_note(name, version, day) for name, version in last.components.items())
     return last.version + others, last.date, "; ".join(filter(None, notes)) or "supported"
-
-
-def _version_rows(results: Results) -> Iterator[Sequence[str]]:
-    for database in results.databases:
-        yield [_link(database), *describe_release(database, results)]

@@ -5,13 +5,13 @@ from collections.abc import Sequence
 
 from replication.analysis.metrics.lookup import format_metric, path_segment
 from replication.analysis.records.windows import DURING, window_name
-from replication.plan.metrics import Unit, find_metric
+from replication.plan.metrics import Unit, find_metric, metric_path
 from replication.report.documents import plot
-from replication.report.documents.model import Chart, Table, text_cell
+from replication.report.documents.model import Cell, Chart, Table
 from replication.report.documents.series import Series
 from replication.report.documents.tables import needs_control, series_by_row, value_line
 from replication.report.svg import LinearScale
-from replication.wording.amounts import MILLISECOND_NS, format_duration_ns
+from replication.wording.amounts import MILLISECOND_NS, format_duration_ns, format_exact_ms
 
 LOSS_METRICS = ("lost-writes", "lost-updates", "lww-discarded", "lost-elements", "lost-increments")
 BarRow = tuple[str, Series, str]  # the label of a bar, its series and its metric
@@ -26,7 +26,7 @@ def bar_chart(title: str, rows: Sequence[BarRow]) -> Chart | None:
     bars = [
         plot.Bar(
             label,
-            "loss" if metric in LOSS_METRICS else series.family,
+            "loss" if metric_path(metric) in map(metric_path, LOSS_METRICS) else series.family,
             figure.median.value,
             figure.text + _control_note(series, metric),
             [sample.value for sample in figure.spread] if len(figure.spread) > 1 else (),
@@ -35,8 +35,8 @@ def bar_chart(title: str, rows: Sequence[BarRow]) -> Chart | None:
     ]
     known = find_metric(present[0][2])
     is_percentage = known is not None and known.unit is Unit.SHARE
-    data = [
-        [text_cell(label), [value_line(series, metric)]] for label, series, metric, _ in present
+    data: list[list[Cell]] = [
+        [label, [value_line(series, metric)]] for label, series, metric, _ in present
     ]
     caption = f"Bars: {describe_provenance([row[1] for row in present])}."
     if spreads := {figure.spread[0].run.provenance for *_, figure in present if figure.spread[1:]}:
@@ -92,18 +92,19 @@ def nodes_chart(title: str, all_series: Sequence[Series], metric: str) -> Chart 
         1.1 * max(value for _, value in points),
         lambda value: format_metric(metric, value) if value else "0",
     )
-    styles = _line_styles([family for family, _ in lines])
-    marks, labels = [], []
-    for css, line in zip(styles, lines.values(), strict=True):
+    styles = line_styles([family for family, _ in lines])
+    marks = []
+    for css, ((family, _), line) in zip(styles, lines.items(), strict=True):
         marks.append(plot.polyline(x, y, sorted(line), css))
         for nodes, value in line:
             is_highest = value == max(other for size, other in points if size == nodes)
-            place = css if is_highest else f"{css} below"
-            labels.append(
-                plot.point_label(x, y, (nodes, value), format_metric(metric, value), place)
-            )
-    legend = plot.draw_legend(zip(styles, (system for _, system in lines), strict=True))
-    html = legend + plot.draw_plot(x, y, marks, x_title="nodes", labels=labels)
+            marks.append(plot.dot(x, y, (nodes, value), family))
+            text = format_metric(metric, value)
+            marks.append(plot.label(x, y, (nodes, value), text, family, below=not is_highest))
+    legend = plot.draw_legend(
+        zip(map(plot.swatch, styles), (system for _, system in lines), strict=True)
+    )
+    html = legend + plot.draw_plot(x, y, marks, x_title="nodes")
     caption = f"Medians, {describe_provenance(all_series)}."
     return Chart(title, html, series_by_row(all_series, [(title, metric)]), caption)
 
@@ -126,10 +127,10 @@ def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart 
         return None
     x = plot.log_axis(
         [value for _, values in latencies for value in (values[0], values[-1])],
-        lambda ms: f"{ms:g} ms" if ms < 1000 else f"{ms / 1000:g} s",
+        format_exact_ms,
     )
     y = plot.linear_axis(100, lambda percent: f"{percent:g} %", 2)
-    styles = _line_styles([series.family for series, _ in latencies])
+    styles = line_styles([series.family for series, _ in latencies])
     marks, names = [], []
     for css, (series, values) in zip(styles, latencies, strict=True):
         ranks = sorted({*range(0, len(values), len(values) // _CDF_POINTS or 1), len(values) - 1})
@@ -140,7 +141,7 @@ def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart 
             median.text if median else format_duration_ns(values[len(values) // 2] * MILLISECOND_NS)
         )
         names.append(f"{series.name}: median {middle}")
-    html = plot.draw_legend(zip(styles, names, strict=True)) + plot.draw_plot(
+    html = plot.draw_legend(zip(map(plot.swatch, styles), names, strict=True)) + plot.draw_plot(
         x, y, marks, x_title=f"{kind} latency (logarithmic)"
     )
     columns = [("Median", f"{kind}-p50"), ("p90", f"{kind}-p90"), ("p99", f"{kind}-p99")]
@@ -151,7 +152,7 @@ def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart 
     return Chart(title, html, series_by_row(all_series, columns), caption)
 
 
-def _line_styles(families: Sequence[str]) -> list[str]:
+def line_styles(families: Sequence[str]) -> list[str]:
     """Return a CSS class for each line: the colour of its family, dashed after the first."""
     return [
         f"line {family} dash{min(families[:index].count(family), 2)}"

@@ -8,12 +8,13 @@ from replication.report.documents.charts import LOSS_METRICS
 from replication.report.documents.model import (
     Block,
     Bullets,
+    Cell,
     Heading,
     Line,
     Paragraph,
     Span,
     Table,
-    text_cell,
+    join_lines,
 )
 from replication.report.documents.series import Series, describe_source
 from replication.report.documents.tables import series_by_column
@@ -81,7 +82,7 @@ def _outcome(series: Series) -> Line:
         if (figure := series.figure(metric)) and (figure.median.value or metric in _MISSING)
     ]
     parts = [[Span(f"{label} "), f.number(), Span(f.denominator())] for label, f in shown]
-    spans = [span for part in parts for span in (Span("; "), *part)][1:] or [Span("no conflicts")]
+    spans = join_lines(parts, "; ") or [Span("no conflicts")]
     source = describe_source(figure for _, figure in shown) or series.runs[0].provenance
     provenance = Span(f" ({source}).", "note")
     return [Span(f"{series.name}: "), *spans, provenance, *_losses_by_period(series)]
@@ -120,12 +121,10 @@ def key_history_blocks(series: Series) -> Iterator[Block]:
         yield Heading(f"{series.name}: the key {history.key}", 3)
         source = Span(f"{run.provenance}, seed {run.side.seed}", "note", run.href, run.command)
         yield Paragraph([Span(f"{history.outcome} "), Span("(", "note"), source, Span(")", "note")])
-        rows = [
+        rows: list[list[Cell]] = [
             [
-                text_cell(
-                    format_time(event.at_ns, run.side.load_start_ns).replace(" ", "\N{NBSP}")
-                ),
-                text_cell(event.description),
+                format_time(event.at_ns, run.side.load_start_ns).replace(" ", "\N{NBSP}"),
+                event.description,
                 [[Span(value, "code")] for value in event.values],
                 [[Span(version, "code")] for version in event.versions],
             ]

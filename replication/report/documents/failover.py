@@ -6,7 +6,15 @@ from replication.analysis.metrics.lookup import path_segment
 from replication.analysis.records.service import FailoverStep, StepName
 from replication.plan.metrics import SLOW_REQUEST
 from replication.report.documents import charts, timelines
-from replication.report.documents.model import Block, Bullets, Heading, Line, Paragraph, Span
+from replication.report.documents.model import (
+    Block,
+    Bullets,
+    Heading,
+    Line,
+    Paragraph,
+    Span,
+    join_lines,
+)
 from replication.report.documents.series import Series, describe_source
 from replication.report.documents.tables import metric_label, series_by_column
 from replication.wording.amounts import format_duration_ns
@@ -91,7 +99,7 @@ def _outcome(series: Series) -> Line:
         parts.append([Span("no writes for " if outage.median.value else ""), outage.number()])
     if lost:
         parts.append([lost.number(), Span(f"{lost.denominator()} lost")])
-    spans = [span for part in parts for span in (Span("; "), *part)][1:]
+    spans = join_lines(parts, "; ")
     source = describe_source([affected, outage, lost]) or series.runs[0].provenance
     return [Span(f"{series.name}: "), *spans, Span(f" ({source}).", "note")]
 

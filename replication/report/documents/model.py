@@ -1,17 +1,23 @@
-"""The content of a report, independent of its output format."""
+"""The content of a report, independent of its output format.
 
-from collections.abc import Sequence
+All text is escaped on output, so it may hold users' text. The exceptions are the ``html`` of a
+chart, and spans with the style "markdown", which is for this project's own prose.
+"""
+
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from markupsafe import Markup
 
-Style: TypeAlias = Literal["", "strong", "note", "code", "held", "failed", "unclear"]
+Style: TypeAlias = Literal[
+    "", "strong", "note", "code", "held", "failed", "unclear", "informational", "markdown"
+]
 
 
 @dataclass(frozen=True, slots=True)
 class Span:
-    """A piece of text with one style. It is escaped on output, so it may hold users' text."""
+    """A piece of text with one style."""
 
     text: str
     style: Style = ""
@@ -20,24 +26,35 @@ class Span:
 
 
 Line: TypeAlias = Sequence[Span]
-Cell: TypeAlias = Sequence[Line]
+Text: TypeAlias = str | Span | Line
+Cell: TypeAlias = str | Span | Sequence[Text]  # a sequence has one item for each line
 
 
-def text_cell(text: str, style: Style = "") -> Cell:
-    """Return a table cell with one line of text."""
-    return [[Span(text, style)]]
+def spans_of(text: Text) -> Line:
+    if isinstance(text, str):
+        return [Span(text)]
+    return [text] if isinstance(text, Span) else text
 
 
-def plain_text(line: Line) -> str:
-    """Return the text of a line without styles and links."""
-    return "".join(span.text for span in line)
+def lines_of(cell: Cell) -> list[Line]:
+    """Return the lines of a cell that are not empty."""
+    texts = [cell] if isinstance(cell, str | Span) else cell
+    return [spans_of(text) for text in texts if plain_text(text)]
+
+
+def plain_text(text: Text) -> str:
+    return "".join(span.text for span in spans_of(text))
+
+
+def join_lines(lines: Iterable[Text], separator: str) -> Line:
+    return [span for line in lines for span in (Span(separator), *spans_of(line))][1:]
 
 
 @dataclass(frozen=True, slots=True)
 class Heading:
     """The heading of a section (level 2) or a subsection (level 3)."""
 
-    text: str
+    text: Text
     level: int = 2
     anchor: str = ""
 
@@ -46,42 +63,68 @@ class Heading:
 class Paragraph:
     """Running text, or with ``role`` a warning or a small note."""
 
-    line: Line
+    line: Text
     role: Literal["", "warning", "small"] = ""
+    anchor: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class Bullets:
-    """A bulleted list."""
+    """A bulleted list; without ``marked``, each line begins with a symbol of its own."""
 
-    lines: Sequence[Line]
+    lines: Sequence[Text]
+    marked: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class Command:
+    """A command or a path after its label. Readers copy it, so it is never wrapped."""
+
+    text: str
+    label: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """A table whose first column names the rows."""
+    """A table, which is left out if it has no rows.
 
-    columns: Sequence[str]
+    Its first column names the rows, and the others hold prose or numbers. A table of "records"
+    lists many similar items instead, so a long one is collapsed or cut short.
+    """
+
+    columns: Sequence[Cell]
     rows: Sequence[Sequence[Cell]]
-    summary: str = ""  # if set, the HTML page shows only this text until the table is expanded
+    title: str = ""
+    note: Text = ""
+    content: Literal["prose", "numbers", "records"] = "prose"
 
 
 @dataclass(frozen=True, slots=True)
 class Chart:
-    """A chart as HTML, and its data as a table for formats that cannot show the chart."""
+    """A chart or diagram as HTML. Other formats show its ``data``, or else leave it out."""
 
     title: str
     html: Markup
-    data: Table
+    data: Table | None = None
     caption: str = ""
 
 
-Block: TypeAlias = Heading | Paragraph | Bullets | Table | Chart
+@dataclass(frozen=True, slots=True)
+class Details:
+    """A section that the HTML page shows only on request; left out if it has no blocks."""
+
+    title: str
+    blocks: Sequence["Block"]
+    anchor: str = ""
+
+
+Block: TypeAlias = Heading | Paragraph | Bullets | Command | Table | Chart | Details
 
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """A whole report."""
+    """A whole report. If it has a ``question``, its title is the answer."""
 
     title: str
     blocks: Sequence[Block]
+    question: str = ""

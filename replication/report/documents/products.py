@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from replication.backends.measured import OUTAGE, find_measurement
 from replication.backends.models import load_models
-from replication.report.documents.model import Cell, Span, Table, text_cell
+from replication.report.documents.model import Cell, Span, Table
 from replication.report.documents.series import Series
 from replication.report.documents.tables import value_line
 from replication.wording.amounts import format_duration_ns
@@ -29,11 +29,11 @@ def products_table(title: str, all_series: Sequence[Series]) -> Table:
             span, _, source = model.outage_description.partition(", ")
             origin = "derived from its documented timeouts" if model.derived else source
             cited: Cell = [[Span(origin, "note", tooltip=model.source)]]
-            rows.append([text_cell(model.system), text_cell(span), cited])
+            rows.append([model.system, span, cited])
     for series in all_series:
         faults = "; ".join(fault.words for run in series.runs[:1] for fault in run.side.faults)
-        own_fault = text_cell(f"this suite, with its own fault: {faults or 'none'}", "note")
-        rows.append([text_cell(series.name), [value_line(series, OUTAGE)], own_fault])
+        own_fault = Span(f"this suite, with its own fault: {faults or 'none'}", "note")
+        rows.append([series.name, [value_line(series, OUTAGE)], own_fault])
     return Table(["System", title or "Write downtime after a machine failure", "Source"], rows)
 
 
@@ -43,4 +43,4 @@ def _measured_row(name: str, key: str) -> Iterator[list[Cell]]:
     if worst is not None and worst.scenario == _SCENARIO:
         downtime = f"up to {format_duration_ns(worst.value)}" if worst.value else _NO_DOWNTIME
         source = f"measured, version {worst.version}, {worst.runs} runs"
-        yield [text_cell(name), text_cell(downtime), text_cell(source, "note")]
+        yield [name, downtime, Span(source, "note")]

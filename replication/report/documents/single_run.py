@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.report.documents.conflicts import conflict_blocks, key_history_blocks
 from replication.report.documents.failover import failover_blocks, timeout_note
-from replication.report.documents.model import Block, Document, Paragraph, Span
-from replication.report.documents.series import Run, Series
+from replication.report.documents.model import Block, Command, Document, Paragraph, Span
+from replication.report.variants import series_of
 
 
 def reports_of_run(run: RunFindings, run_page: str) -> Iterator[tuple[str, Document]]:
@@ -14,13 +14,7 @@ def reports_of_run(run: RunFindings, run_page: str) -> Iterator[tuple[str, Docum
 
     Every number in them links to ``run_page``.
     """
-    all_series = []
-    for side in run.sides.values():
-        series = Series(side.family, side.title)
-        (series.simulated if side.simulated else series.measured).append(
-            Run(side, run_page, run.again)
-        )
-        all_series.append(series)
+    all_series = [series_of([run], family, href=run_page) for family in run.sides]
     sides = run.sides.values()
     if any(map(had_failover, sides)):
         notes = (block for series in all_series for block in timeout_note(series))
@@ -48,7 +42,7 @@ def had_conflict(side: SideFindings) -> bool:
 def _introduction(run: RunFindings) -> Iterator[Block]:
     first = next(iter(run.sides.values()))
     source = "Simulated" if first.simulated else "Measured on real processes"
-    yield Paragraph([Span(f"{source}, one run. Reproduce: "), Span(run.again, "code")], "small")
+    yield Command(run.again, f"{source}, one run. Reproduce")
     if any(side.machine.too_busy for side in run.sides.values()):
         yield Paragraph(
             [Span("The machine was too busy, so the timings are not valid.")], "warning"

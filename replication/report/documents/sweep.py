@@ -4,21 +4,20 @@ The values are the medians over the seeds, as in the table of the variants.
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from math import isfinite
-from statistics import median
 
 from markupsafe import Markup
 
-from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.analysis.metrics.lookup import format_metric
 from replication.plan.metrics import Metric, Unit
 from replication.plan.units import parse_duration_ns
 from replication.protocol import Family
 from replication.report.documents import plot
-from replication.report.documents.charts import LOSS_METRICS, describe_provenance
-from replication.report.documents.model import Chart, Table, text_cell
+from replication.report.documents.charts import bar_chart, describe_provenance, line_styles
+from replication.report.documents.model import Chart
 from replication.report.documents.series import Series
 from replication.report.svg import LinearScale, LogScale
 from replication.wording.phrases import upper_first
@@ -34,14 +33,9 @@ _LABEL_GAP_Y = 12
 class Variant:
     """The runs of one system in one variant, and the settings that distinguish the variant."""
 
-    name: str
     series: Series
     overrides: Mapping[str, str]
-
-    def values(self, metric: Metric) -> list[float]:
-        """Return the metric's value for each seed that has it."""
-        values = (metric_value(run.side, metric.path) for run in self.series.runs)
-        return [value for value in values if value is not None]
+    is_control: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,40 +50,18 @@ class Curve:
 
 def metric_chart(metric: Metric, variants: Sequence[Variant]) -> Chart | None:
     """Return curves if the variants differ in a number, else bars; None if none has the metric."""
-    present = [variant for variant in variants if variant.values(metric)]
-    if not present:
-        return None
+    present = [variant for variant in variants if variant.series.figure(metric.path)]
+    title = upper_first(metric.label)
+    bars = bar_chart(title, [(v.series.name, v.series, metric.path) for v in present])
     paths = dict.fromkeys(path for variant in present for path in variant.overrides)
     choices = [(path, curves) for path in paths if (curves := _curves_over(path, present))]
-    if choices:
-        html = _draw_curves(metric, *min(choices, key=lambda choice: len(choice[1])))
-    else:
-        html = _draw_bars(metric, present)
-    source = describe_provenance([variant.series for variant in present])
-    caption = f"{upper_first(source)}."
-    if any(len(variant.values(metric)) > 1 for variant in present):
-        caption += f" {'Lines' if choices else 'Bars'}: the median. Dots: one for each seed."
-    rows = [
-        [text_cell(variant.name), text_cell(_median_text(metric, variant))] for variant in present
-    ]
-    title = upper_first(metric.label)
-    return Chart(title, html, Table(["", "Median"], rows), caption)
-
-
-def _median_text(metric: Metric, variant: Variant) -> str:
-    return format_metric(metric.path, median(variant.values(metric)))
-
-
-def _draw_bars(metric: Metric, variants: Sequence[Variant]) -> Markup:
-    bars = []
-    for variant in variants:
-        values = variant.values(metric)
-        colour = "loss" if metric.name in LOSS_METRICS else variant.series.family
-        dots = values if len(values) > 1 else ()
-        bars.append(
-            plot.Bar(variant.name, colour, median(values), _median_text(metric, variant), dots)
-        )
-    return plot.draw_bars(bars, 1 if metric.unit is Unit.SHARE else None)
+    if bars is None or not choices:
+        return bars
+    html = _draw_curves(metric, *min(choices, key=lambda choice: len(choice[1])))
+    caption = f"{upper_first(describe_provenance([variant.series for variant in present]))}."
+    if any(len(variant.series.runs) > 1 for variant in present):
+        caption += " Lines: the median. Dots: one for each seed."
+    return Chart(title, html, bars.data, caption)
 
 
 def _number(text: str) -> float | None:
@@ -107,9 +79,8 @@ def _curves_over(path: str, variants: Sequence[Variant]) -> list[Curve]:
     for variant in variants:
         if (x := _number(variant.overrides.get(path, ""))) is None:
             return []
-        by_system.setdefault((variant.series.family, variant.series.system), []).append(
-            (x, variant)
-        )
+        system = variant.series.system + " (control)" * variant.is_control
+        by_system.setdefault((variant.series.family, system), []).append((x, variant))
     curves = []
     for (family, system), points in by_system.items():
         is_constant = path.partition(".")[0] in {*Family} - {family}
@@ -131,67 +102,51 @@ def _curves_over(path: str, variants: Sequence[Variant]) -> list[Curve]:
 
 
 def _draw_curves(metric: Metric, path: str, curves: Sequence[Curve]) -> Markup:
-    ticks = {x: variant.overrides[path] for curve in curves for x, variant in curve.points}
-    x_axis = _setting_axis(ticks)
-    highest = max(max(variant.values(metric)) for curve in curves for _, variant in curve.points)
-    y_axis = plot.linear_axis(
-        1 if metric.unit is Unit.SHARE else max(highest, 4 if metric.unit is Unit.COUNT else 0),
-        lambda value: format_metric(metric.path, value) if value else "0",
+    ticks = {at: variant.overrides[path] for curve in curves for at, variant in curve.points}
+    lines = [
+        [(at, figure) for at, v in curve.points if (figure := v.series.figure(metric.path))]
+        for curve in curves
+    ]
+    highest = max(figure.spread[-1].value for line in lines for _, figure in line)
+    x, y = (
+        _setting_axis(ticks),
+        plot.linear_axis(
+            1 if metric.unit is Unit.SHARE else max(highest, 4 if metric.unit is Unit.COUNT else 0),
+            lambda value: format_metric(metric.path, value) if value else "0",
+        ),
     )
-    top = max(y_axis.scale.high, highest * _HEADROOM)
-    y_axis = plot.Axis(LinearScale(0, top, 0, 100), y_axis.ticks)
-    marks, legend, texts = [], [], []
-    labels: list[Markup] = []
-    for index, curve in enumerate(curves):
-        css = f"line {curve.family} dash{[c.family for c in curves[:index]].count(curve.family)}"
-        medians = [(x, median(variant.values(metric))) for x, variant in curve.points]
-        if curve.is_constant:
-            ends = [(x, medians[0][1]) for x in (min(ticks), max(ticks))]
-            marks.append(plot.polyline(x_axis, y_axis, ends, css))
-        else:
-            marks.append(plot.polyline(x_axis, y_axis, medians, css))
-        legend.append((css, curve.name + (" (not affected; run once)" * curve.is_constant)))
-        for (x, value), (_, variant) in zip(medians, curve.points, strict=True):
-            values = variant.values(metric)
-            left, heights = x_axis.scale.at(x), [y_axis.scale.at(v) for v in values]
-            labels += (_dot(curve.family, left, height, opacity=0.4) for height in heights)
-            labels.append(_dot(curve.family, left, y_axis.scale.at(value)))
-            texts.append((curve.family, _median_text(metric, variant), left, heights))
+    y = plot.Axis(LinearScale(0, max(y.scale.high, highest * _HEADROOM), 0, 100), y.ticks)
+    marks, legend, labelled = [], [], []
+    styles = line_styles([curve.family for curve in curves])
+    for css, curve, line in zip(styles, curves, lines, strict=True):
+        medians = [(at, figure.median.value) for at, figure in line]
+        ends = [(at, medians[0][1]) for at in (min(ticks), max(ticks))]
+        marks.append(plot.polyline(x, y, ends if curve.is_constant else medians, css))
+        name = curve.name + " (not affected; run once)" * curve.is_constant
+        legend.append((plot.swatch(css), name))
+        for at, figure in line:
+            marks += (plot.dot(x, y, (at, s.value), f"{curve.family} pale") for s in figure.spread)
+            marks.append(plot.dot(x, y, (at, figure.median.value), curve.family))
+            labelled.append((curve.family, at, figure))
     # From the top down, so that the labels of close points are in the order of the points.
-    taken: list[tuple[float, float]] = []
-    for text in sorted(texts, key=lambda text: -median(text[3])):
-        labels += _label(*text, taken)
-    title = f"{path} (logarithmic)" if isinstance(x_axis.scale, LogScale) else path
-    return plot.draw_legend(legend) + plot.draw_plot(
-        x_axis, y_axis, marks, x_title=title, labels=labels
+    taken: list[plot.Point] = []
+    for family, at, figure in sorted(labelled, key=lambda item: -item[2].median.value):
+        for below, value in ((False, figure.spread[-1].value), (True, figure.spread[0].value)):
+            centre = x.scale.at(at), y.scale.at(value) + _LABEL_GAP_Y * (-2 if below else 2) / 3
+            if _is_free(centre, taken):
+                taken.append(centre)
+                marks.append(plot.label(x, y, (at, value), figure.text, family, below=below))
+                break
+    title = f"{path} (logarithmic)" if isinstance(x.scale, LogScale) else path
+    return plot.draw_legend(legend) + plot.draw_plot(x, y, marks, x_title=title)
+
+
+def _is_free(centre: plot.Point, taken: Sequence[plot.Point]) -> bool:
+    """Return whether a label fits at ``centre``, in percent of the frame, next to the others."""
+    left, bottom = centre
+    return bottom > _LABEL_GAP_Y / 3 and all(
+        abs(left - x) >= _LABEL_GAP_X or abs(bottom - y) >= _LABEL_GAP_Y * 0.75 for x, y in taken
     )
-
-
-def _dot(family: str, left: float, bottom: float, opacity: float = 1) -> Markup:
-    return Markup(
-        '<span class="point {}" style="left:{:.1f}%;bottom:{:.1f}%;opacity:{}"></span>'
-    ).format(family, left, bottom, opacity)
-
-
-def _label(
-    family: str, text: str, left: float, heights: Sequence[float], taken: list[tuple[float, float]]
-) -> Iterator[Markup]:
-    """Yield a label above the dots at ``heights``, else below them, unless neither place is free.
-
-    Positions are percentages of the frame. The label's centre is added to ``taken``.
-    """
-    for place, anchor, sign in (("above", max(heights), 1), ("below", min(heights), -1)):
-        centre = anchor + sign * _LABEL_GAP_Y * 2 / 3
-        if centre > _LABEL_GAP_Y / 3 and all(
-            abs(left - x) >= _LABEL_GAP_X or abs(centre - y) >= _LABEL_GAP_Y * 0.75
-            for x, y in taken
-        ):
-            taken.append((left, centre))
-            yield Markup(
-                '<span class="point {} {}" style="left:{:.1f}%;bottom:{:.1f}%;background:none">'
-                "<b>{}</b></span>"
-            ).format(family, place, left, anchor, text)
-            return
 
 
 def _setting_axis(ticks: Mapping[float, str]) -> plot.Axis:

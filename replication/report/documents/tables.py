@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from replication.plan.metrics import find_metric, metric_path
-from replication.report.documents.model import Cell, Line, Span, Table, text_cell
+from replication.report.documents.model import Cell, Line, Span, Table
 from replication.report.documents.series import RATIO, Series
 from replication.wording.phrases import upper_first
 
@@ -83,10 +83,10 @@ def series_by_column(all_series: Sequence[Series], metrics: Sequence[LabelledMet
     """Return a table with a column for each series that ran, and a row for each metric it has."""
     ran = [series for series in all_series if series.runs]
     rows: list[list[Cell]] = [
-        [text_cell(label), *([value_line(series, metric, with_control=True)] for series in ran)]
+        [label, *([value_line(series, metric, with_control=True)] for series in ran)]
         for label, metric in metrics
         if any(series.figure(metric) for series in ran)
     ]
-    settings = [text_cell(series.runs[0].side.configuration, "note") for series in ran]
+    settings = [Span(series.runs[0].side.configuration, "note") for series in ran]
     heads = [column_head(series.name, series.redundancy) for series in ran]
-    return Table(["", *heads], [[text_cell("Settings"), *settings], *rows])
+    return Table(["", *heads], [["Settings", *settings], *rows])

@@ -4,17 +4,34 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import ceil
 
-from markupsafe import Markup
-
 from replication.analysis.findings import SideFindings
 from replication.report.documents import plot
-from replication.report.documents.model import Cell, Chart, Span, Table, text_cell
+from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.series import Run, Series
 from replication.wording.amounts import SECOND_NS
 
 BUCKET_NS = 100_000_000  # of ``Availability.buckets``
 _BARS_MAX = 40
+_HEIGHT = 70
+_LOSS_HEIGHT_MIN = 0.03  # of the frame: a single lost write stays visible among thousands
 Layers = Mapping[str, Counter[int]]  # CSS class -> count in each bucket; stacked in this order
+
+
+def seconds(side: SideFindings, at_ns: int) -> float:
+    """Return a timestamp of the history as seconds after the workload began."""
+    return (at_ns - side.load_start_ns) / SECOND_NS
+
+
+def outcome_layers(side: SideFindings, kinds: Iterable[str]) -> Layers:
+    """Return the outcomes of the "reads" or "writes"; in the warm-up, only the lost writes."""
+    layers: dict[str, Counter[int]] = {css: Counter() for css in ("kept", "fail", "unknown")}
+    warmup_buckets = (side.measure_start_ns - side.load_start_ns) // BUCKET_NS
+    for group in filter(None, map(side.availability.get, kinds)):
+        for index, counts in enumerate(group.buckets, warmup_buckets):
+            for layer, count in zip(layers.values(), counts, strict=True):
+                layer[index] += count
+    lost = _by_bucket(side, side.conflicts.losses_over_time)
+    return {"loss": lost, **layers, "kept": layers["kept"] - lost}
 
 
 def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> Chart | None:
@@ -24,12 +41,11 @@ def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> C
     """
 
     def layers(side: SideFindings) -> Layers:
-        lost = _by_bucket(side, side.conflicts.losses_over_time)
-        warmup_buckets = (side.measure_start_ns - side.load_start_ns) // BUCKET_NS
-        buckets = list(enumerate(side.availability["writes"].buckets, warmup_buckets))
-        acknowledged = Counter({index: ok for index, (ok, _, _) in buckets})
-        unserved = Counter({index: failed + unknown for index, (_, failed, unknown) in buckets})
-        return {"loss": lost, "kept": acknowledged - lost, "unserved": unserved}
+        found = outcome_layers(side, ["writes"])
+        return {
+            **{css: found[css] for css in ("loss", "kept")},
+            "unserved": found["fail"] + found["unknown"],
+        }
 
     def typical(series: Series) -> Run:
         return series.typical_run(typical_by)
@@ -86,43 +102,19 @@ def _stacked_chart(
     if not shown:
         return None
     layers = [layers_of(run.side) for _, run in shown]
-    buckets = max(
-        *(ceil((run.side.load_end_ns - run.side.load_start_ns) / BUCKET_NS) for _, run in shown),
-        *(max(layer, default=0) + 1 for panel in layers for layer in panel.values()),
-    )
-    per_bar = ceil(buckets / _BARS_MAX)
-    bar_s = per_bar * BUCKET_NS / SECOND_NS
-    stacks = [
-        [
-            {
-                css: sum(layer[i] for i in range(first, first + per_bar))
-                for css, layer in panel.items()
-            }
-            for first in range(0, buckets, per_bar)
-        ]
-        for panel in layers
-    ]
-    x = plot.linear_axis(buckets * BUCKET_NS / SECOND_NS, lambda seconds: f"{seconds:g} s", 7)
-    highest = max(sum(stack.values()) for panel in stacks for stack in panel)
-    y = plot.count_axis(highest)
+    bar_s, stacks = stack_bars([run.side for _, run in shown], layers, _BARS_MAX)
+    x = plot.linear_axis(len(stacks[0]) * bar_s, "{:g} s".format, 7)
+    y = plot.count_axis(max(bar.total() for stack in stacks for bar in stack))
     has_faults = any(run.side.faults for _, run in shown)
     legend = [*meanings.items(), *([("fault", "during the fault")] if has_faults else [])]
-    html, rows = plot.draw_legend(legend), []
-    for (series, run), panel, stacked in zip(shown, layers, stacks, strict=True):
-        marks = [*_fault_bands(run.side, x, y)]
-        for index, stack in enumerate(stacked):
-            bottom = 0
-            for css, count in stack.items():
-                if count:
-                    left = index * bar_s
-                    marks.append(
-                        plot.area(x, y, left, left + 0.9 * bar_s, bottom, bottom + count, css)
-                    )
-                bottom += count
+    html = plot.draw_legend((plot.swatch(css), meaning) for css, meaning in legend)
+    rows: list[list[Cell]] = []
+    for (series, run), panel, stack in zip(shown, layers, stacks, strict=True):
+        marks = [*fault_bands(run.side, x), *stacked_marks(x, y, stack, bar_s, meanings)]
         lost = panel["loss"].total()
         heading = f"{series.name}: {lost or 'none'} lost ({run.provenance}, seed {run.side.seed})"
-        html += plot.draw_plot(x, y, marks, title=heading, low=True)
-        rows.append([text_cell(series.name), *(_total(panel[css], run) for css in meanings)])
+        html += plot.draw_plot(x, y, marks, title=heading, height=_HEIGHT)
+        rows.append([series.name, *(_total(panel[css], run) for css in meanings)])
     caption = f"{counted} per {bar_s:g} s, by the time since the workload began."
     columns = ["", *(meaning.capitalize() for meaning in meanings.values())]
     return Chart(title, html, Table(columns, rows), caption)
@@ -132,9 +124,46 @@ def _total(counts: Counter[int], run: Run) -> Cell:
     return [[Span(f"{counts.total():,}", "", run.href), Span(f" ({run.provenance})", "note")]]
 
 
-def _fault_bands(side: SideFindings, x: plot.Axis, y: plot.Axis) -> Iterable[Markup]:
+def stack_bars(
+    sides: Sequence[SideFindings], all_layers: Sequence[Layers], bars_max: int
+) -> tuple[float, list[list[Counter[str]]]]:
+    """Merge buckets into bars: return a bar's length in seconds, and each side's bars by layer."""
+    buckets = max(
+        1,
+        *(ceil((side.load_end_ns - side.load_start_ns) / BUCKET_NS) for side in sides),
+        *(max(layer, default=0) + 1 for layers in all_layers for layer in layers.values()),
+    )
+    per_bar = ceil(buckets / bars_max)
+    stacks = [[Counter[str]() for _ in range(0, buckets, per_bar)] for _ in all_layers]
+    for stack, layers in zip(stacks, all_layers, strict=True):
+        for css, layer in layers.items():
+            for bucket, count in (+layer).items():
+                stack[bucket // per_bar][css] += count
+    return per_bar * BUCKET_NS / SECOND_NS, stacks
+
+
+def stacked_marks(
+    x: plot.Axis,
+    y: plot.Axis,
+    stack: Sequence[Counter[str]],
+    bar_s: float,
+    meanings: Mapping[str, str],
+    *,
+    rates: bool = False,
+) -> Iterable[str]:
+    """Yield the rectangles of stacked bars, as counts or as ``rates`` per second."""
+    for index, bar in enumerate(stack):
+        across, bottom = (index * bar_s, (index + 0.9) * bar_s), 0.0
+        for css, count in bar.items():
+            height = count / bar_s if rates else count
+            top = bottom + max(height, _LOSS_HEIGHT_MIN * y.scale.high if css == "loss" else 0)
+            tooltip = f"{across[0]:.1f} s: {count:,} {meanings[css]}"
+            yield plot.area(x, y, across, (bottom, top), css, tooltip)
+            bottom = top
+
+
+def fault_bands(side: SideFindings, x: plot.Axis) -> Iterable[str]:
     for fault in side.faults:
         if fault.injected_ns is not None:
-            times_ns = (fault.injected_ns, fault.healed_ns or side.load_end_ns)
-            start, end = ((at_ns - side.load_start_ns) / SECOND_NS for at_ns in times_ns)
-            yield plot.area(x, y, start, end, 0, y.scale.high, "fault")
+            end_ns = fault.healed_ns or side.load_end_ns
+            yield plot.band(x, seconds(side, fault.injected_ns), seconds(side, end_ns), "fault")

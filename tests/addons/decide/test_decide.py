@@ -12,6 +12,7 @@ from click.testing import CliRunner
 from replication import api
 from replication.addons.cli import decide
 from replication.addons.decide.candidates import Candidate, candidates, rank_leaders, region_of
+from replication.addons.decide.explain import headline
 from replication.addons.decide.measure import decide as run_trials
 from replication.addons.decide.needs import (
     QUESTIONS,
@@ -21,7 +22,7 @@ from replication.addons.decide.needs import (
     parse_typed_answer,
     read_needs,
 )
-from replication.addons.decide.page import render_page, terminal_lines
+from replication.addons.decide.page import REGIONAL_ROWS, ROWS, render_page
 from replication.addons.decide.products import (
     load_products,
     matching_products,
@@ -45,7 +46,13 @@ from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.report import run_directory
 from replication.simulation.execute import simulate
-from tests.support.advice_sample import THREE_CONTINENTS, advice_for, fake_trials, output_for
+from tests.support.advice_sample import (
+    THREE_CONTINENTS,
+    advice_for,
+    fake_trials,
+    output_for,
+    printed,
+)
 
 
 @pytest.mark.parametrize(
@@ -65,13 +72,13 @@ def test_different_requirements_get_different_recommendations(needs: Needs, expe
     advice = advice_for(needs)
     assert advice.advised.key == expected
     assert not advice.missed
-    assert terminal_lines(advice)[0] in render_page(advice)
+    assert headline(advice) in render_page(advice)
 
 
 def test_advice_states_the_data_loss_on_power_loss() -> None:
     advice = advice_for(Needs(may_lose_writes=True, may_read_stale=True))
     expected = "A write is synced up to 10 s after it is acknowledged"
-    assert f"with Cassandra: {expected}" in "\n".join(terminal_lines(advice))
+    assert f"with Cassandra: {expected}" in printed(advice)
     assert expected in render_page(advice)
 
 
@@ -114,7 +121,7 @@ def test_advice_names_the_client_patterns_that_the_requirements_need() -> None:
 
 def test_unmet_requirements_are_reported() -> None:
     advice = advice_for(Needs(longest_outage_ns=10_000_000))
-    assert "No design meets all your requirements" in "\n".join(terminal_lines(advice))
+    assert "No design meets all your requirements" in printed(advice)
     assert [need.description for need in advice.missed] == [
         "writes resume within 10 ms after a failure"
     ]
@@ -274,7 +281,7 @@ def test_product_must_suit_the_regions_and_the_amount_of_data() -> None:
     assert matching_products(Needs(regions=THREE_CONTINENTS), multi_leader)
 
 
-FIGURE = re.compile(r'<a href="(.+?)/report.html" data-measure="(.+?)" title="(.+?)">(.+?)</a>')
+FIGURE = re.compile(r'<a href="([^"]+)/report.html" title="(.+?)">(.+?)</a>')
 
 
 @pytest.mark.long
@@ -297,14 +304,15 @@ def test_every_number_on_the_page_matches_the_run_it_links_to(
     text = path.read_text()
     figures = FIGURE.findall(text)
     assert len(figures) == 4 * 2
-    for folder, name, with_range, median in figures:
+    names = [name for *_, name in (*REGIONAL_ROWS, *ROWS) for _ in advice.trials]
+    for name, (folder, with_range, median) in zip(names, figures, strict=True):
         findings = run_directory.read_findings(path.parent / folder)
         [side] = findings.sides.values()
         assert format_metric(name, metric_value(side, name)) == median
         assert with_range.startswith(median)
     assert {entry.run.seed for entry in advice.trials[advice.advised]} == {3, 4, 5}
     assert all((path.parent / link).is_file() for link in re.findall(r'href="(\d.+?)"', text))
-    output = "\n".join(terminal_lines(advice))
+    output = printed(advice)
     assert "Its clients: no outage. Clients elsewhere: no writes until it healed." in output
     assert re.search(r"A write takes [\d.]+ ms from Frankfurt and [\d.]+ ms from Virginia", output)
     assert advice.traffic is not None

@@ -8,12 +8,17 @@ import pytest
 from replication.addons.decide.candidates import Candidate, candidates
 from replication.addons.decide.explain import headline, recommended_products
 from replication.addons.decide.needs import Needs
-from replication.addons.decide.page import terminal_lines
 from replication.addons.decide.recommend import Advice, advise
 from replication.addons.decide.trials import Trials
 from replication.backends import measured
 from replication.backends.measured import LOSS, OUTAGE, Measurement
-from tests.support.advice_sample import THREE_CONTINENTS, advice_for, fake_source, output_for
+from tests.support.advice_sample import (
+    THREE_CONTINENTS,
+    advice_for,
+    fake_source,
+    output_for,
+    printed,
+)
 
 SECOND_NS = 10**9
 ORDERS = Needs(longest_outage_ns=30 * SECOND_NS, one_order=True, together=True)
@@ -43,7 +48,7 @@ def test_outage_is_judged_by_the_worst_known_figure_which_is_named(
     assert advice.advised.key == "consensus"
     assert advice.runner_up is not None
     assert advice.runner_up.key == "synchronous"
-    output = "\n".join(terminal_lines(advice))
+    output = printed(advice)
     assert f"within 30 s after a failure (worst known outage: {used})" in output
     assert f"If writes may be unavailable for {limit_s} s: single-leader with synchr" in output
 
@@ -54,7 +59,7 @@ def test_measured_loss_rules_out_a_product_whatever_it_documents(
     advice = advice_with(monkeypatch, ORDERS, {("etcd", LOSS): 3})
     assert headline(advice) == "Use CockroachDB or MongoDB: single-leader with consensus."
     expected = "etcd is ruled out by lost writes: 3 writes (measured: worst of 5 runs, version 1.0"
-    assert expected in "\n".join(terminal_lines(advice))
+    assert expected in printed(advice)
 
 
 def test_product_with_too_slow_a_failover_is_not_recommended() -> None:
@@ -112,9 +117,9 @@ def test_leaderless_consensus_is_described_if_it_matters_and_never_recommended()
     strong, weak = (
         advise(needs, fake_source(needs, candidates(needs))) for needs in (ORDERS, SESSIONS)
     )
-    text = "\n".join(terminal_lines(strong))
+    text = printed(strong)
     assert "Accord in Cassandra 6" in text
     assert "pre-release" in text
     assert "EPaxos is for teaching and experiments, not for production" in text
-    assert "Accord" not in "\n".join(terminal_lines(weak))
+    assert "Accord" not in printed(weak)
     assert "epaxos" not in {candidate.backend for candidate in candidates(ORDERS)}

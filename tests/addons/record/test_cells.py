@@ -9,6 +9,7 @@ from replication.addons.record.databases import load_databases
 from replication.addons.record.experiments import COLUMNS, LOSS_COLUMNS, LOST_IN_FAILURE
 from replication.addons.record.page import summary_page
 from replication.addons.record.runs import read_runs
+from replication.report.documents.markdown import to_markdown
 from replication.wording.amounts import DASH
 from tests.support.harness.database_results import ETCD, LOSSY, REDIS, SAFE, failures
 from tests.support.paths import ROOT
@@ -42,7 +43,7 @@ def test_control_of_the_same_database_is_preferred():
 def test_only_the_newest_release_is_shown():
     runs = failures(LOSSY, 1, 1, 1, version="9.0.0") + failures(SAFE, 0, 0, 0, version="10.0.0")
     assert text(LOSSY, runs) == DASH
-    assert "also has 3 runs of older releases" in summary_page(Results([REDIS], runs))
+    assert "also has 3 runs of older releases" in to_markdown(summary_page(Results([REDIS], runs)))
 
 
 def test_overloaded_machine_invalidates_downtime_but_not_losses():
@@ -77,7 +78,9 @@ def test_losses_invented_in_a_copy_of_the_published_results_are_not_confirmed():
         assert results.result(results.cell(rows["etcd"], column)) is Result.DISPUTED
         assert results.result(results.cell(rows["dynamo"], column)) is Result.DISPUTED
         assert results.result(results.cell(rows["redis"], column)) is Result.FOUND
-    losses = [line for line in summary_page(results).splitlines()[:10] if "lost " in line]
+    losses = [
+        line for line in to_markdown(summary_page(results)).splitlines()[:10] if "lost " in line
+    ]
     assert not any("etcd" in line for line in losses if "updates" not in line)
 
 

@@ -7,6 +7,7 @@ from replication.analysis.findings import SideFindings
 from replication.analysis.headline.template import build_headline
 from replication.analysis.metrics.lookup import metric_value, path_segment
 from replication.protocol import Family
+from replication.report.documents.series import Series
 from replication.report.rows import headline_rows
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs
@@ -35,7 +36,7 @@ def test_a_write_is_fastest_in_the_region_of_the_leader(sides: dict[str, SideFin
 
 
 def test_tables_have_a_row_for_each_region(sides: dict[str, SideFindings]) -> None:
-    columns = {name: [side] for name, side in sides.items()}
+    columns = [Series.of([side]) for side in sides.values()]
     labels = [row.label for row in headline_rows(columns, ["write-p50-by-region"])]
     assert [f"Write latency, median, from {region}" in labels for region in REGIONS] == [True] * 3
 

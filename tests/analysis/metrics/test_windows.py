@@ -6,7 +6,8 @@ from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report import windows
-from replication.report.summary import summarize
+from replication.report.summary import main_table
+from tests.support import reports
 from tests.support.histories import FAIL, OK, Script
 
 SIDES = [["n1", "n2", "c1"], ["n3", "n4", "n5", "c3"]]
@@ -80,8 +81,7 @@ def test_an_isolated_region_reaches_the_headline_and_the_tables(tmp_path):
         [api.SimulationRequest(api.load_scenario(path))], runs=None, workers=1
     )
     assert "(Frankfurt: 0 %)" in run.answer
-    rows = {row.label: row.text("leader") for row in summarize(run).headline_rows}
-    assert rows["… Frankfurt"] == "0 %"
+    assert reports.rows_of(main_table([run]))["… Frankfurt"] == ["0 %"]
     [table] = windows.fault_window_tables(run)
     assert table.columns == ["", "Raft before", "Raft during", "Raft after"]
     frankfurt = next(row for row in table.rows if row[0] == "… Frankfurt")

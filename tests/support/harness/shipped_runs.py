@@ -13,7 +13,7 @@ from replication.batch import sweeps
 from replication.checker.findings import Verdict
 from replication.plan.load import list_scenarios, load_scenario
 from replication.protocol import Family
-from replication.report.summary import summarize
+from replication.report.verdicts import conclusion
 
 BOTH = tuple(Family)
 NAMES = [scenario.name for scenario in list_scenarios()]
@@ -55,7 +55,7 @@ def main(seeds, names):
         failures = [run for run in runs if run.verdict is not Verdict.VALID]
         print(f"{name}: {len(runs) - len(failures)} of {len(runs)} runs valid", flush=True)
         for run in failures:
-            print(f"  {run.again}: {summarize(run).failure_reason}", flush=True)
+            print(f"  {run.again}: {conclusion([run])}", flush=True)
         failed += len(failures)
     return int(failed > 0)
 

@@ -1,0 +1,198 @@
+"""Caveats on how far the results of a run can be trusted."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from math import ceil
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.history import CPU_SHARE_MAX, SEND_LAG_NS_P99_MAX, WAITED_SHARE_MAX, MachineReport
+from replication.wording.amounts import (
+    SECOND_NS,
+    format_count,
+    format_duration_ns,
+    format_exact_duration,
+    format_percentage,
+    format_rate,
+)
+from replication.wording.phrases import pluralize
+
+LAG_SHARE_MAX = 0.1  # fraction of a latency below which the driver's lag changes no conclusion
+UNSENT_SHARE_MAX = 0.01
+# Fraction of the time that a client has per operation. In 24 of 24 runs on a busy machine, a
+# median latency above 100 % of that time predicted that the run failed.
+CLIENT_SHARE_MAX = 0.8
+SEED_NOTE = (
+    "The seed fixes the operations, their scheduled times and the faults, but not the operating "
+    "system's scheduling, so results vary slightly between runs."
+)
+SIMULATED_SEED_NOTE = (
+    "Simulated: virtual time, network and disk. The same seed reproduces the run exactly. "
+    "Durations come from the simulator's model, not from real hardware."
+)
+NO_SCHEDSTAT_NOTE = (
+    "CPU contention could not be measured: this kernel does not report how long processes wait "
+    "for a core (/proc/PID/schedstat)."
+)
+SINGLE_RUN_NOTE = (
+    "Each side ran once, so small differences are noise. Repeat with other seeds before deciding."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Caveat:
+    """A caveat about the results. ``serious`` ones appear next to the verdict."""
+
+    side: str | None  # None: the whole run
+    words: str
+    serious: bool
+    about_load: bool = False  # the machine or the load driver could not keep up
+
+    def __str__(self) -> str:
+        return f"{self.side}: {self.words}" if self.side else self.words
+
+
+def run_caveats(run: RunFindings) -> list[Caveat]:
+    """Return the warnings on how far a run's results can be trusted, with serious ones first."""
+    marks = [
+        mark for name, side in run.sides.items() for mark in _side_caveats(name, side, run.answer)
+    ]
+    simulated = [side.simulated for side in run.sides.values()]
+    if any(simulated):
+        marks.append(Caveat(None, SIMULATED_SEED_NOTE, serious=False))
+    if not all(simulated):
+        marks.append(Caveat(None, SEED_NOTE, serious=False))
+        loaded = [side for side in run.sides.values() if any(side.operations.values())]
+        known = [side.simulated or side.machine.driver_waited_share is not None for side in loaded]
+        if not all(known):
+            marks.append(Caveat(None, NO_SCHEDSTAT_NOTE, serious=False))
+    if len(run.sides) > 1:
+        marks.append(Caveat(None, SINGLE_RUN_NOTE, serious=False))
+    return sorted(marks, key=lambda mark: not mark.serious)
+
+
+def _describe_cpu_contention(machine: MachineReport) -> str:
+    """Describe which processes waited for a CPU core, and the CPU use of other programs."""
+    shares = {
+        "The nodes": machine.nodes_waited_share,
+        "The load driver": machine.driver_waited_share,
+    }
+    waited = [
+        f"{who} waited for a CPU core for {format_percentage(share)} of the workload "
+        f"(limit {WAITED_SHARE_MAX:.0%})."
+        for who, share in shares.items()
+        if share is not None
+    ]
+    others = (
+        []
+        if machine.others_share is None
+        else [f"Other programs used {format_percentage(machine.others_share)} of the CPU."]
+    )
+    return " ".join(
+        [
+            "This machine was too busy.",
+            *waited,
+            *others,
+            "This side's latencies, throughput and success rates are unreliable.",
+        ]
+    )
+
+
+def _side_caveats(name: str, side: SideFindings, answer: str) -> Iterable[Caveat]:
+    if side.machine.too_busy:
+        yield Caveat(name, _describe_cpu_contention(side.machine), True, about_load=True)
+    if side.interrupted:
+        yield Caveat(
+            name, "Interrupted run: only the operations recorded so far were checked.", True
+        )
+    for problem in (problem for problem in side.problems if problem not in answer):
+        yield Caveat(name, f"Problem: {problem}", True)
+    yield from _driver_caveats(name, side)
+    yield from _fault_caveats(name, side)
+    if side.polled_every_ns:
+        interval = format_duration_ns(side.polled_every_ns)
+        message = (
+            f"Observed from outside: the nodes were polled for their leader every {interval}, "
+            "which limits the precision of election times. Internal events and messages are not "
+            "visible."
+        )
+        yield Caveat(name, message, False)
+    for finding in side.findings.values():
+        for note in finding.coverage.notes:
+            yield Caveat(name, f"{finding.title}: {note}", False)
+    warmup_ns = side.measure_start_ns - side.load_start_ns
+    if warmup_ns > 0:
+        message = (
+            f"The {format_exact_duration(warmup_ns)} warm-up is checked for "
+            "correctness, but excluded from metrics."
+        )
+        yield Caveat(name, message, False)
+    if side.thinned:
+        yield Caveat(name, f"Latency plot: {side.thinned}", False)
+
+
+def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
+    """Yield caveats on how far the load driver fell behind, and its effect on the latencies."""
+    driver = side.driver
+    if side.generator_bound:
+        busy = driver.cpu_share > CPU_SHARE_MAX
+        significant = busy or side.lag_share is None or side.lag_share > LAG_SHARE_MAX
+        share = format_percentage(side.lag_share)
+        verdict = (
+            f"up to {share} of the measured latency is the driver's own lag"
+            if significant
+            else f"its lag is at most {share} of the median and p99 latency"
+        )
+        message = (
+            f"Generator-bound: the load driver started 1 % of operations more than "
+            f"{format_duration_ns(driver.send_lag_ns_p99)} late (limit "
+            f"{format_exact_duration(SEND_LAG_NS_P99_MAX)}; median "
+            f"{format_duration_ns(driver.send_lag_ns_p50)}) and used "
+            f"{format_percentage(driver.cpu_share)} of a core (limit "
+            f"{CPU_SHARE_MAX:.0%}): {verdict}."
+        )
+        yield Caveat(name, message, significant, about_load=True)
+    if not side.machine.too_busy:  # otherwise more clients would not help
+        yield from _client_caveats(name, side)
+    unsent = driver.planned - driver.sent
+    if unsent > 0:
+        message = (
+            f"{format_count(unsent)} of "
+            f"{pluralize(driver.planned, 'planned operation')} "
+            "were never started: their clients were still blocked when the workload ended."
+        )
+        yield Caveat(name, message, unsent > UNSENT_SHARE_MAX * driver.planned, about_load=True)
+
+
+def _client_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
+    """Yield a caveat if there were too few clients to sustain the rate at this latency."""
+    driver, load_ns = side.driver, side.load_end_ns - side.load_start_ns
+    latency_ns = 1_000_000 * max(side.reads.p50_ms or 0, side.writes.p50_ms or 0)
+    if not driver.clients or not driver.planned or load_ns <= 0:
+        return
+    budget_ns = driver.clients * load_ns / driver.planned
+    per_s = driver.planned * SECOND_NS / load_ns
+    if latency_ns > CLIENT_SHARE_MAX * budget_ns:
+        needed = ceil(driver.clients * latency_ns / (CLIENT_SHARE_MAX * budget_ns))
+        nearly = "nearly as long, " if latency_ns < budget_ns else ""
+        message = (
+            f"{pluralize(driver.clients, 'client')} can sustain "
+            f"{format_rate(per_s)} only "
+            f"if a request takes less than {format_duration_ns(budget_ns)}; here it took "
+            f"{nearly}{format_duration_ns(latency_ns)}. Too few clients may have caused "
+            f"the unserved requests: set workload.clients to at least {needed}."
+        )
+        yield Caveat(name, message, True)
+
+
+def _fault_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
+    for fault in side.faults:
+        label = f"Fault {fault.number} ({fault.words})"
+        if fault.problem:
+            yield Caveat(name, f"{label}: {fault.problem}", True)
+        elif fault.injected_ns is None:
+            yield Caveat(name, f"{label} was not injected.", True)
+        elif not fault.effective:
+            yield Caveat(name, f"{label} left no evidence that it took effect.", True)
+        else:
+            shown = "; ".join(fault.evidence) or "evidence recorded"
+            yield Caveat(name, f"{label} took effect: {shown}.", False)

@@ -1,0 +1,104 @@
+"""Renders a document as GitHub-flavoured Markdown, with a table of its data for each chart."""
+
+import re
+from collections.abc import Iterable, Iterator
+from urllib.parse import quote
+
+from replication.report.documents.model import (
+    Block,
+    Bullets,
+    Cell,
+    Chart,
+    Command,
+    Details,
+    Document,
+    Heading,
+    Paragraph,
+    Span,
+    Table,
+    Text,
+    lines_of,
+    spans_of,
+)
+from replication.report.formats import escape_unprintable
+
+RECORDS_MAX = 20  # per table, to keep pull requests short
+# Backslash escapes work for every ASCII punctuation sign (CommonMark §2.4).
+_ESCAPES = str.maketrans({char: f"\\{char}" for char in "\\`*_{}[]<>#|~$@!&"})
+# The place of the backslash that keeps the start of a line from becoming a list or a rule.
+_BLOCK_MARKER = re.compile(r"^(\d+(?=[.)](?: |$))|(?=[-+=](?:[ =-]|$)))")
+
+
+def to_markdown(document: Document) -> str:
+    question = [Paragraph(document.question)] if document.question else []
+    return blocks_to_markdown([Heading(document.title, 1), *question, *document.blocks])
+
+
+def blocks_to_markdown(blocks: Iterable[Block]) -> str:
+    return "\n\n".join(part for block in blocks for part in _parts(block) if part) + "\n"
+
+
+def _parts(block: Block) -> Iterator[str]:
+    match block:
+        case Heading():
+            yield f"{'#' * block.level} {_line(block.text)}"
+        case Paragraph():
+            yield ("> " if block.role == "warning" else "") + _line_of_block(block.line)
+        case Bullets():
+            yield "\n".join(f"- {_line_of_block(line)}" for line in block.lines)
+        case Command(label=""):
+            fence = _fence(block.text, "```")
+            yield f"{fence}\n{escape_unprintable(block.text)}\n{fence}"
+        case Command():
+            yield _line([Span(f"{block.label}: "), Span(block.text, "code")])
+        case Table() if block.rows:
+            yield from _table_parts(block)
+        case Chart(data=Table() as data):
+            yield _line(Span(block.title, "strong"))
+            yield from _parts(data)
+        case Details() if block.blocks:
+            yield blocks_to_markdown([Heading(block.title), *block.blocks]).rstrip()
+
+
+def _table_parts(table: Table) -> Iterator[str]:
+    shown = table.rows[: RECORDS_MAX if table.content == "records" else None]
+    alignment = "---:" if table.content == "numbers" else "---"
+    rows = [[*map(_cell, table.columns)], ["---", *[alignment] * (len(table.columns) - 1)]]
+    rows += ([*map(_cell, row)] for row in shown)
+    yield _line(Span(table.title, "strong"))
+    yield "\n".join(f"| {' | '.join(row)} |" for row in rows)
+    if hidden := len(table.rows) - len(shown):
+        yield f"{hidden} more rows are in report.html."
+    yield _line_of_block(table.note)
+
+
+def _cell(cell: Cell) -> str:
+    # In a table, GitHub ends the cell at a bar even inside a code span.
+    return "<br>".join(_line(line, code_bar="\\|") for line in lines_of(cell))
+
+
+def _line_of_block(text: Text) -> str:
+    is_own_prose = any(span.style == "markdown" for span in spans_of(text))
+    return _line(text) if is_own_prose else _BLOCK_MARKER.sub(r"\1\\", _line(text))
+
+
+def _line(text: Text, code_bar: str = "|") -> str:
+    return "".join(_span(span, code_bar) for span in spans_of(text) if span.text)
+
+
+def _span(span: Span, code_bar: str) -> str:
+    if span.style == "markdown":
+        return span.text
+    text = escape_unprintable(span.text)
+    if span.style == "code":
+        fence, padding = _fence(text, "`"), " " * ("`" in text)
+        return f"{fence}{padding}{text}{padding}{fence}".replace("|", code_bar)
+    text = text.translate(_ESCAPES)
+    if span.href:
+        text = f"[{text}]({quote(span.href, safe='/#:%')})"
+    return f"**{text}**" if span.style in ("strong", "failed") else text
+
+
+def _fence(code: str, shortest: str) -> str:
+    """Return backticks that can enclose ``code``, even if it has some (CommonMark §6.1)."""
+    return _fence(code, shortest + "`") if shortest in code else shortest

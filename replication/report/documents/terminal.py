@@ -1,0 +1,127 @@
+"""Prints the blocks of a document in a terminal.
+
+Every verdict is also given as text, so NO_COLOR and pipes lose no information. Text is never
+interpreted as markup.
+"""
+
+from collections.abc import Iterable
+
+import rich.table
+import rich.text
+from rich.console import Console
+
+from replication.report.documents.model import (
+    Block,
+    Bullets,
+    Cell,
+    Chart,
+    Command,
+    Details,
+    Heading,
+    Paragraph,
+    Span,
+    Table,
+    Text,
+    lines_of,
+    plain_text,
+    spans_of,
+)
+from replication.report.formats import NO_BREAK_SPACE, TIMES_SIGN, escape_unprintable, join_units
+from replication.wording.amounts import DASH
+
+WIDTH_MAX = 100  # longer lines are hard to follow across
+_GAP = 2
+_NUMBER_WIDTH_MIN = 16
+_STYLES = {"strong": "bold", "note": "dim", "held": "green", "failed": "red", "unclear": "yellow"}
+# Rich breaks lines at a no-break space too. This character is unprintable, so no text has it.
+_JOINER = "\ue000"
+_ASCII = str.maketrans(
+    {"✔": "+", "✘": "x", "○": "o", "µ": "u", "…": "...", DASH: "-", TIMES_SIGN: "x"}
+)
+
+
+def print_blocks(blocks: Iterable[Block], console: Console | None = None) -> None:
+    """Print ``blocks``, with an empty line before each heading and around each table."""
+    console = console or Console()
+    with console.capture() as capture:
+        for block in blocks:
+            _print_block(console, block)
+    text, was_empty = "", True
+    for line in capture.get().replace(_JOINER, " ").splitlines():
+        if line.strip() or not was_empty:
+            text += line.rstrip(" ") + "\n"
+        was_empty = not line.strip()
+    if "utf" not in console.encoding.lower():
+        text = text.translate(_ASCII).encode(console.encoding, "replace").decode(console.encoding)
+    console.file.write(text)
+    console.file.flush()
+
+
+def _print_block(console: Console, block: Block) -> None:
+    match block:
+        case Heading():
+            console.print()
+            _print_wrapped(console, [Span(s.text, "strong") for s in spans_of(block.text)])
+        case Paragraph(role="warning"):
+            _print_wrapped(console, [Span("! ", "unclear"), *spans_of(block.line)], "", "  ")
+        case Paragraph():
+            _print_wrapped(console, block.line)
+        case Bullets():
+            for line in block.lines:
+                _print_wrapped(console, line, "  ", "    ")
+        case Command():
+            text = f"{block.label}: {block.text}" if block.label else f"  {block.text}"
+            console.print(rich.text.Text(escape_unprintable(text)), soft_wrap=True)
+        case Table() if block.rows:
+            _print_table(console, block)
+        case Chart(data=Table() as data):
+            _print_block(console, Heading(block.title))
+            _print_block(console, data)
+        case Details() if block.blocks:
+            for part in (Heading(block.title), *block.blocks):
+                _print_block(console, part)
+
+
+def _print_wrapped(console: Console, text: Text, first_indent: str = "", indent: str = "") -> None:
+    width = max(min(console.width, WIDTH_MAX) - len(indent), 20)
+    for number, line in enumerate(_styled(text).wrap(console, width)):
+        line.rstrip()
+        console.print(rich.text.Text(indent if number else first_indent) + line, soft_wrap=True)
+
+
+def _print_table(console: Console, table: Table) -> None:
+    width = min(console.width, WIDTH_MAX)
+    heads, *rows = ([*map(_cell, row)] for row in (table.columns, *table.rows))
+    printed = rich.table.Table(box=None, pad_edge=False, padding=(0, _GAP, 0, 0))
+    printed.add_column(heads[0], overflow="fold")
+    # Headings and ranges wrap before the labels of the rows do.
+    label_width = max(console.measure(row[0]).maximum for row in rows)
+    room = max((width - label_width) // max(len(heads) - 1, 1) - _GAP, _NUMBER_WIDTH_MIN)
+    for index, head in enumerate(heads[1:], 1):
+        if table.content == "numbers":
+            longest_word = max(console.measure(row[index]).minimum for row in (heads, *rows))
+            printed.add_column(
+                head, justify="right", max_width=max(room, longest_word), overflow="fold"
+            )
+        else:
+            printed.add_column(head, overflow="fold")
+    for row in rows:
+        printed.add_row(*row)
+    console.print()
+    _print_wrapped(console, Span(table.title, "strong"))
+    console.print(printed, width=width)
+    _print_wrapped(console, Span(plain_text(table.note), "note"))
+    console.print()
+
+
+def _cell(cell: Cell) -> rich.text.Text:
+    return rich.text.Text("\n").join(map(_styled, lines_of(cell)))
+
+
+def _styled(text: Text) -> rich.text.Text:
+    """Return a line that is never broken between a number and its unit."""
+    styled = rich.text.Text()
+    for span in spans_of(text):
+        joined = join_units(escape_unprintable(span.text)).replace(NO_BREAK_SPACE, _JOINER)
+        styled.append(joined, _STYLES.get(span.style, ""))
+    return styled

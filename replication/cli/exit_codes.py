@@ -79,9 +79,8 @@ class ErrorHandlingCommand(click.Command):
         except KeyboardInterrupt:
             exit_with_error("interrupted", ExitCode.INTERRUPTED)
         except Exception:
-            exit_with_error(
-                traceback.format_exc(), ExitCode.BROKEN
-            )  # Python's own 1 would mean "violated"
+            # Python's own exit code, 1, would mean "violated".
+            exit_with_error(traceback.format_exc(), ExitCode.BROKEN)
 
     def invoke(self, ctx: click.Context) -> Any:
         try:

@@ -84,6 +84,9 @@ def _start(request: Request, options: dict[str, Any]) -> tuple[Path, Results, li
     if options["control"] and path:
         click.echo("warning: --control has no effect: a suite defines its control runs", err=True)
     if request.overrides:
+        for case in cases:
+            if case.scenario is None and case.family in request.sides:
+                click.echo(f"warning: {case.id} is skipped: {case.unavailable}", err=True)
         warn_of_unused_settings(
             [case.scenario for case in cases if case.scenario and not case.fixed_system]
         )

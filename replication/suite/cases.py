@@ -59,8 +59,8 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
 
     This is the validation of both ``validate`` and a run. It raises ConfigError, with ``place``
     before each problem, if a variant's settings are invalid or there would be too many runs. A
-    variant is only skipped if the user's choices don't fit a system that is not the default one,
-    unless that affects a whole side.
+    variant that the user's systems or overrides don't fit is skipped, unless that affects a whole
+    side.
     """
     _check_run_count(suite, request, place)
     cases: list[Case] = []
@@ -77,15 +77,14 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
             except ConfigError as error:
                 errors[case_id] = error
                 case = replace(case, unavailable=_reason(error))
-                found = () if fixed or variant.side in request.systems else error.problems
+                found = () if request.overrides or request.systems else error.problems
             if not found and (case.scenario is None or case.generic):
                 found = _problems_as_written(experiment, variant)
             problems += (f"{place}{case_id}: {problem}" for problem in found)
             cases.append(case)
     for family in request.sides:
         of_side = [case for case in cases if case.family == family and not case.fixed_system]
-        is_chosen = request.overrides or family in request.systems
-        if is_chosen and of_side and all(case.id in errors for case in of_side):
+        if not problems and of_side and all(case.id in errors for case in of_side):
             raise errors[of_side[0].id]
     if problems:
         raise ConfigError([*dict.fromkeys(problems)])

@@ -17,11 +17,12 @@ from typing import NamedTuple
 from replication.analysis.findings import RunFindings
 from replication.batch.execute import Batch, Outcome, Simulation
 from replication.batch.runs import PlannedRun, format_reproduce_command
+from replication.checker.findings import Verdict
 from replication.plan.plan import Plan
 from replication.protocol import Family
 from replication.report import run_directory
 from replication.suite.cases import Case
-from replication.suite.folder import compress_run, save_without_pages
+from replication.suite.folder import compress_run, delete_node_data, save_without_pages
 from replication.suite.results import RUNS, Results, Role, write_results
 from replication.suite.schema import ExperimentTable
 
@@ -166,7 +167,10 @@ class Execution:
         self._done += 1
         self._store()
         if not (isinstance(outcome, Exception) or side.problems or results.request.keep_runs):
-            compress_run(Path(outcome.folder or ""))
+            folder = Path(outcome.folder or "")
+            if side.verdict is not Verdict.VIOLATED:
+                delete_node_data(folder)
+            compress_run(folder)
 
     def _fail(self, case: Case, error: str) -> None:
         self.errors.append(f"{case.id}: {error}")

@@ -30,7 +30,7 @@ from replication.report.run_file import make_folder
 from replication.suite.compose import compose
 from replication.suite.results import COMMANDS_PAGE, RUNS, Results, write_results
 
-PAGES_MAX = 20  # simulated runs that keep their files: the first that the report links to
+PAGES_MAX = 10  # simulated runs that keep their files: the first that the report links to
 _REPORT_BYTES = 3_000_000  # reserved for the report while the runs fill the disk
 _COMPRESSED_FILES = (FINDINGS, "*/history.jsonl", "*/events.jsonl", "*/*/*.jsonl", "*/*/*.log")
 # These list every single conflict, and would be half of results.db.
@@ -80,6 +80,12 @@ def compress_run(folder: Path) -> None:
         with path.open("rb") as source, gzip.open(partial, "wb", compresslevel=6) as target:
             shutil.copyfileobj(source, target)
         replace_file(partial, path.with_name(f"{path.name}.gz"))
+        path.unlink()
+
+
+def delete_node_data(folder: Path) -> None:
+    """Delete the largest files of a run's real nodes. Its analysis needs only the history."""
+    for path in [*folder.glob("*/*/store.log"), *folder.glob("*/*/progress.jsonl")]:
         path.unlink()
 
 

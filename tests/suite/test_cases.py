@@ -53,3 +53,15 @@ def test_options_for_one_scenario_are_refused_before_anything_runs(suite_file, o
     assert result.exit_code == 2
     assert message in result.stderr
     assert not (suite_file.parent / "runs").exists()
+
+
+def test_an_override_that_fits_only_some_variants_skips_the_others(suite_file):
+    closed = """
+[[experiment.variant]]
+name = "closed"
+side = "leader"
+scenario = "write-throughput:3-nodes"
+[[conclusion]]"""
+    suite_file.write_text(suite_file.read_text().replace("[[conclusion]]", closed, 1))
+    cases = cases_of(suite_file, overrides=["rate=50/s"])
+    assert [case.id for case in cases.values() if not case.simulate] == ["crash.closed"]

@@ -40,9 +40,7 @@ class Run:
     metric_definitions: int = 1  # see ``RunFindings``
     components: dict[str, str] = field(default_factory=dict)  # version of each program
     settings: list[str] = field(default_factory=list)  # the non-default settings
-    recount: dict[str, int] = field(
-        default_factory=dict
-    )  # see ``replication.addons.record.recount``
+    recount: dict[str, int] = field(default_factory=dict)  # see the module ``recount``
 
     @property
     def key(self) -> RunKey:

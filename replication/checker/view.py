@@ -21,6 +21,7 @@ from replication.history import (
     ReplicaContents,
     SeenVersion,
 )
+from replication.history.record import effective_end_ns
 
 Times: TypeAlias = NDArray[np.int64]
 Mask: TypeAlias = NDArray[np.bool_]
@@ -43,20 +44,6 @@ def by_completion(operation: Operation) -> tuple[int, int]:
 def end_ns(operation: Operation) -> int:
     """Return the completion time of an operation, or ``NEVER`` if it did not complete."""
     return NEVER if operation.complete_ns is None else operation.complete_ns
-
-
-def effective_end_ns(write: Operation | None, seen_ns: int | None) -> int | None:
-    """Return the time by which a write had certainly taken effect, or None if it is unknown.
-
-    That is its acknowledgement or ``seen_ns``, the end of its first read, whichever is earlier.
-    """
-    if write is None:
-        return seen_ns
-    if seen_ns is not None:
-        seen_ns = max(seen_ns, write.invoke_ns)  # a read from the future proves nothing earlier
-    if write.outcome is not Outcome.OK or write.complete_ns is None:
-        return seen_ns
-    return write.complete_ns if seen_ns is None else min(seen_ns, write.complete_ns)
 
 
 @dataclass(slots=True)

@@ -107,6 +107,20 @@ class Operation:
         return [version for version in self.seen if not version.tombstone]
 
 
+def effective_end_ns(write: Operation | None, seen_ns: int | None) -> int | None:
+    """Return the time by which a write had certainly taken effect, or None if it is unknown.
+
+    That is its acknowledgement or ``seen_ns``, the end of its first read, whichever is earlier.
+    """
+    if write is None:
+        return seen_ns
+    if seen_ns is not None:
+        seen_ns = max(seen_ns, write.invoke_ns)  # a read from the future proves nothing earlier
+    if write.outcome is not Outcome.OK or write.complete_ns is None:
+        return seen_ns
+    return write.complete_ns if seen_ns is None else min(seen_ns, write.complete_ns)
+
+
 @dataclass(slots=True)
 class NodeEvent:
     """An event that a node reported, such as a change of its role.

@@ -14,7 +14,8 @@ def cases_named_by(section: SectionTable, suite: Suite) -> set[str]:
     """Return the ids of the cases that a section shows or tests."""
     selectors = [
         *section.of,
-        *(name for part in (*section.result, *section.chart) for name in part.of),
+        *(name for result in section.result for name in result.of),
+        *(name for chart in section.chart for name in chart.of),
     ]
     texts = [*section.text, *section.note, *(t for c in section.claim for t in c.evidence_texts)]
     conditions = [condition for claim in section.claim for condition in claim.conditions]

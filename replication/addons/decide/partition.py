@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import inf
-from statistics import median_high, median_low
+from statistics import median
 
 from replication.addons.decide.candidates import leader_region, node_names, rank_leaders, region_of
 from replication.addons.decide.needs import Needs
@@ -74,5 +74,5 @@ def _side_availability(needs: Needs, run: Trial, *, isolated: bool) -> SideAvail
 
 def _median(runs: Sequence[SideAvailability]) -> SideAvailability:
     return SideAvailability(
-        median_high(run.outage_ns for run in runs), median_low(run.success_rate for run in runs)
+        round(median(run.outage_ns for run in runs)), median(run.success_rate for run in runs)
     )

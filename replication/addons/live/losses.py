@@ -17,8 +17,8 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from replication.checker.view import effective_end_ns
 from replication.history import NodeEvent, Operation, OperationKind, Outcome
+from replication.history.record import effective_end_ns
 from replication.promises import Promises
 from replication.protocol import NodeId
 

@@ -65,7 +65,13 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
         if results.missing:
             resume = shell_join(["replication", command, "--resume", str(folder)])
             click.echo(f"To finish the suite: {resume}", err=True)
-        write_reports(folder, results)
+        try:
+            write_reports(folder, results)
+        except KeyboardInterrupt:
+            if interrupted:  # a second Ctrl-C ends the command at once
+                raise
+            interrupted = True
+            write_reports(folder, results)
     print_results(results, folder, options["output"], printer, execution.errors, interrupted)
 
 

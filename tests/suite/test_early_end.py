@@ -74,6 +74,21 @@ def test_a_suite_is_not_resumed_with_other_inputs_or_while_it_runs(suite_file, m
     assert read_results(runs / "latest").missing == 6
 
 
+def test_an_interrupt_while_the_report_is_written_does_not_lose_it(suite_file, monkeypatch):
+    compose, interrupts = suite_folder.compose, [KeyboardInterrupt]
+
+    def interrupted_once(results):
+        if interrupts:
+            raise interrupts.pop()
+        return compose(results)
+
+    monkeypatch.setattr(suite_folder, "compose", interrupted_once)
+    runs = suite_file.parent / "runs"
+    result = invoke("simulate", suite_file, "--out", runs, "--workers", 1, "--seed", 1)
+    assert result.exit_code == 130
+    assert (runs / "latest/report.html").is_file()
+
+
 def workers_of(pid):
     lists = Path(f"/proc/{pid}/task").glob("*/children")
     children = [int(child) for path in lists for child in path.read_text().split()]

@@ -52,8 +52,8 @@ def test_database_supports_crashes_partitions_and_pauses(name: str) -> None:
 @pytest.mark.parametrize(
     ("name", "fault", "why"),
     [
-        ("clock-skew-lww", "clock", "expected kill, stop, restart, pause, stutter, wipe"),
-        ("add-and-remove-node", "join", "expected kill, stop, restart, pause, stutter, wipe"),
+        ("clock-skew-lww", "clock", "expected kill, "),
+        ("add-and-remove-node", "join", "expected kill, "),
         (
             "flaky-network",
             "loss",

@@ -24,7 +24,7 @@ from replication.report.documents.model import (
     Span,
     Table,
 )
-from replication.report.formats import sanitize_prose
+from replication.report.formats import join_units, sanitize_prose
 from replication.report.recovery import recovery_remarks
 from replication.report.variants import columns_of, split_controls, variant_headlines
 from replication.report.verdicts import (
@@ -82,10 +82,9 @@ def headline_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
             yield Paragraph(BUSY_MACHINE_WARNING, "warning")
         return
     for name, text in variant_headlines(runs):
+        label = [Span(f"{name}:", "strong"), Span(" ")] if name else []
         if text:
-            yield Paragraph(
-                [Span(f"{name}:" if name else "", "strong"), Span(" " * bool(name) + text)]
-            )
+            yield Paragraph([*label, Span(join_units(text))])
 
 
 def warning_blocks(run: RunFindings) -> Iterator[Block]:

@@ -79,7 +79,6 @@ def _has_read_winner(read: Operation, discard: Discard) -> bool:
 
 
 def _describe_causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator[str]:
-    """Yield sentences on how the violation came about that the operation ``last`` exposed."""
     start_ns = min(op.invoke_ns for op in shown)
     end_ns = last.complete_ns or last.invoke_ns
     if last.node is not None:
@@ -100,16 +99,8 @@ def _describe_faults(view: View, shown: Sequence[Operation], end_ns: int) -> Ite
     nodes = dict.fromkeys(node for op in shown for node in (*op.replicas, op.node))
     for window in view.faults:
         if window.overlaps(start_ns, end_ns):
-            effects = (
-                phrases.describe_fault_effect(view, node, window)
-                for node in nodes
-                if node is not None
-            )
-            sentences = [
-                f"{effect} (fault {window.fault.number})."
-                for effect in effects
-                if effect is not None
-            ]
+            effects = (phrases.describe_fault_effect(view, node, window) for node in nodes if node)
+            sentences = [f"{effect} (fault {window.fault.number})." for effect in effects if effect]
             # The other side of a partition would only repeat the first sentence.
             yield from sentences[:1] if window.fault.sides else sentences
 
@@ -144,7 +135,6 @@ def _describe_quorum_miss(view: View, write: Operation, last: Operation) -> Iter
 
 
 def _describe_events(view: View, shown: Sequence[Operation], start_ns: int) -> Iterator[str]:
-    """Yield a sentence for each node event that mentions one of the witness's writes."""
     ids = {op.write_id for op in shown if op.write_id is not None}
     events = (event for event in view.events if event.time_ns >= start_ns)
     relevant = (event for event in events if _mentions_write(event.fields, ids))

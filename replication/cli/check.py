@@ -109,8 +109,7 @@ def check_command(
     if output == "json":
         click.echo(json.dumps(asdict(finding), indent=2, ensure_ascii=False))
     else:
-        for line in _format_finding_lines("", finding):
-            click.echo(line)
+        click.echo("\n".join(_format_finding_lines("", finding)))
     raise SystemExit(int(exit_code(finding.verdict, [], False)))
 
 
@@ -143,8 +142,7 @@ def _check_run(target: str, runs: Path, output: str) -> NoReturn:
     else:
         for name, side in findings.sides.items():
             for finding in side.findings.values():
-                for line in _format_finding_lines(f"{name}  ", finding):
-                    click.echo(line)
+                click.echo("\n".join(_format_finding_lines(f"{name}  ", finding)))
         guarantees = "; ".join(map(describe_side_verdict, findings.sides.values()))
         click.echo(f"verdict: {findings.verdict.value} ({guarantees})")
     problems = [problem for side in findings.sides.values() for problem in side.problems]
@@ -271,15 +269,10 @@ def explain_command(
     if _is_history(target):
         from replication.checker.formats.loader import check_file
 
-        finding = sanitize(
-            check_file(
-                Path(target),
-                model=model,
-                initial=initial,
-                ignore_nil_reads=ignore_nil_reads,
-                **names,
-            )
+        finding = check_file(
+            Path(target), model=model, initial=initial, ignore_nil_reads=ignore_nil_reads, **names
         )
+        finding = sanitize(finding)
         explanations = [_explain_file_violation(finding, witness) for witness in finding.witnesses]
     else:
         from replication.report.run_directory import read_findings
@@ -295,12 +288,12 @@ def explain_command(
     if number > len(explanations):
         raise ConfigError([f"there is no violation {number}: found only {len(explanations)}"])
     click.echo(f"violation {number} of {len(explanations)}, ", nl=False)
-    for line in explanations[number - 1]:
-        click.echo(line)
-    if not _is_history(target) and (
-        page := _write_traced_report(folder, violations[number - 1][3])
-    ):
-        click.echo(f"\nReport: {page}")
+    click.echo("\n".join(explanations[number - 1]))
+    if not _is_history(target):
+        from replication.trace.rerun import add_trace_to_report
+
+        if page := add_trace_to_report(folder, read_findings(folder), violations[number - 1][3]):
+            click.echo(f"\nReport: {page}")
 
 
 def _choose_run(runs: Path, name: str) -> Path:
@@ -330,18 +323,6 @@ def _choose_run(runs: Path, name: str) -> Path:
     return chosen
 
 
-def _write_traced_report(folder: Path, witness: Witness) -> Path | None:
-    """Add a trace of the violation to a run's HTML report, and return the report's path.
-
-    The trace shows the steps that led to the violation. Returns None if the run cannot be traced,
-    for example because it was not simulated.
-    """
-    from replication.report.run_directory import read_findings
-    from replication.trace.rerun import add_trace_to_report
-
-    return add_trace_to_report(folder, read_findings(folder), witness)
-
-
 def _list_violations(findings: RunFindings) -> list[tuple[str, SideFindings, Finding, Witness]]:
     """Return all violations of a run as (side name, side findings, check result, witness).
 
@@ -366,7 +347,6 @@ def _list_violations(findings: RunFindings) -> list[tuple[str, SideFindings, Fin
 
 
 def _severity_rank(finding: Finding) -> int:
-    """Return 0 for a violated guarantee, 1 for other data loss, and 2 for any other anomaly."""
     return 0 if finding.promised else 1 if finding.check in _DATA_LOSS_CHECKS else 2
 
 
@@ -385,8 +365,7 @@ def _explain_run_violation(
 
 
 def _explain_file_violation(finding: Finding, witness: Witness) -> Iterator[str]:
-    key = "" if witness.key is None else f", key {witness.key}"
-    yield finding.title + key
+    yield finding.title + ("" if witness.key is None else f", key {witness.key}")
     yield from _format_witness_lines(None, witness)
 
 

@@ -69,9 +69,8 @@ def check_answer(
         answer = answer.strip()
     if not answer and not isinstance(answer, int | float):
         return f"{question.name} has no answer yet{_typo_hint(question.name, answers)}"
-    if lock_format < FORMAT and not _check_against_run(
-        question, answer, seed, lock_format, UNFITTED_COSTS
-    ):
+    is_earlier = lock_format < FORMAT
+    if is_earlier and not _check_against_run(question, answer, seed, lock_format, UNFITTED_COSTS):
         return None
     problem = _check_against_run(question, answer, seed, lock_format)
     if (
@@ -105,9 +104,8 @@ def _metric_name(question: Question) -> str:
 def _earlier_range(question: Question, seed: int, lock_format: int) -> tuple[float, float] | None:
     """Return the (min, max) that the release with ``lock_format`` could have shown."""
     overrides = overrides_of_earlier_release(question.scenario, lock_format)
-    return metric_range_in_earlier_release(
-        _metric_name(question), *analyse_side(question.scenario, question.side, seed, *overrides)
-    )
+    side, history = analyse_side(question.scenario, question.side, seed, *overrides)
+    return metric_range_in_earlier_release(_metric_name(question), side, history)
 
 
 def _matches_earlier_release(
@@ -134,7 +132,6 @@ def _matches_earlier_release(
 def _check_measurement(
     question: Question, answer: object, seed: int, *overrides: str
 ) -> str | None:
-    """Compare a measured answer with the run; return an error message, or None if it matches."""
     name = _metric_name(question)
     side, _ = analyse_side(question.scenario, question.side, seed, *overrides)
     reported = format_metric(name, metric_value(side, name))
@@ -160,7 +157,6 @@ def _check_measurement(
 
 
 def _normalize_number(value: object) -> str:
-    """Normalize a number for comparison: drop whitespace and digit separators, and fold case."""
     return re.sub(r"[\s,_]", "", str(value)).casefold()
 
 
@@ -177,10 +173,9 @@ def _check_prediction(
         if not isinstance(value, str | int | float):
             return f"{question.name}: {key} is {format_for_message(value)}, expected one value"
     subject = {"measure": question.measure} if question.measure else {"check": question.check}
+    expectation = {**answer, "side": question.side, **subject}
     try:
-        plan = _plan_with_expectations(
-            question.scenario, [{**answer, "side": question.side, **subject}]
-        )
+        plan = _plan_with_expectations(question.scenario, [expectation])
     except ConfigError as error:
         return f"{question.name}: {error.problems[0].partition(': ')[2]}"
     [expected] = plan.expectations
@@ -206,11 +201,10 @@ def _check_prediction(
 
 
 def _typo_hint(name: str, answers: Mapping[str, Any]) -> str:
-    """Return a hint if a key in ``answers`` looks like a misspelling of ``name``, or else ""."""
-    similar = next(
-        (key for key in answers if path_segment(key) == path_segment(name) and key != name), ""
-    )
-    return f'; is "{similar}" a typo?' if similar else ""
+    for key in answers:
+        if key != name and path_segment(key) == path_segment(name):
+            return f'; is "{key}" a typo?'
+    return ""
 
 
 def _plan_with_expectations(scenario: str, expect: Sequence[Mapping[str, Any]]) -> Plan:
@@ -229,9 +223,8 @@ def _check_chosen_side(
     family = str(answer.get("side") if isinstance(answer, dict) else answer)
     if family not in [*Family]:
         return f'{question.name} is {format_for_message(family)}, expected "leader" or "leaderless"'
-    plan = _plan_with_expectations(
-        question.scenario, [{**need, "side": family} for need in question.needs]
-    )
+    needs = [{**need, "side": family} for need in question.needs]
+    plan = _plan_with_expectations(question.scenario, needs)
     side, _ = analyse_side(question.scenario, family, seed, *overrides)
     for result in judge(plan.expectations, {family: side}):
         if result.verdict is not Verdict.VALID:

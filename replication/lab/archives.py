@@ -173,9 +173,8 @@ class _ArchiveReader:
 
     def _decompress(self, data: bytes) -> io.BytesIO:
         """Decompress a whole tar archive, since tarfile would read a header of any size."""
-        decompressor = next(
-            (opener for magic, opener in _DECOMPRESSORS.items() if data.startswith(magic)), None
-        )
+        openers = (opener for magic, opener in _DECOMPRESSORS.items() if data.startswith(magic))
+        decompressor = next(openers, None)
         if decompressor is None:
             self._count(size=len(data))
             return io.BytesIO(data)

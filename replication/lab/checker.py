@@ -105,7 +105,6 @@ class _TimeLimitReached(BaseException):
 
 @contextmanager
 def _time_limit(seconds: float | None) -> Iterator[None]:
-    """Raise ``_TimeLimitReached`` in the block after ``seconds`` of wall-clock time, if given."""
     if seconds is None:
         yield
         return
@@ -137,9 +136,8 @@ def _check_parts(
         if errors:
             result.failure = PartFailure(errors[0], errors[1:])
         elif result.part.question:
-            _check_answers(
-                lab, result, source, task, task.experiment_seed if seed is None else seed
-            )
+            own_seed = task.experiment_seed if seed is None else seed
+            _check_answers(lab, result, source, task, own_seed)
         elif seed is not None:
             _check_part(lab, result, source, [seed], [seed])
         else:
@@ -374,10 +372,8 @@ def run_script(lab: Lab, part: Part, source: Source) -> PartFailure | None:
     """Run the cases of the script of ``part``; return why the first one failed, or None."""
     starter = import_course_file(lab.starter)
     with sandbox(submission.serve_script_steps, source, MEMBERS) as process:
-        misses = (
-            _run_script_case(process, case, starter)
-            for case in load_check_functions(lab.folder / part.script)
-        )
+        cases = load_check_functions(lab.folder / part.script)
+        misses = (_run_script_case(process, case, starter) for case in cases)
         return next(filter(None, misses), None)
 
 
@@ -409,7 +405,6 @@ def load_check_functions(path: Path) -> list[Callable[..., None]]:
 
 
 def starter_backend(lab: Lab) -> Backend:
-    """Return the backend of the lab's starter code."""
     backend = import_course_file(lab.starter).backend
     assert isinstance(backend, Backend), f"{lab.starter} has no backend"
     return backend
@@ -426,7 +421,6 @@ def import_course_file(path: Path) -> ModuleType:
 
 
 def total_points(results: Sequence[PartResult]) -> tuple[int, int]:
-    """Return the points scored and the maximum points."""
     return sum(result.score for result in results), sum(result.part.points for result in results)
 
 

@@ -99,11 +99,8 @@ def diagnose_history(
     missed = [result for result in findings.expectations if result.verdict not in accepted]
     if not missed:
         return None
-    return msgspec.structs.replace(
-        _worst_failure(plan, part, findings.sides[side], missed, history),
-        findings=findings,
-        history=history,
-    )
+    worst = _worst_failure(plan, part, findings.sides[side], missed, history)
+    return msgspec.structs.replace(worst, findings=findings, history=history)
 
 
 def _unavailable_hint(history: History) -> str:
@@ -189,7 +186,6 @@ def hint_from_witness(history: History, witness: Witness) -> str:
 
 
 def _find_hint(part: Part, plan: Plan, name: str) -> str:
-    """Return the most specific hint for a failure of the check or metric ``name``."""
     own = {metric_path(key): text for key, text in part.hints.items()}
     asked = {expected.check or expected.measure for expected in plan.expectations}
     return own.get(metric_path(name)) or (part.hint if name in asked else HINTS.get(name, ""))

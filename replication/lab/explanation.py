@@ -97,9 +97,8 @@ def _explain_schedule(
     """Shrink a failed schedule and trace it. If few steps remain, the failure lists them."""
     with open_schedule_checker(lab, part, source) as checker:
         miss = checker.shrink(miss)
-    trace = _trace_in_sandbox(
-        rerun_schedule, source, part.schedules, miss.schedule, miss.message
-    ).trace
+    rerun = _trace_in_sandbox(rerun_schedule, source, part.schedules, miss.schedule, miss.message)
+    trace = rerun.trace
     if trace is not None and not trace.note and len(trace.rows) <= LISTED_STEPS_MAX:
         steps = TRACE_PREFIX + ". ".join(row.words for row in trace.rows)
         miss = msgspec.structs.replace(miss, causes=[steps])
@@ -155,9 +154,8 @@ def _explain_failure(
             trace.headline, trace.words = miss.message, trace.headline
         else:
             miss = msgspec.structs.replace(miss, message=trace.words, causes=trace.causes)
-            finding = miss.findings and miss.findings.sides[lab.side].findings.get(
-                miss.failed_check
-            )
+            side = miss.findings and miss.findings.sides[lab.side]
+            finding = side and side.findings.get(miss.failed_check)
             if finding and finding.witnesses and history:
                 hint = hint_from_witness(history, finding.witnesses[explanation.focus_index])
                 miss = msgspec.structs.replace(miss, witness_hint=hint)

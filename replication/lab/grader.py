@@ -102,9 +102,8 @@ def grade(
             except Exception as error:
                 # A bug in the grader, even if a submission triggered it; the next call retries.
                 message = _one_line(f"not graded, internal error in the grader: {error!r}")
-                yield Grade(
-                    folder.name, _one_line(task.student), task.lab, words=message, broke=True
-                )
+                student = _one_line(task.student)
+                yield Grade(folder.name, student, task.lab, words=message, broke=True)
 
 
 def _find_submissions(submissions: Path, out: Path) -> dict[Path, str]:
@@ -161,9 +160,8 @@ def grade_one(folder: Path, task: Task, key: str) -> Grade:
     The hidden seeds are derived from the secret ``key``.
     """
     lab = find_lab(task.lab)
-    results = check_lab(
-        lab, task, folder, key=key, on_results=partial(write_results, folder / RESULTS)
-    )
+    save = partial(write_results, folder / RESULTS)
+    results = check_lab(lab, task, folder, key=key, on_results=save)
     for result in results:
         if result.failure is not None and result.failure.tampered_history is not None:
             evidence = folder / f"forged-{result.number}-{result.seed}"

@@ -48,17 +48,11 @@ class _Replay:
                 arrow.kind = "wrong"
         names = {name for arrow in self.arrows for name in (arrow.sender, arrow.receiver)}
         names.add(self.me)
+        clients = [CLIENT] if CLIENT in names else []
+        nodes = [member for member in self.hosted.core.replica.members if member in names]
+        note = f"The last {ROWS_MAX} of {len(steps):,} steps." if hidden else ""
         return Trace(
-            headline,
-            headline,
-            [],
-            None,
-            [CLIENT] if CLIENT in names else [],
-            [member for member in self.hosted.core.replica.members if member in names],
-            self.rows,
-            self.arrows,
-            [],
-            note=f"The last {ROWS_MAX} of {len(steps):,} steps." if hidden else "",
+            headline, headline, [], None, clients, nodes, self.rows, self.arrows, [], note=note
         )
 
     def _record_step(self, step: str, arguments: Sequence[Any]) -> bool:

@@ -35,7 +35,6 @@ class Sandbox:
         self._pid = pid
 
     def send(self, message: object) -> None:
-        """Send a message to the process."""
         send(self._connection, message)
 
     def receive(self, kind: type[T]) -> T:

@@ -151,10 +151,7 @@ class ScriptedNode:
         return self._request_count, self._run_step("submit", self._request_count, key, data, after)
 
     def get(self, key: str) -> tuple[int, SentMessages]:
-        """Submit a client read; return its request id and the messages that the replica sends.
-
-        The response appears in ``answers`` under the request id.
-        """
+        """Submit a client read; the result is as for ``put``."""
         self._request_count += 1
         return self._request_count, self._run_step("submit", self._request_count, key, None, 0)
 
@@ -179,19 +176,13 @@ class ScriptedNode:
         remaining = iter(sequences)
         while batch := [*islice(remaining, SEQUENCES_PER_BATCH)]:
             commands = [[step.command for step in steps] for steps in batch]
-            for steps, outputs in zip(
-                batch, self._run_batch("run_sequences", self._setup_steps, commands), strict=True
-            ):
+            self._sandbox.send(("run_sequences", self._setup_steps, commands))
+            for steps, outputs in zip(batch, self._receive_output().sequence_outputs, strict=True):
                 labels = [step.words for step in steps]
                 self._sequence = [step.command for step in steps]
                 self.printed = "".join(output.printed for output in outputs)
                 yield [
-                    StepResult(
-                        "; ".join(labels[:i]),
-                        step,
-                        self._decode_messages(output),
-                        *_visible_state(output),
-                    )
+                    self._step_result("; ".join(labels[:i]), step, output)
                     for i, (step, output) in enumerate(zip(steps, outputs, strict=True), 1)
                 ]
 
@@ -199,10 +190,6 @@ class ScriptedNode:
     def applied_steps(self) -> list[Command]:
         """All steps applied to the replica since ``reset``."""
         return [*self._setup_steps, *self._sequence]
-
-    def _run_batch(self, *command: object) -> list[list[StepOutput]]:
-        self._sandbox.send(command)
-        return self._receive_output().sequence_outputs
 
     def _receive_output(self) -> StepOutput:
         output = self._sandbox.receive(StepOutput)
@@ -220,6 +207,15 @@ class ScriptedNode:
         self.values, self.role = output.values, output.role
         return self._decode_messages(output)
 
+    def _step_result(self, description: str, step: Step, output: StepOutput) -> StepResult:
+        answers: dict[int, Answer] = {
+            n: reply
+            for n, reply in output.responses.items()
+            if not isinstance(reply, ErrorResponse)
+        }
+        sent = self._decode_messages(output)
+        return StepResult(description, step, sent, answers, output.values, output.role)
+
     def _decode_messages(self, did: StepOutput) -> SentMessages:
         try:
             return [(to, self._decoder.decode(message)) for to, message in did.sent]
@@ -227,16 +223,6 @@ class ScriptedNode:
             raise SubmissionError(
                 f"your code sent a message that the starter does not define: {error}"
             ) from None
-
-
-def _visible_state(
-    did: StepOutput,
-) -> tuple[dict[int, Answer], dict[str, Value | list[Value]], str]:
-    answered = did.responses.items()
-    answers: dict[int, Answer] = {
-        n: reply for n, reply in answered if not isinstance(reply, ErrorResponse)
-    }
-    return answers, did.values, did.role
 
 
 if not TYPE_CHECKING:

@@ -228,9 +228,7 @@ class SteppedCluster:
             if in_flight:
                 self._deliver(in_flight.popleft())
                 continue
-            is_acknowledged = any(
-                write.writer not in self._unacknowledged for write in final_writes
-            )
+            is_acknowledged = any(w.writer not in self._unacknowledged for w in final_writes)
             if is_acknowledged and self._has_converged():
                 return
             servers = self.nodes_in_role("leader") or self.nodes_in_role("replica")

@@ -201,9 +201,9 @@ def _shared_state_error(source: Source, backend: seam.Backend) -> str:
 
     Real replicas cannot share such state. Returns "" if the code changed none.
     """
-    if not isinstance(backend.create, IsolatedCoreFactory) or not (
-        changed := backend.create.modified_shared_state()
-    ):
+    factory = backend.create
+    changed = factory.modified_shared_state() if isinstance(factory, IsolatedCoreFactory) else []
+    if not changed:
         return ""
     name = changed[0]
     line = find_definition_line(source.text, name)
@@ -297,10 +297,8 @@ class ReplicaHost:
         return StepOutput(sequence_outputs=outputs)
 
     def receive(self, sender: str, message: bytes) -> StepOutput:
-        """Deliver a peer's message."""
-        return self._apply_effects(
-            self.core.receive(self._now(), sender, BytesValue(value=message))
-        )
+        effects = self.core.receive(self._now(), sender, BytesValue(value=message))
+        return self._apply_effects(effects)
 
     def submit(self, number: int, key: str, value: bytes | None, after: int) -> StepOutput:
         """Submit client request ``number``: a write of ``value``, or a read if that is None.
@@ -312,10 +310,8 @@ class ReplicaHost:
             write_id = storage_pb2.WriteId(client_id="c1", sequence=number)
             context = self._contexts.get(after, b"")
             body = storage_pb2.PutRequest(key=key, value=value, write_id=write_id, context=context)
-        deadline_ns = (self.ms + 10_000) * MILLISECOND_NS
-        return self._apply_effects(
-            self.core.submit(self._now(), number, seam.Request(body, deadline_ns))
-        )
+        request = seam.Request(body, (self.ms + 10_000) * MILLISECOND_NS)
+        return self._apply_effects(self.core.submit(self._now(), number, request))
 
     def wait(self, ms: int) -> StepOutput:
         """Advance the clock by ``ms``, firing timers as they become due."""

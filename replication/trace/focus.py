@@ -169,7 +169,6 @@ def _focus_on_lost_update(history: History, write: Operation, base: TraceFocus) 
 
 
 def _focus_on_discard(history: History, discard: Discard, base: TraceFocus) -> TraceFocus:
-    """Select what to trace for a write that last-write-wins discarded."""
     lost, loser, winner = (
         write.write_id or "" for write in (discard.lost, discard.loser, discard.winner)
     )
@@ -198,11 +197,8 @@ def _find_false_siblings(history: History) -> list[Operation]:
 
 def _last_write_before(history: History, read: Operation) -> Operation:
     """Return the last write to the key acknowledged before ``read`` began, or ``read`` if none."""
-    before = [
-        op
-        for op in history.operations
-        if op.kind.is_write and op.key == read.key and _was_acknowledged_before(op, read)
-    ]
+    writes = (op for op in history.operations if op.kind.is_write and op.key == read.key)
+    before = [write for write in writes if _was_acknowledged_before(write, read)]
     return max(before, key=_end_time_ns, default=read)
 
 
@@ -258,9 +254,8 @@ def _focus_on_unserved_requests(
     for op in timed_out[:4]:
         action = f"write ⟦{op.write_id}⟧" if op.kind.is_write else f"read {op.key}"
         headline = f"{op.client} tried to {action} and was not served"
-        result.append(
-            _focus_on_request(history, op, replace(base, headline=headline, unserved=True))
-        )
+        unserved_focus = replace(base, headline=headline, unserved=True)
+        result.append(_focus_on_request(history, op, unserved_focus))
     return result
 
 
@@ -342,11 +337,8 @@ def _focus_on_split_vote(history: History, base: TraceFocus) -> TraceFocus:
     """Select an election without a winner for tracing, preferably one with rival candidates."""
     candidacies = [event for event in history.events if _new_role(event) == "candidate"]
     for position, first in enumerate(candidacies):
-        rivals = [
-            event
-            for event in candidacies[position:]
-            if event.time_ns < first.time_ns + SIMULTANEOUS_NS
-        ]
+        until_ns = first.time_ns + SIMULTANEOUS_NS
+        rivals = [event for event in candidacies[position:] if event.time_ns < until_ns]
         if len({event.node for event in rivals}) > 1:
             candidacies = rivals
             break
@@ -398,11 +390,8 @@ def _focus_on_elections(
         if elected or leader is leaders[-1]:
             role_changes += [(at_ns, leader.node) for at_ns in candidacies_ns[-1:]]
         role_changes.append((leader.time_ns, leader.node))
-    return replace(
-        base,
-        role_changes=role_changes,
-        until_ns=role_changes[-1][0] if role_changes else base.until_ns,
-    )
+    until_ns = role_changes[-1][0] if role_changes else base.until_ns
+    return replace(base, role_changes=role_changes, until_ns=until_ns)
 
 
 def _new_role(event: NodeEvent) -> str:
@@ -450,5 +439,4 @@ def _end_time_ns(operation: Operation) -> int:
 
 
 def _was_acknowledged_before(operation: Operation, later: Operation) -> bool:
-    """Return whether ``operation`` was acknowledged by the time ``later`` was invoked."""
     return operation.outcome is Outcome.OK and _end_time_ns(operation) <= later.invoke_ns

@@ -79,11 +79,7 @@ class _TraceBuilder:
     def build_trace(self, write_quorum: int) -> Trace:
         focus = self.focus
         leads = {(step.at_ns, step.node) for step in self.selection.steps if step.role}
-        news = [
-            item
-            for item in focus.context_events
-            if item.at_ns and (item.at_ns, item.node) not in leads
-        ]
+        news = [e for e in focus.context_events if e.at_ns and (e.at_ns, e.node) not in leads]
         drop = self.selection.drop
         if drop is not None:
             self._describe_drop(drop)
@@ -155,12 +151,10 @@ class _TraceBuilder:
             row.down, row.label = False, "starts"
         elif step.received is None:
             timers = " and ".join(step.timers)
-            row.label = f"timer {timers}" if timers else "timeout"
-            row.words = (
-                f"{step.node}'s timer {timers} fires"
-                if timers
-                else f"{step.node} wakes up on a timeout"
-            )
+            if timers:
+                row.label, row.words = f"timer {timers}", f"{step.node}'s timer {timers} fires"
+            else:
+                row.label, row.words = "timeout", f"{step.node} wakes up on a timeout"
             node_is_subject = not timers
         else:
             row.words = self._add_arrival(step, step.received, row_index, row)
@@ -261,9 +255,8 @@ class _TraceBuilder:
         Return [] unless the read missed the write and the two quorums have no node in common.
         """
         operations = self.focus.operations
-        missed = next(
-            (version for version, kind in self.focus.versions.items() if kind == "missed"), None
-        )
+        versions = self.focus.versions
+        missed = next((name for name, kind in versions.items() if kind == "missed"), None)
         if len(operations) < 2 or missed is None or self.focus.version_dropped:
             return []
         write, read = operations[-2], operations[-1]

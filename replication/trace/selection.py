@@ -126,9 +126,8 @@ class _StepSelector:
             self.ranks = {step.number: 0 for step in self.steps[-ROWS_MAX:]}
         shown = [by_number[number] for number in self._most_relevant_steps(by_number)]
         sources = {m: self._first_delivery(step).number for m, step in self.sending_step.items()}
-        return StepSelection(
-            shown, sources, [*self._undelivered_messages(shown)][:UNDELIVERED_MAX], drop
-        )
+        undelivered = [*self._undelivered_messages(shown)][:UNDELIVERED_MAX]
+        return StepSelection(shown, sources, undelivered, drop)
 
     def _most_relevant_steps(self, by_number: dict[int, Step]) -> list[int]:
         """Return the numbers of the most relevant steps that fit ``ROWS_MAX`` and ``NODES_MAX``.
@@ -138,12 +137,10 @@ class _StepSelector:
         direction = 1 if self.focus.unserved else -1
         nodes: set[str] = set()
         chosen: list[int] = []
-        for number in sorted(
-            self.ranks, key=lambda number: (self.ranks[number], direction * number)
-        ):
-            node = by_number[number].node
-            source = self._source_of(by_number[number])
-            with_step = nodes | {node} | ({source.node} if source else set())
+        for number in sorted(self.ranks, key=lambda n: (self.ranks[n], direction * n)):
+            step = by_number[number]
+            source = self._source_of(step)
+            with_step = nodes | {step.node} | ({source.node} if source else set())
             if len(chosen) < ROWS_MAX and len(with_step) <= NODES_MAX:
                 nodes = with_step
                 chosen.append(number)
@@ -157,9 +154,8 @@ class _StepSelector:
         ]
         for position, step in enumerate(role_steps):
             self._keep_with_causes(step, 0)
-            next_role = next(
-                (later for later in role_steps[position + 1 :] if later.node == step.node), None
-            )
+            later = (other for other in role_steps[position + 1 :] if other.node == step.node)
+            next_role = next(later, None)
             if next_role is not None or (self.focus.unserved and not position):
                 self.request_spans.append((step, next_role))
                 self._follow_messages([step])
@@ -167,7 +163,6 @@ class _StepSelector:
             self.steps = [step for step in self.steps if step.number <= role_steps[-1].number]
 
     def _source_of(self, step: Step) -> Step | None:
-        """Return the step that sent the message which ``step`` received."""
         return self.sending_step.get(step.received.number) if step.received else None
 
     def _busiest_root_step(self) -> Step:
@@ -230,11 +225,11 @@ class _StepSelector:
 
         Return ``step`` itself if it received no message or is already in the trace.
         """
-        copied = step.received is not None and step.number not in self.ranks
-        return self.receiving_steps[step.received.number][0] if copied and step.received else step
+        if step.received is None or step.number in self.ranks:
+            return step
+        return self.receiving_steps[step.received.number][0]
 
     def _find_answer(self, operation: Operation) -> Step | None:
-        """Return the step that sent the response to ``operation``, or None if there is none."""
         end_ns = operation.complete_ns or self.focus.until_ns
         for step in self.steps:
             for message in step.answers:
@@ -243,7 +238,6 @@ class _StepSelector:
         return None
 
     def _follow_operation(self, operation: Operation) -> None:
-        """Add an operation's request and response steps to the trace, and follow its messages."""
         end_ns = operation.complete_ns or self.focus.until_ns
         answer = self._find_answer(operation)
         request_steps = [
@@ -291,7 +285,6 @@ class _StepSelector:
                 stored[step.node] = {*versions}
 
     def _keep_contributing_steps(self, by_number: dict[int, Step]) -> None:
-        """Add to the trace the steps that a request caused and that contributed to its response."""
         delivered: set[tuple[str, str, bytes]] = set()
         counted = set()
         for number in sorted(self.followed):
@@ -306,11 +299,8 @@ class _StepSelector:
             contributed = any(
                 to.number in self.ranks for m in step.sent for to in self.receiving_steps[m.number]
             )
-            if number in self.ranks or not (
-                contributed or number in counted or self.focus.unserved
-            ):
-                continue
-            self.ranks.setdefault(self._first_delivery(step).number, 2)
+            if contributed or number in counted or self.focus.unserved:
+                self.ranks.setdefault(self._first_delivery(step).number, 2)
 
     def _may_have_contributed(self, step: Step) -> bool:
         """Return whether ``step`` ran on a node that had a request still waiting for a reply."""

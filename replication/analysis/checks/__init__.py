@@ -75,11 +75,7 @@ def enforce_hierarchy(findings: Mapping[str, Finding]) -> None:
 
 
 def consistency_hierarchy(findings: Mapping[str, Finding]) -> ConsistencyLevels:
-    """Summarise which consistency models the findings show to hold.
-
-    The result lists the verdict of each model, weakest first. It also names the strongest model
-    that held and the weakest model that was violated.
-    """
+    """Summarise which consistency models the findings show to hold."""
     result = ConsistencyLevels()
     for name, title, checks in _CONSISTENCY_MODELS:
         results = [findings[check.name] for check in checks if check.name in findings]

@@ -42,11 +42,7 @@ def live_values(versions: Sequence[SeenVersion]) -> list[str]:
 def _invariant_finding(
     view: View, check: Check, summary: str, checked: int, violations: list[tuple[Operation, str]]
 ) -> Finding:
-    """Build the finding for the check of an application invariant.
-
-    ``violations`` has one pair per transaction that saw the invariant broken: the transaction's
-    first read, and a description of what it found.
-    """
+    """``violations`` has the first read of each offending transaction, and what it found."""
     witnesses = (
         Witness(
             f"{read.client} read at {phrases.format_time(view, read.invoke_ns)} and found {text}.",
@@ -104,10 +100,8 @@ def _is_committed_transfer(transaction: Sequence[Operation]) -> bool:
 
 def _check_complete_orders(view: View) -> Finding:
     pairs = transaction_read_groups(view, 2)
-    halves = [pair[0] for pair in pairs if not _is_complete_order(view, pair)]
-    wrong = [
-        (read, "an order with missing items, or with another order's items") for read in halves
-    ]
+    text = "an order with missing items, or with another order's items"
+    wrong = [(pair[0], text) for pair in pairs if not _is_complete_order(view, pair)]
     summary = f"{len(wrong):,} of {pluralize(len(pairs), 'read')} found an incomplete order"
     return _invariant_finding(view, ORDERS, summary, len(pairs), wrong)
 

@@ -22,6 +22,7 @@ time. The same applies to a failed write that was nevertheless read.
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import islice
 from operator import attrgetter
 
@@ -157,9 +158,8 @@ def _last_node_ended_before(order: VectorClockGraph, node: int, operation: Opera
     chain = order.chain[node]
     current: int | None = node
     while current is not None and not _ended_before(order.operations[current], operation):
-        current = next(
-            (other for other in order.predecessors[current] if order.chain[other] == chain), None
-        )
+        parents = order.predecessors[current]
+        current = next((other for other in parents if order.chain[other] == chain), None)
     return current
 
 
@@ -189,14 +189,12 @@ def _client_node_session(operation: Operation) -> Hashable:
 
 
 def _check_causal_by_session(view: View, session_of: Callable[[Operation], Hashable]) -> Finding:
-    order = causal_order(
-        (
-            operation
-            for operation in view.operations
-            if operation.outcome is Outcome.OK or operation.write_id in view.first_seen_ns
-        ),
-        session_of,
+    effective = (
+        operation
+        for operation in view.operations
+        if operation.outcome is Outcome.OK or operation.write_id in view.first_seen_ns
     )
+    order = causal_order(effective, session_of)
     covered = coverage(view, reads=True, checked=0)
     if order.is_too_large:
         summary = "too many operations and concurrent clients to compute the causal order"
@@ -232,15 +230,11 @@ def _find_missed_writes(view: View, order: VectorClockGraph) -> tuple[int, list[
         if operation.kind is not OperationKind.GET or next(writes.frontier_at(node), None) is None:
             continue
         judged += 1
-        latest = (
-            order.writer[write.write_id or ""] for write in newest.newest_writes_before(operation)
-        )
-        if any(_misses_write(lineage, order, node, write) for write in latest):
-            missed = (
-                write
-                for write in writes.frontier_at(node)
-                if _misses_write(lineage, order, node, write)
-            )
+        latest = newest.newest_writes_before(operation)
+        latest_nodes = (order.writer[write.write_id or ""] for write in latest)
+        misses = partial(_misses_write, lineage, order, node)
+        if any(map(misses, latest_nodes)):
+            missed = filter(misses, writes.frontier_at(node))
             violations += [(node, write) for write in islice(missed, 1)]
     return judged, violations
 

@@ -98,7 +98,6 @@ def is_read_modify_write(view: View) -> bool:
 
 
 def uses_last_write_wins(view: View) -> bool:
-    """Return whether conflicts in this run are resolved by last-write-wins."""
     return not view.history.promises.keeps_siblings and not _writes_depend_on_reads(view)
 
 

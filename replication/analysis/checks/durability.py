@@ -211,15 +211,11 @@ def _record_duplicate_writes(outcomes: _WriteOutcomes, operations: list[Operatio
     entries: list[tuple[int, str]] = []
     for operation in operations:
         if operation.outcome is Outcome.OK and operation.log_index is not None:
-            ids = (
-                [operation.write_id]
-                if operation.kind.is_write
-                else [seen.write_id for seen in operation.seen]
-            )
+            seen = [version.write_id for version in operation.seen]
+            ids = [operation.write_id or ""] if operation.kind.is_write else seen
             entries += [(operation.log_index, write_id) for write_id in ids if write_id]
-    in_turn = Counter(
-        write_id for write_id, _ in groupby(write_id for _, write_id in sorted(entries))
-    )
+    in_log_order = (write_id for _, write_id in sorted(entries))
+    in_turn = Counter(write_id for write_id, _ in groupby(in_log_order))
     outcomes.duplicated.update(write_id for write_id, turns in in_turn.items() if turns > 1)
 
 
@@ -285,15 +281,11 @@ def _format_summary(outcomes: _WriteOutcomes) -> str:
 
 
 def _reads_of_write(view: View, key: str, write_id: str | None) -> list[Operation]:
-    return [
-        read
-        for read in view.by_key[key]
-        if any(version.write_id == write_id for version in read.seen)
-    ]
+    reads = view.by_key[key]
+    return [read for read in reads if any(seen.write_id == write_id for seen in read.seen)]
 
 
 def _durability_witnesses(view: View, outcomes: _WriteOutcomes) -> Iterator[Witness]:
-    """Yield the first few witnesses of each kind of violation."""
     # The final state is the most direct proof, so those writes are preferred.
     lost = sorted(outcomes.lost, key=lambda loss: (loss[1] is None, by_completion(loss[0])))
     for write, finals in lost[:WITNESSES_MAX]:
@@ -356,7 +348,6 @@ def _describe_truncation(view: View, write: Operation) -> str:
 
 
 def _failed_write_witness(view: View, write: Operation) -> Witness:
-    """Return a witness for a write that was reported as failed but was read or stored."""
     readers = _reads_of_write(view, write.key, write.write_id)
     if readers:
         seen = (version for version in readers[0].seen if version.write_id == write.write_id)

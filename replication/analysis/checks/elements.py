@@ -15,7 +15,7 @@ from bisect import bisect_left, bisect_right
 from collections import Counter as Tally
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import chain, pairwise
 
 from replication.analysis.checks import convergence
 from replication.checker import phrases
@@ -129,11 +129,7 @@ def _classify_element(
     last: ReadResult | None,
     absent: ReadResult | None,
 ) -> None:
-    ends = [
-        operation.complete_ns
-        for operation in (addition, first)
-        if operation and operation.complete_ns is not None
-    ]
+    ends = [op.complete_ns for op in (addition, first) if op and op.complete_ns is not None]
     outcomes.acknowledged += addition.complete_ns is not None
     if not ends:
         return  # an unseen addition with an unknown outcome may never have happened
@@ -162,9 +158,7 @@ def out_of_bounds_reads(
     """Return (read, lower bound, upper bound) for each counter read outside its bounds."""
     additions = [addition for addition in additions if not addition.failed]
     begun = sorted(addition.invoke_ns for addition in additions)
-    acknowledged = sorted(
-        addition.complete_ns for addition in additions if addition.complete_ns is not None
-    )
+    acknowledged = sorted(op.complete_ns for op in additions if op.complete_ns is not None)
     violations = []
     for look in reads:
         lower = bisect_left(acknowledged, look.invoke_ns)
@@ -206,9 +200,7 @@ def extract_read_results(operations: Iterable[Operation]) -> list[ReadResult]:
         if read.kind is OperationKind.GET and read.outcome is Outcome.OK and read.complete_ns:
             values = [version.value or "" for version in read.live]
             lists = [value.split(",") if value else [] for value in values]
-            shown = (
-                lists[0] if len(lists) == 1 else sorted({item for items in lists for item in items})
-            )
+            shown = lists[0] if len(lists) == 1 else sorted(set(chain.from_iterable(lists)))
             number = max((int(value) for value in values if value.isdecimal()), default=0)
             reads.append(
                 ReadResult(read.index, read.invoke_ns, read.complete_ns, tuple(shown), number)
@@ -377,9 +369,8 @@ def _final_counter_value(view: View, key: str) -> int | None:
         return max((int(value) for value in values if value.isdecimal()), default=0)
     if key in view.cached(convergence.convergence_report).differing_at_end:
         return None  # another replica may hold increments that the final read missed
-    return max(
-        (look.number for look in extract_read_results(view.final_reads.get(key, ()))), default=None
-    )
+    reads = extract_read_results(view.final_reads.get(key, ()))
+    return max((read.number for read in reads), default=None)
 
 
 ELEMENTS = Check(

@@ -59,7 +59,6 @@ def check_freshness(view: View) -> Finding:
 
 
 def _must_be_fresh(view: View, read: Operation, write_quorum_max: int) -> bool:
-    """Return whether ``read`` is strong enough that it has to see acknowledged writes."""
     if read.kind is not OperationKind.GET:
         return False
     if view.history.promises.one_order:
@@ -138,9 +137,7 @@ def _reads_missing_siblings(
 
 def _quorums_overlap(view: View, read: Operation, write: Operation) -> bool:
     promises = view.history.promises
-    if promises.one_order:
-        return True
-    if _share_local_quorum(view, read, write):
+    if promises.one_order or _share_local_quorum(view, read, write):
         return True
     claimed = _claimed_quorum_size(view, write)
     if claimed < min(promises.r, promises.w) and any(

@@ -149,6 +149,5 @@ def _format_timestamp(view: View, timestamp_ns: int | None) -> str:
 
 
 def _describe_origin(view: View, write: Operation) -> str:
-    """Return a clause that says which client sent ``write``, when, and to which node."""
     through = f" through {write.node}" if write.node else ""
     return f"{write.client} wrote it{through} at {phrases.format_time(view, write.invoke_ns)}"

@@ -186,11 +186,7 @@ class Lineage:
         """Return whether a delete with a purged tombstone explains why ``read`` lacks ``write``."""
         purged, reapplied = self._view.cached(purged_deletes), self._view.cached(reapplied_writes)
         # A write that was applied twice may have a copy that the delete had not read.
-        seen = [
-            source
-            for source in self._view.source_writes(read.seen)
-            if source.write_id not in reapplied
-        ]
+        seen = [op for op in self._view.source_writes(read.seen) if op.write_id not in reapplied]
         return any(
             delete.write_id in purged
             and purged[delete.write_id] <= end_ns(read)
@@ -200,7 +196,6 @@ class Lineage:
         )
 
     def may_replace(self, newer: Operation, older: Operation) -> bool:
-        """Return whether ``newer`` may have replaced ``older``."""
         assert newer.write_id is not None, "every write must have a write id"
         assert older.write_id is not None, "every write must have a write id"
         if newer.write_id == older.write_id:
@@ -349,9 +344,7 @@ def find_sibling_sets(view: View) -> SiblingSets:
         result.size_max = max(result.size_max, len(seen))
         if all(known):
             continue
-        episode = next(
-            (candidate for candidate in known if candidate and candidate.ended_at_ns is None), None
-        )
+        episode = next((other for other in known if other and other.ended_at_ns is None), None)
         if episode is None:
             episode = SiblingSet(key, at_ns, node)
             result.sets.append(episode)
@@ -378,7 +371,6 @@ _SiblingObservation = tuple[int, str | None, str, Sequence[SeenVersion], str | N
 
 
 def _sibling_observations(view: View) -> list[_SiblingObservation]:
-    """List every time that siblings were observed or resolved, in time order."""
     sightings: list[_SiblingObservation] = []
     for event in view.events:
         key = event.fields.get("key", "")

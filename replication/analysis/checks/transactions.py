@@ -59,7 +59,6 @@ def guaranteed_level(view: View) -> Level:
 
 
 def guarantees_level(view: View, level: Level) -> bool:
-    """Return whether the backend guarantees ``level`` or a stronger one."""
     return view.cached(guaranteed_level) >= level
 
 

@@ -65,9 +65,8 @@ def repair_counters(view: View) -> dict[str, int]:
         totals["taken_for_dead"] = len(view.events_named("peer_suspected"))
     if "deletes_undone" in totals:
         totals["deletes_undone"] = len(view.cached(undone_deletes))
-    healed = sum(
-        len(event.fields.get("write_ids", ())) for event in view.events_named("read_repaired")
-    )
+    repairs = view.events_named("read_repaired")
+    healed = sum(len(event.fields.get("write_ids", ())) for event in repairs)
     if healed or "read_repairs_sent" in totals:
         totals["versions_healed"] = healed
     return totals
@@ -166,11 +165,8 @@ def member_changes(view: View) -> list[MemberChange]:
     ends = [*(window.start_ns for window in done), max(history.settle_end_ns, history.load_end_ns)]
     changes = []
     for window, (start_ns, until_ns) in zip(done, pairwise(ends), strict=True):
-        moved = [
-            event
-            for event in view.events_named("partitions_moved")
-            if start_ns <= event.time_ns < until_ns
-        ]
+        moves = view.events_named("partitions_moved")
+        moved = [event for event in moves if start_ns <= event.time_ns < until_ns]
         done_ns = start_ns if window.fault.healed_ns is None else window.fault.healed_ns
         changes.append(
             MemberChange(
@@ -210,11 +206,7 @@ def gossip_report(view: View) -> Gossip | None:
     down_periods = [period for period in view.cached(role_periods) if period.role in (DOWN, PAUSED)]
     spreads = []
     for event in refutations:
-        unreachable = {
-            period.node
-            for period in down_periods
-            if period.start_ns <= event.time_ns < period.end_ns
-        }
+        unreachable = {p.node for p in down_periods if p.start_ns <= event.time_ns < p.end_ns}
         living = [node for node in history.nodes if node != event.node and node not in unreachable]
         spreads.append(_measure_gossip_spread(event, learned[event.node], living, round_ns))
     rounds = [spread.rounds for spread in spreads if spread.rounds is not None]
@@ -262,9 +254,8 @@ def push_pull_rounds(nodes: int) -> float:
     if nodes < 2:
         return 0.0
     rng = Random(nodes)
-    return mean(
-        _simulate_push_pull(nodes, rng) for _ in range(max(50, PUSH_PULL_SIMULATION_STEPS // nodes))
-    )
+    trials = max(50, PUSH_PULL_SIMULATION_STEPS // nodes)
+    return mean(_simulate_push_pull(nodes, rng) for _ in range(trials))
 
 
 def _simulate_push_pull(nodes: int, rng: Random) -> int:

@@ -118,17 +118,12 @@ def _mean_latencies_ns(view: View, start_ns: int, end_ns: int) -> tuple[float, f
 
 def _slow_disk_cause(view: View, fault: FaultRecord) -> str | None:
     start_ns, end_ns = fault.injected_ns or 0, fault.healed_ns or view.history.load_end_ns
-    baseline_ns = [
-        _latency_ns(operation)
-        for operation in view.operations
-        if operation.outcome is Outcome.OK and operation.intended_ns < start_ns
-    ]
+    acknowledged = (op for op in view.operations if op.outcome is Outcome.OK)
+    baseline_ns = [_latency_ns(op) for op in acknowledged if op.intended_ns < start_ns]
     if not baseline_ns:
         return None
     limit_ns = SLOW_FACTOR * median(baseline_ns) + SLOW_MARGIN_NS
-    during = [
-        operation for operation in view.operations if start_ns <= operation.intended_ns < end_ns
-    ]
+    during = [op for op in view.operations if start_ns <= op.intended_ns < end_ns]
     slow = [operation for operation in during if _latency_ns(operation) > limit_ns]
     if len(slow) <= TAIL_FRACTION * len(during):
         return None

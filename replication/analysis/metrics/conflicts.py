@@ -54,6 +54,7 @@ def build_conflict_report(view: View) -> ConflictReport:
     sibling_sets, losses = view.cached(find_sibling_sets), view.cached(classify_losses)
     vanished_writes = view.cached(conflicts.writes_lost_to_conflicts)
     vanished = [conflicts.describe_lost_write(view, write) for write in vanished_writes]
+    pairs = view.cached(concurrent_pairs_by_key).values()
     appeared = _visible_unacknowledged_writes(view)
     set_endings = list(sibling_resolutions(view))
     worst = _conflicting_keys(view, vanished_writes, appeared)
@@ -63,9 +64,7 @@ def build_conflict_report(view: View) -> ConflictReport:
         key = worst[0].key
         diagram = space_time_diagram(view, key, *_most_notable_anomaly(view, key, vanished_writes))
     return ConflictReport(
-        concurrent_writes=sum(
-            len(of_key.overlapping) for of_key in view.cached(concurrent_pairs_by_key).values()
-        ),
+        concurrent_writes=sum(len(of_key.overlapping) for of_key in pairs),
         sibling_sets=len(sibling_sets.kept_as_siblings),
         siblings_at_end=sum(_has_siblings(view, key) for key in view.by_key),
         sibling_count_max=max(sibling_sets.size_max, 1),
@@ -90,7 +89,7 @@ def build_conflict_report(view: View) -> ConflictReport:
             )
             for episode in sibling_sets.sets[:LISTED_MAX]
         ],
-        pair_count=sum(of_key.count for of_key in view.cached(concurrent_pairs_by_key).values()),
+        pair_count=sum(of_key.count for of_key in pairs),
         pairs=_earliest_concurrent_pairs(view),
         ended=dict(Counter(way for way, _, _ in set_endings)),
         resolvers=dict(Counter(client for _, client, _ in set_endings if client).most_common()),
@@ -253,7 +252,6 @@ def _concurrent_until_ns(view: View, write: Operation) -> int:
 
 
 def _earliest_concurrent_pairs(view: View) -> list[ConcurrentPair]:
-    """Return the earliest pairs of concurrent writes, and how each conflict was resolved."""
     episode_of: dict[str, SiblingSet] = {}
     for episode in view.cached(find_sibling_sets).sets:
         for write_id in episode.versions:
@@ -336,18 +334,14 @@ def _conflicting_keys(
         of(key).differs = True
     # With a total order per key, overlapping puts alone are not a conflict.
     ignored_counts = 1 if view.history.promises.one_order else 0
-    affected = [
-        stats
-        for stats in by_key.values()
-        if any(_anomaly_counts_by_severity(stats)[ignored_counts:])
-    ]
+    affected = [key for key in by_key.values() if any(_anomaly_counts(key)[ignored_counts:])]
     affected.sort(key=lambda stats: stats.key)
-    affected.sort(key=lambda stats: _anomaly_counts_by_severity(stats)[::-1], reverse=True)
+    affected.sort(key=lambda stats: _anomaly_counts(stats)[::-1], reverse=True)
     return affected[:KEYS_MAX]
 
 
-def _anomaly_counts_by_severity(stats: ConflictingKey) -> tuple[int, ...]:
-    """Return a key's anomaly counts, ordered from the least to the most serious kind of anomaly."""
+def _anomaly_counts(stats: ConflictingKey) -> tuple[int, ...]:
+    """Return a key's counts, from the least to the most serious kind of anomaly."""
     return (
         stats.pairs,
         stats.sibling_count_max,
@@ -370,14 +364,10 @@ def _most_notable_anomaly(view: View, key: str, vanished: list[Operation]) -> tu
     for read, _ in view.cached(stale_reads):
         if read.key == key:
             return read.invoke_ns, f"{read.client} made a stale read here"
-    key_episodes = [
-        episode for episode in view.cached(find_sibling_sets).sets if episode.key == key
-    ]
+    key_episodes = [other for other in view.cached(find_sibling_sets).sets if other.key == key]
     if key_episodes:
         versions = max(key_episodes, key=lambda episode: episode.size_max).versions
-        begins = [
-            view.writes[write_id].invoke_ns for write_id in versions if write_id in view.writes
-        ]
+        begins = [write.invoke_ns for write in view.source_writes(versions.values())]
         at_ns = min(begins, default=view.history.load_start_ns)
         return at_ns, "the key had the most siblings here"
     paired = view.cached(concurrent_pairs_by_key).get(key)

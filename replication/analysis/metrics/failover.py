@@ -262,23 +262,14 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
 
 
 def _detection_event(view: View, case: _FaultContext) -> NodeEvent | None:
-    """Return the first event that shows another node detecting the failure."""
-    candidacies = [
-        event
-        for event in view.events_named("election_started")
-        if case.leader not in (None, event.node)
-    ]
-    suspected = [
-        event
-        for event in view.events_named("peer_suspected")
-        if _is_suspicion_of_fault(case, event)
-    ]
+    elections, suspicions = map(view.events_named, ("election_started", "peer_suspected"))
+    candidacies = [event for event in elections if case.leader not in (None, event.node)]
+    suspected = [event for event in suspicions if _is_suspicion_of_fault(case, event)]
     events = (event for event in (*candidacies, *suspected) if case.covers(event))
     return min(events, key=lambda event: (event.time_ns, event.node), default=None)
 
 
 def _is_suspicion_of_fault(case: _FaultContext, event: NodeEvent) -> bool:
-    """Return whether an unaffected node suspects an affected one during the fault."""
     fault, peer = case.window.fault, event.fields.get("peer")
     if event.time_ns > case.window.end_ns and not fault.momentary:
         return False
@@ -324,9 +315,7 @@ def _first_write_after_fault(
     columns = view.columns
     later = np.flatnonzero(columns.write & columns.ok & (columns.complete > case.at_ns))
     writes = (columns.operations[index] for index in later.tolist())
-    return min(
-        (write for write in writes if proves_recovery(write)), key=by_completion, default=None
-    )
+    return min(filter(proves_recovery, writes), key=by_completion, default=None)
 
 
 def _count_outcomes(view: View, case: _FaultContext, report: Failover, end_ns: int) -> None:
@@ -355,17 +344,13 @@ def _count_outcomes(view: View, case: _FaultContext, report: Failover, end_ns: i
 def _longest_outage_ns(view: View, case: _FaultContext, kind: Mask) -> int:
     """Return the duration of the longest outage that overlaps the fault, or 0 without one."""
     history = view.history
-    all_outages = find_outages(
-        view, kind & view.columns.measured, history.measure_start_ns, history.load_end_ns
+    selected = kind & view.columns.measured
+    durations_ns = (
+        outage.duration_ns
+        for outage in find_outages(view, selected, history.measure_start_ns, history.load_end_ns)
+        if outage.end_ns > case.at_ns and outage.start_ns <= case.window.end_ns
     )
-    return max(
-        (
-            outage.duration_ns
-            for outage in all_outages
-            if outage.end_ns > case.at_ns and outage.start_ns <= case.window.end_ns
-        ),
-        default=0,
-    )
+    return max(durations_ns, default=0)
 
 
 def _record_old_leader(view: View, case: _FaultContext, leader: str, report: Failover) -> None:
@@ -377,11 +362,8 @@ def _record_old_leader(view: View, case: _FaultContext, leader: str, report: Fai
             report.old_leader_returned_ns = turn.at_ns
             report.old_leader_returned_after_ns = turn.at_ns - case.at_ns
             break
-    truncations = [
-        event
-        for event in view.events_named("log_truncated")
-        if event.node == leader and case.covers(event)
-    ]
+    events = view.events_named("log_truncated")
+    truncations = [event for event in events if event.node == leader and case.covers(event)]
     dropped = [
         write.write_id or ""
         for event in truncations
@@ -469,16 +451,13 @@ def find_recovery(view: View, window: FaultWindow, from_ns: int | None) -> tuple
     if not enough.any():
         return None, f"not recovered when the workload ended; served {before}"
     start_ns = int(starts[np.argmax(enough)])
-    now = _describe_service_level(
-        view, *(int(count) for count in served.count(start_ns, start_ns + RECOVERY_WINDOW_NS))
-    )
+    due_now, done_now = map(int, served.count(start_ns, start_ns + RECOVERY_WINDOW_NS))
+    now = _describe_service_level(view, due_now, done_now, RECOVERY_WINDOW_NS)
     wait = _describe_wait_for_healing(window, start_ns)
     return start_ns, f"{wait}served {now} in the next 0.5 s, versus {before}"
 
 
-def _describe_service_level(
-    view: View, due: int, done: int, duration_ns: int = RECOVERY_WINDOW_NS
-) -> str:
+def _describe_service_level(view: View, due: int, done: int, duration_ns: int) -> str:
     if view.history.closed_loop:
         return f"{done * 1e9 / duration_ns:,.0f}/s"
     return f"{done:,} of {due:,} operations"

@@ -44,9 +44,9 @@ def percentiles(view: View, *, writes: bool, clients: Collection[str] | None = N
     """
     columns = view.columns
     selected = columns.measured & (columns.write == writes)
-    return latency_percentiles(
-        columns, selected if clients is None else selected & columns.client_mask(clients)
-    )
+    if clients is not None:
+        selected &= columns.client_mask(clients)
+    return latency_percentiles(columns, selected)
 
 
 def percentiles_within(view: View, start_ns: int, end_ns: int) -> Percentiles:
@@ -188,7 +188,6 @@ def _downsample(columns: OperationColumns, order: Times, latencies_ns: Times) ->
 
 
 def _sample_evenly(indexes: Times, count: int) -> Times:
-    """Return at most ``count`` of the indexes, evenly spaced."""
     count = min(count, len(indexes))
     return indexes[np.arange(count, dtype=np.int64) * len(indexes) // count]
 
@@ -247,11 +246,7 @@ def _side_clients(view: View, fault: FaultRecord, side: Sequence[str]) -> list[s
     """
     homes = view.history.clients
     named = any(name in homes for members in fault.sides for name in members)
-    return [
-        client
-        for client in view.columns.clients
-        if (client if named else homes.get(client)) in side
-    ]
+    return [name for name in view.columns.clients if (name if named else homes.get(name)) in side]
 
 
 def _group_availability(

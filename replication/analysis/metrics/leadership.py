@@ -88,9 +88,7 @@ class RoleHistory:
 
 def role_history(view: View) -> RoleHistory:
     """Return the role changes of every node. Call this through ``View.cached``."""
-    turns: dict[str, list[RoleChange]] = defaultdict(
-        list, {node: [] for node in view.history.nodes}
-    )
+    turns = defaultdict[str, list[RoleChange]](list, {node: [] for node in view.history.nodes})
     for event in view.events:
         match event.name:
             case "role_changed":
@@ -98,9 +96,8 @@ def role_history(view: View) -> RoleHistory:
                 turn = RoleChange(event.node, event.time_ns, role, event.number("term"), leader)
                 turns[event.node].append(turn)
             case "node_started":
-                turns[event.node].append(
-                    RoleChange(event.node, event.time_ns, _role_at_start(view), 0)
-                )
+                role = _role_at_start(view)
+                turns[event.node].append(RoleChange(event.node, event.time_ns, role, 0))
             case "node_stopping":
                 turns[event.node].append(RoleChange(event.node, event.time_ns, DOWN, 0))
     for window in view.faults:
@@ -207,19 +204,15 @@ def _directly_affected_nodes(view: View, fault: FaultRecord) -> list[str]:
 
 def count_elections(view: View, start_ns: int, end_ns: int, last_term: int) -> Leadership:
     """Count the elections between ``start_ns`` and ``end_ns``; ``last_term`` is the prior term."""
-    candidacies = [
-        event
-        for event in view.events_named("election_started")
-        if start_ns < event.time_ns < end_ns
-    ]
+
+    def events_between(name: str) -> list[NodeEvent]:
+        return [event for event in view.events_named(name) if start_ns < event.time_ns < end_ns]
+
+    candidacies = events_between("election_started")
     started_terms = [
         event.number("term") for event in candidacies if not event.fields.get("pre_vote")
     ]
-    reported_terms = [
-        event.number("term")
-        for event in view.events_named("role_changed")
-        if start_ns < event.time_ns < end_ns
-    ]
+    reported_terms = [event.number("term") for event in events_between("role_changed")]
     turns = view.cached(role_history).elections()
     return Leadership(
         elections=len(started_terms),

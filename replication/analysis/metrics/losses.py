@@ -164,11 +164,7 @@ def _increments_lost_in_merges(view: View) -> list[Operation]:
         while link is not None:
             counted.add(link)
             link = chains[link][1]
-        dropped += [
-            write
-            for write in writes
-            if write.outcome is Outcome.OK and write.write_id not in counted
-        ]
+        dropped += [op for op in writes if op.outcome is Outcome.OK and op.write_id not in counted]
     return dropped
 
 

@@ -292,9 +292,8 @@ def analyse_pbs(view: View) -> PbsReport | None:
     if not pairs:
         result.note = "outside of faults, no read followed an acknowledged write to its key"
         return result
-    _add_freshness_bins(
-        result, pairs, _freshness_thresholds(view, result, {kind for _, _, kind in pairs})
-    )
+    thresholds = _freshness_thresholds(view, result, {kind for _, _, kind in pairs})
+    _add_freshness_bins(result, pairs, thresholds)
     return result
 
 
@@ -457,9 +456,8 @@ def _add_freshness_bins(
     span_ms = SPAN_MS_MIN
     for kind, ascending in thresholds.items():
         of_kind = np.array([pair_kind == kind for _, _, pair_kind in pairs])
-        predicted[of_kind] = np.searchsorted(ascending, times[of_kind], side="right") / len(
-            ascending
-        )
+        fresh_trials = np.searchsorted(ascending, times[of_kind], side="right")
+        predicted[of_kind] = fresh_trials / len(ascending)
         span_ms = max(span_ms, float(ascending[int(CURVE_END_PROBABILITY * (len(ascending) - 1))]))
     if not thresholds and not fresh.all():
         span_ms = max(span_ms, float(times[~fresh].max()) * 1.25)

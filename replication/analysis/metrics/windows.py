@@ -68,9 +68,8 @@ def fault_windows(view: View) -> list[WindowMetrics]:
     healed = [history.measure_start_ns, *(end_ns for _, end_ns in busy)]
     injected = [*(start_ns for start_ns, _ in busy), history.load_end_ns]
     quiet = list(zip(healed, injected, strict=True))
-    recorder = _FaultWindowMetricsCalculator(
-        view, _merge_intervals(fault.interval for fault in faults if fault.blocks)
-    )
+    blocking = _merge_intervals(fault.interval for fault in faults if fault.blocks)
+    recorder = _FaultWindowMetricsCalculator(view, blocking)
     partitions = [fault.sides for fault in faults if fault.sides]
     # Sides are comparable across faults only if every partition divides the clients alike.
     common = partitions[0] if partitions and all(s == partitions[0] for s in partitions) else {}
@@ -136,8 +135,6 @@ def conflicting_writes(view: View) -> list[Operation]:
 
 
 class _FaultWindowMetricsCalculator:
-    """Computes request metrics for the time windows before, during and after faults."""
-
     def __init__(self, view: View, blocking: Sequence[Interval]) -> None:
         self._view = view
         self._requests = requests = view.columns

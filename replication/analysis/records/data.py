@@ -153,7 +153,6 @@ class VisibilityBin:
 
     @property
     def fresh_fraction(self) -> float:
-        """Return the fraction of reads that were fresh."""
         return self.fresh / self.reads
 
 

@@ -87,9 +87,7 @@ def stale_heartbeat_is_ignored(node, lab):
 
 def deposed_leader_steps_down(node, lab):
     """Which timer runs on a leader, and where is it stopped?"""
-    term = start_election(node)
-    for voter in ("n2", "n3"):
-        node.deliver(voter, lab.Vote(term))
+    term = _win_election(node, lab)
     node.deliver("n4", lab.Heartbeat(term + 1))
     assert node.role != "leader", (
         f"n1 was leader in term {term} and did not step down for n4, the leader of term {term + 1}"

@@ -4,20 +4,26 @@ from replication.lab.scripted import RESTART_STEP, message_step, require, step_s
 from replication.replica import Value
 
 
-def _make_entry(lab, term, data, writer="c1", number=1, key="k"):
-    return lab.Entry(term, key, Value(data, writer, number))
+def _make_entry(lab, term, data, writer="c1", number=1):
+    return lab.Entry(term, "k", Value(data, writer, number))
 
 
-def _stored_data(node, key="k"):
-    stored = node.values.get(key)
+def _stored_data(node):
+    stored = node.values.get("k")
     return stored and stored.data
+
+
+def _grant_votes(node, lab):
+    """Let n1 start an election and receive three votes; return its term."""
+    term = max(message.term for _, message in node.advance_time(601))
+    for voter in ("n2", "n3", "n4"):
+        node.deliver(voter, lab.Vote(term))
+    return term
 
 
 def _elect_n1(node, lab):
     """Make n1 the leader; return its term."""
-    term = max(message.term for _, message in node.advance_time(601))
-    for voter in ("n2", "n3", "n4"):
-        node.deliver(voter, lab.Vote(term))
+    term = _grant_votes(node, lab)
     require(
         node.role == "leader",
         f"n1 has four votes of five in term {term} and did not become leader",
@@ -105,9 +111,8 @@ def append_requires_matching_previous_entry(node, lab):
     """Raft figure 2, AppendEntries rule 2: the previous entry must match in index and term."""
     node.deliver("n2", lab.Append(1, 0, 0, [_make_entry(lab, 1, b"a")], 0))
     for index, term in ((1, 2), (5, 1)):
-        sent = node.deliver(
-            "n3", lab.Append(3, index, term, [_make_entry(lab, 3, b"c", writer="c2")], 0)
-        )
+        entry = _make_entry(lab, 3, b"c", writer="c2")
+        sent = node.deliver("n3", lab.Append(3, index, term, [entry], 0))
         assert not any(isinstance(message, lab.Appended) for _, message in sent), (
             f"n1 has one entry, of term 1. A leader sent entries that follow index {index} of term "
             f"{term}, and n1 accepted them"
@@ -207,9 +212,7 @@ def undecided_write_is_not_refused(node, lab):
 def earlier_term_entry_is_not_committed_by_counting(node, lab):
     """Raft §5.4.2, figure 8."""
     node.deliver("n2", lab.Append(2, 0, 0, [_make_entry(lab, 2, b"a")], 0))
-    term = max(message.term for _, message in node.advance_time(601))
-    for voter in ("n2", "n3", "n4"):
-        node.deliver(voter, lab.Vote(term))
+    term = _grant_votes(node, lab)
     for follower in ("n2", "n3"):
         node.deliver(follower, lab.Appended(term, 1))
     assert _stored_data(node) is None, (
@@ -230,9 +233,7 @@ def restarted_leader_is_follower(node, lab):
     """Which role does a replica have after a restart? Replies to its earlier messages may still
     arrive.
     """
-    term = max(message.term for _, message in node.advance_time(601))
-    for voter in ("n2", "n3", "n4"):
-        node.deliver(voter, lab.Vote(term))
+    term = _grant_votes(node, lab)
     node.restart()
     for follower in ("n2", "n3"):
         node.deliver(follower, lab.Appended(term, 1))

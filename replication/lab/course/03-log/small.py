@@ -10,9 +10,8 @@ def long_log_is_sent_in_batches(node, lab):
     last = 11  # the no-op entry of the new leader, and ten writes
     match_index = 0
     for _ in range(20):
-        sent = node.deliver(
-            "n2", lab.Appended(term, match_index) if match_index else lab.Differs(term, 1)
-        )
+        reply = lab.Appended(term, match_index) if match_index else lab.Differs(term, 1)
+        sent = node.deliver("n2", reply)
         sent += node.advance_time(51)
         to_n2 = [message for to, message in sent if to == "n2" and isinstance(message, lab.Append)]
         longest = max((len(message.entries) for message in to_n2), default=0)

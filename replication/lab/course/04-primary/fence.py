@@ -30,11 +30,14 @@ def _has_follow(sent):
     return any(type(message).__name__ == "Follow" for _, message in sent)
 
 
+def _start_takeover(node):
+    """Wait until n1 tries to take over; return its epoch."""
+    return next(message.epoch for _, message in node.advance_time(800) if hasattr(message, "epoch"))
+
+
 def _promote_n1(node, lab):
     """Make n1 the primary, with n2 and n3 as backups; return the Copy that it sends them."""
-    epoch = next(
-        message.epoch for _, message in node.advance_time(800) if hasattr(message, "epoch")
-    )
+    epoch = _start_takeover(node)
     sent = node.deliver("n2", lab.Follow(epoch, lab.State(0, 0, {})))
     sent += node.deliver("n3", lab.Follow(epoch, lab.State(0, 0, {})))
     copies = [message for _, message in sent if isinstance(message, lab.Copy)]
@@ -46,11 +49,16 @@ def _promote_n1(node, lab):
     return copies[0]
 
 
-def read_returns_only_replicated_writes(node, lab):
-    """Which write does the read return, and which backups store it?"""
+def _promote_n1_with_lease(node, lab):
     copy = _promote_n1(node, lab)
     for backup in ("n2", "n3"):
         node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+    return copy
+
+
+def read_returns_only_replicated_writes(node, lab):
+    """Which write does the read return, and which backups store it?"""
+    _promote_n1_with_lease(node, lab)
     node.put("k", b"new")
     request, _ = node.get("k")
     assert node.answers.get(request) != b"new", (
@@ -119,9 +127,7 @@ def lease_starts_when_copy_is_sent(node, lab):
 
 def primary_serves_reads_during_lease(node, lab):
     """Which backups have granted an unexpired lease? Are they a majority, counting the primary?"""
-    copy = _promote_n1(node, lab)
-    for backup in ("n2", "n3"):
-        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+    _promote_n1_with_lease(node, lab)
     request, _ = node.get("k")
     assert node.has_succeeded(request), (
         "n1 is the primary and two of four backups have just renewed its lease, but it does not "
@@ -152,11 +158,10 @@ def _is_causal_order(sequence):
 
 def responses_depend_only_on_replicated_writes(node, lab):
     """Which write does the response expose, and which backups store it at that moment?"""
-    copy = _promote_n1(node, lab)
-    for backup in ("n2", "n3"):
-        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+    _promote_n1_with_lease(node, lab)
     first, second = _write_numbers(node, lab)
-    copy = _reset_and_promote_n1(node, lab)
+    node.reset()
+    copy = _promote_n1_with_lease(node, lab)
     acks = [
         (backup, number, message_step(backup, lab.Copied(copy.epoch, number, copy.sent_ns)))
         for number in (first, second)
@@ -184,17 +189,10 @@ def responses_depend_only_on_replicated_writes(node, lab):
                 )
 
 
-def _reset_and_promote_n1(node, lab):
-    node.reset()
-    copy = _promote_n1(node, lab)
-    for backup in ("n2", "n3"):
-        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
-    return copy
-
-
 def duplicate_acknowledgement_counts_once(node, lab):
     """Count replicas, not messages."""
-    copy = _reset_and_promote_n1(node, lab)
+    node.reset()
+    copy = _promote_n1_with_lease(node, lab)
     request, sent = node.put("k", b"new")
     number = max(message.state.number for _, message in sent if isinstance(message, lab.Copy))
     for _ in range(3):
@@ -229,9 +227,7 @@ def new_primary_adopts_newest_state(node, lab):
     newest = lab.State(1, 5, {"k": Value(b"v", "c1", 1, 1)})
     for states in ([newest, lab.State(1, 2, {})], [lab.State(1, 2, {}), newest]):
         node.reset()
-        epoch = next(
-            message.epoch for _, message in node.advance_time(800) if hasattr(message, "epoch")
-        )
+        epoch = _start_takeover(node)
         for backup, state in zip(("n2", "n3"), states, strict=True):
             node.deliver(backup, lab.Follow(epoch, state))
         assert _stored_data(node) == b"v", (

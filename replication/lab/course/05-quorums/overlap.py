@@ -38,9 +38,8 @@ def read_returns_newest_reply(node, lab):
     values = {"n2": Value(b"newest", "c2", 1, 3), "n3": Value(b"newer", "c3", 1, 2), "n4": None}
     steps = [message_step(peer, lab.Have(number, value)) for peer, value in values.items()]
     _reset_with_value(node, lab)
-    for moves in node.run_sequences(
-        (read_step(READ, "r"), *sequence) for sequence in step_sequences(steps, 3)
-    ):
+    sequences = ((read_step(READ, "r"), *sequence) for sequence in step_sequences(steps, 3))
+    for moves in node.run_sequences(sequences):
         newest = INITIAL
         for move in moves:
             value = getattr(move.step.message, "value", None)
@@ -66,9 +65,8 @@ def read_and_write_quorums_overlap(node, lab):
     requests = (write_step(WRITE, b"new", "w"), read_step(READ, "r"))
     # A coordinator that needs four replies never responds in these orders; a quorum of 5 is safe.
     fewest = {WRITE: (MEMBERS, []), READ: (MEMBERS, [])}
-    for moves in node.run_sequences(
-        (*requests, *sequence) for sequence in step_sequences(steps, 3)
-    ):
+    sequences = ((*requests, *sequence) for sequence in step_sequences(steps, 3))
+    for moves in node.run_sequences(sequences):
         for request, message in ((WRITE, stored), (READ, nothing)):
             quorum = _quorum_of_response(moves, request, message)
             if quorum and len(quorum[0]) < len(fewest[request][0]):

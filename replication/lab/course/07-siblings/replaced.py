@@ -3,8 +3,9 @@
 from replication.replica import Value
 
 
-def _make_version(lab, data, replica, number, seen=None):
-    return lab.Version(Value(data, "c1", number), replica, number, seen or {})
+def _share(node, lab, replica, data, number, seen=None):
+    version = lab.Version(Value(data, "c1", number), replica, number, seen or {})
+    node.deliver(replica, lab.Share("k", [version]))
 
 
 def _stored_data(node):
@@ -14,12 +15,12 @@ def _stored_data(node):
 
 def seen_version_is_superseded(node, lab):
     """The version vector `seen` says which versions this one supersedes, whenever they arrive."""
-    node.deliver("n2", lab.Share("k", [_make_version(lab, b"milk", "n2", 1)]))
-    node.deliver("n3", lab.Share("k", [_make_version(lab, b"milk, eggs", "n3", 1, {"n2": 1})]))
+    _share(node, lab, "n2", b"milk", 1)
+    _share(node, lab, "n3", b"milk, eggs", 1, {"n2": 1})
     assert _stored_data(node) == [b"milk, eggs"], (
         f"The client that wrote 'milk, eggs' had seen 'milk', but n1 stores {_stored_data(node)}"
     )
-    node.deliver("n2", lab.Share("k", [_make_version(lab, b"milk", "n2", 1)]))
+    _share(node, lab, "n2", b"milk", 1)
     assert _stored_data(node) == [b"milk, eggs"], (
         f"A delayed message brought back a superseded version: n1 stores {_stored_data(node)}"
     )
@@ -27,7 +28,7 @@ def seen_version_is_superseded(node, lab):
 
 def unseen_version_stays_as_sibling(node, lab):
     """`seen` is only what the client had read, and numbers start at 1."""
-    node.deliver("n2", lab.Share("k", [_make_version(lab, b"milk", "n2", 1)]))
+    _share(node, lab, "n2", b"milk", 1)
     node.put("k", b"eggs")
     assert _stored_data(node) == [b"eggs", b"milk"], (
         "n1 stored 'milk', and a client wrote 'eggs' without reading first. The client had not "
@@ -47,9 +48,9 @@ def blind_writes_on_one_replica_are_concurrent(node, lab):
 
 def write_supersedes_its_context(node, lab):
     """The context that you pass to `answer` comes back as `request.context`."""
-    node.deliver("n2", lab.Share("k", [_make_version(lab, b"milk", "n2", 1)]))
+    _share(node, lab, "n2", b"milk", 1)
     read, _ = node.get("k")
-    node.deliver("n3", lab.Share("k", [_make_version(lab, b"eggs", "n3", 1)]))
+    _share(node, lab, "n3", b"eggs", 1)
     node.put("k", b"milk, bread", after=read)
     assert _stored_data(node) == [b"eggs", b"milk, bread"], (
         "A client read 'milk' and wrote 'milk, bread'. Meanwhile another client had written "
@@ -61,8 +62,8 @@ def write_supersedes_all_siblings_read(node, lab):
     """The context is the pointwise maximum of all version vectors and dots that were read."""
     for one, other in (("n2", "n3"), ("n3", "n2")):
         node.reset()
-        node.deliver(one, lab.Share("k", [_make_version(lab, b"milk", one, 3)]))
-        node.deliver(other, lab.Share("k", [_make_version(lab, b"eggs", other, 1, {one: 1})]))
+        _share(node, lab, one, b"milk", 3)
+        _share(node, lab, other, b"eggs", 1, {one: 1})
         read, _ = node.get("k")
         node.put("k", b"milk, eggs", after=read)
         assert _stored_data(node) == [b"milk, eggs"], (
@@ -73,10 +74,10 @@ def write_supersedes_all_siblings_read(node, lab):
 
 def superseding_is_transitive(node, lab):
     """A client that has seen a version has also seen everything that it superseded."""
-    node.deliver("n3", lab.Share("k", [_make_version(lab, b"milk, eggs", "n3", 1, {"n2": 1})]))
+    _share(node, lab, "n3", b"milk, eggs", 1, {"n2": 1})
     read, _ = node.get("k")
     node.put("k", b"milk, eggs, bread", after=read)
-    node.deliver("n2", lab.Share("k", [_make_version(lab, b"milk", "n2", 1)]))
+    _share(node, lab, "n2", b"milk", 1)
     assert _stored_data(node) == [b"milk, eggs, bread"], (
         "'milk, eggs' superseded 'milk', and a client read it and wrote 'milk, eggs, bread'. Then "
         f"a delayed message brought 'milk' again, and n1 stores {_stored_data(node)}"
@@ -90,7 +91,7 @@ def _own_counters(sent):
 def dot_is_never_reused(node, lab):
     """Which numbers has this replica already used, including those of superseded versions?"""
     _, first = node.put("k", b"milk")
-    node.deliver("n2", lab.Share("k", [_make_version(lab, b"milk, eggs", "n2", 1, {"n1": 1})]))
+    _share(node, lab, "n2", b"milk, eggs", 1, {"n1": 1})
     _, second = node.put("k", b"bread")
     assert _own_counters(second) - _own_counters(first), (
         "n1 accepted a write, which n2 superseded, and gave its next write the same number. Other "

@@ -87,7 +87,8 @@ def two_hints_on_one_node_count_once(node, lab):
     )
     other = next(peer for peer in lab.ring_order(key, MEMBERS)[lab.N :] if peer != "n1")
     hints = [message for to, message in sent if to == other and isinstance(message, lab.Store)]
-    if any(_is_handoff(to, message, lab) for to, message in node.advance_time(200)):
+    later = node.advance_time(200)
+    if any(to != "n1" and isinstance(message, lab.Bring) for to, message in later):
         return  # n1 stores a hint too, so there are two copies
     for hint in hints:
         node.deliver(other, lab.Stored(hint.request, hint.home))
@@ -122,20 +123,14 @@ def each_silent_home_node_gets_a_hint(node, lab):
             )
 
 
-def _is_handoff(to, message, lab):
-    return to != "n1" and isinstance(message, lab.Bring)
-
-
 def newest_value_wins_in_every_interleaving(node, lab):
     """A home node keeps the newest value in `self.values` and on disk. Messages may be late."""
     key = next(key for key in map(str, range(9)) if "n1" in lab.ring_order(key, MEMBERS)[: lab.N])
-    old, new = (
-        message_step("n2", lab.Store(i, key, value, "n1")) for i, value in ((1, OLD), (2, NEW))
-    )
+    old = message_step("n2", lab.Store(1, key, OLD, "n1"))
+    new = message_step("n2", lab.Store(2, key, NEW, "n1"))
     late = message_step("n3", lab.Bring(key, OLD))
-    for moves in node.run_sequences(
-        (new, *sequence) for sequence in step_sequences((old, late, RESTART_STEP), 2)
-    ):
+    sequences = step_sequences((old, late, RESTART_STEP), 2)
+    for moves in node.run_sequences((new, *sequence) for sequence in sequences):
         stored = getattr(moves[-1].values.get(key), "data", None)
         assert stored == b"new", (
             f"n1 is a home node of the key and stores {stored} instead of b'new'. {moves[-1].trace}"
@@ -144,12 +139,10 @@ def newest_value_wins_in_every_interleaving(node, lab):
 
 def newest_hint_wins_in_every_interleaving(node, lab):
     """A fallback node keeps the newest hint of a key, in any order of arrival."""
-    old, new = (
-        message_step("n2", lab.Store(i, "k", value, "n3")) for i, value in ((1, OLD), (2, NEW))
-    )
-    for moves in node.run_sequences(
-        (new, *sequence, wait_step(300)) for sequence in step_sequences((old, RESTART_STEP), 2)
-    ):
+    old = message_step("n2", lab.Store(1, "k", OLD, "n3"))
+    new = message_step("n2", lab.Store(2, "k", NEW, "n3"))
+    sequences = step_sequences((old, RESTART_STEP), 2)
+    for moves in node.run_sequences((new, *sequence, wait_step(300)) for sequence in sequences):
         assert NEW in _values_sent_to_n3(moves[-1].sent), (
             f"n1 does not hand off 'new' to n3. {moves[-1].trace}"
         )

@@ -1,8 +1,8 @@
 """Checks of quorum reads and read repair, with n1 as the coordinator."""
 
+from replication.lab.scripted import MEMBERS
 from replication.replica import Value
 
-MEMBERS = ("n1", "n2", "n3", "n4", "n5")
 OLD, NEW = Value(b"old", "c1", 1, 1), Value(b"new", "c1", 2, 2)
 
 

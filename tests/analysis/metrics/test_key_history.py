@@ -15,6 +15,7 @@ from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.records.data import ConflictReport
 from replication.checker.view import View
 from replication.history import SeenVersion
+from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.histories import DELETE, SIBLINGS, Script
@@ -71,7 +72,7 @@ def run(tmp_path_factory):
         path = tmp_path_factory.mktemp("scenario") / "carts.toml"
         path.write_text(SCENARIO.format(versions=versions))
         stored = StoredVectors()
-        plan = api.make_plan(api.load_scenario(path), 3)
+        plan = make_plan(api.load_scenario(path), 3)
         return View(simulate(plan, Family.LEADERLESS, watcher=stored).history), stored.by_write
 
     return simulated

@@ -124,7 +124,6 @@ class GaleraSettings:
     )
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid setting."""
         if self.silence_ns < SECOND_NS // 2:
             yield "silence (the failure timeout) is too short, expected at least 500ms"
         if self.retries < 0:
@@ -133,7 +132,6 @@ class GaleraSettings:
             yield f"synced is {self.synced}, expected 0, 1 or 2"
 
     def summary(self, members: int) -> list[str]:
-        """Return short labels for the main settings, for the column headers of a report."""
         return [
             "sync reads" if self.sync_reads else "no sync wait",
             f"suspect timeout {format_exact_duration(self.silence_ns)}",

@@ -77,7 +77,6 @@ class PatroniSettings:
             yield "ttl is too short, expected at least 20s"
 
     def summary(self, members: int) -> list[str]:
-        """Return short labels for the main settings, for the column headers of a report."""
         return ["sync" if self.sync else "async", f"ttl {format_exact_duration(self.ttl_ns)}"]
 
 
@@ -144,9 +143,8 @@ class Patroni(PostgresqlServer):
 
     async def _require_wanted_settings(self) -> None:
         """Raise ConfigError if Patroni has replaced one of the user's settings with its own."""
-        actual = dict(
-            await self._query(self.first_host, "SELECT lower(name), setting FROM pg_settings")
-        )
+        query = "SELECT lower(name), setting FROM pg_settings"
+        actual = dict(await self._query(self.first_host, query))
         if ignored := [
             f"Patroni does not accept {name} = {value}; it uses {actual[name]}"
             for name, value in self._wanted_settings.items()
@@ -160,6 +158,7 @@ class Patroni(PostgresqlServer):
         setup = self._setup or ServerSetup()
         locale: Sequence[object] = [{name: value} for name, value in self._locale.items()]
         login = {"username": "lab"} | ({"password": setup.password} if setup.password else {})
+        etcd_hosts = [f"{peer.address}:{peer.port(CLIENT_PORT)}" for peer in self.hosts.values()]
         configuration = {
             "scope": "lab",
             "name": host.node,
@@ -167,11 +166,7 @@ class Patroni(PostgresqlServer):
                 "listen": f"{host.binds}:{host.port(API_PORT)}",
                 "connect_address": f"{host.address}:{host.port(API_PORT)}",
             },
-            "etcd3": {
-                "hosts": [
-                    f"{member.address}:{member.port(CLIENT_PORT)}" for member in self.hosts.values()
-                ]
-            },
+            "etcd3": {"hosts": etcd_hosts},
             "bootstrap": {
                 "dcs": {
                     **self._failover_settings(),

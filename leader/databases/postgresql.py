@@ -1,8 +1,7 @@
 """PostgreSQL: streaming replication from a primary, and a monitor that promotes a standby.
 
 Guarantees: https://www.postgresql.org/docs/18/warm-standby.html#SYNCHRONOUS-REPLICATION
-PostgreSQL leaves failover to the operator; here ``leader/databases/postgresql_monitor.py`` performs
-it.
+PostgreSQL leaves failover to the operator; here ``postgresql_monitor`` performs it.
 """
 
 import asyncio
@@ -87,7 +86,6 @@ class PostgresqlSettings:
     isolation: Isolation = setting(isolated.DEFAULT_ISOLATION, isolated.ISOLATION_HELP)
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid setting."""
         if not 0 <= self.sync_standby_count(members) < members:
             yield f"copies is {self.copies}, expected 0 to {members - 1}"
         if self.failover_after_ns < SECOND_NS // 10:
@@ -98,7 +96,6 @@ class PostgresqlSettings:
         return members // 2 if self.copies is None else self.copies
 
     def summary(self, members: int) -> list[str]:
-        """Return short labels for the main settings, for the column headers of a report."""
         standbys = self.sync_standby_count(members) if self.synced else 0
         return [
             f"sync to {standbys} of {members - 1} standbys" if standbys else "async",
@@ -180,11 +177,9 @@ class Postgresql(PostgresqlServer):
         await check_settings(host, "data", setup, self.settings)
 
     def _is_primary(self, host: Host) -> bool:
-        """Whether the monitor has designated this node as the primary."""
         return host.node == self._monitor.primary
 
     def _needs_base_backup(self, host: Host) -> bool:
-        """Whether the node needs a base backup: its data is missing or unusable for a standby."""
         data = host.folder / "data"
         if self._is_primary(host):
             return not data.exists()
@@ -250,7 +245,6 @@ class Postgresql(PostgresqlServer):
         return with_defaults(written, DEFAULT_CONFIGURATION, DEPLOYMENT_SETTINGS)
 
     def _primary_conninfo(self, host: Host) -> str:
-        """Return the string that connects a standby to the primary; "" for the primary itself."""
         if self._is_primary(host):
             return ""
         primary = self.hosts[self._monitor.primary]
@@ -285,9 +279,8 @@ class Postgresql(PostgresqlServer):
                     seen = await self._assign_roles()
                 for node in self._nodes_to_rebuild & seen.keys():
                     if node not in renewing or renewing[node].done():
-                        renewing[node] = renewals.create_task(
-                            self._restart_as_standby(node, restart)
-                        )
+                        renewal = self._restart_as_standby(node, restart)
+                        renewing[node] = renewals.create_task(renewal)
 
     async def _assign_roles(self) -> Mapping[str, ReplicationState]:
         """Run one round of the monitor; return the states of the nodes that have responded."""

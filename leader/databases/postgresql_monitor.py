@@ -73,9 +73,8 @@ class FailoverMonitor:
     ) -> set[str]:
         """Return the standbys that have lost contact with the primary, if a failover is due.
 
-        Returns an empty set while no failover is due. ``states`` is each node's latest state.
-
-        A standby that still streams is on the primary's side of a partition and does not count.
+        Otherwise the set is empty. ``states`` is each node's latest state. A standby that still
+        streams is on the primary's side of a partition and does not count.
         """
         self.record_streaming_standbys(states)
         lost = {

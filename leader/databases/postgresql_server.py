@@ -252,9 +252,8 @@ class PostgresqlServer(Engine):
         await query("SELECT pg_wal_replay_resume() WHERE pg_is_in_recovery()")
 
     async def wait_for_follower(self, leader: Host, follower: Host) -> None:
-        await switchover.wait_for_replay(
-            partial(self._query, leader), partial(self._query, follower)
-        )
+        primary, standby = partial(self._query, leader), partial(self._query, follower)
+        await switchover.wait_for_replay(primary, standby)
 
     async def close(self) -> None:
         self._write_pool.close()

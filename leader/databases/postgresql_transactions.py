@@ -93,9 +93,9 @@ def create_transaction_runner(
         except asyncpg.ReadOnlySQLTransactionError:  # a standby neither locks nor writes
             raise not_leader_error(host) from None
         except asyncpg.FeatureNotSupportedError as error:  # standbys don't support serializable
-            raise (
-                InvalidRequest(str(error)) if asked.allows_stale_reads else not_leader_error(host)
-            ) from None
+            if asked.allows_stale_reads:
+                raise InvalidRequest(str(error)) from None
+            raise not_leader_error(host) from None
 
     return OpenTransactions(perform)
 

@@ -63,7 +63,6 @@ class RedisClusterSettings(ServerSettings):
     """Server settings for Redis Cluster, which needs at least three masters with a replica each."""
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid setting."""
         yield from ServerSettings.problems(self, members)
         if members < MEMBERS_MIN:
             yield (
@@ -105,13 +104,9 @@ class Redis(RedisServer):
         that runs a failover updates its view late.
         """
         others = {node: view for node, view in self._masters.items() if node != starting.node}
-        _, _, master = max(
-            (
-                (epoch, node == reported, reported)
-                for node, (reported, epoch) in (others or self._masters).items()
-            ),
-            default=(0, False, ""),
-        )
+        views = (others or self._masters).items()
+        ranked = [(epoch, node == reported, reported) for node, (reported, epoch) in views]
+        _, _, master = max(ranked, default=(0, False, ""))
         return self.hosts.get(master) or self.first_host
 
     async def prepare(self, host: Host) -> None:
@@ -156,9 +151,8 @@ class Redis(RedisServer):
             await asyncio.sleep(REPLICA_POLL_S)
         for node, host in self.hosts.items():
             sentinel = self._clients[node, SENTINEL_PORT]
-            await sentinel.execute_command(
-                "SENTINEL", "MONITOR", "all", *self._sentinel_monitor_arguments(host).split()
-            )
+            arguments = self._sentinel_monitor_arguments(host).split()
+            await sentinel.execute_command("SENTINEL", "MONITOR", "all", *arguments)
             for name, value in self._sentinel_timeouts().items():
                 await sentinel.execute_command("SENTINEL", "SET", "all", name, value)
             await asyncio.sleep(min(PING_S, self.settings.down_after_ns / 1e9) / len(self.hosts))
@@ -174,9 +168,8 @@ class Redis(RedisServer):
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
         master = self._current_master(host)
-        follows = self.settings.rejoins and self._masters and host is not master
         server = ["redis-server", "redis.conf"]
-        if follows:
+        if self.settings.rejoins and self._masters and host is not master:
             server += ["--replicaof", *server_address(master).split()]
         return [server, ["redis-server", "sentinel.conf", "--sentinel"]]
 
@@ -237,7 +230,6 @@ class Redis(RedisServer):
         return f"the Sentinel on {host.node} is in TILT mode"
 
     async def _status_without_sentinel(self, host: Host) -> control_pb2.NodeStatus:
-        """Return a server's own view of its role, for a cluster without Sentinels."""
         role = await self._clients[host.node, PORT].execute_command("ROLE")
         is_master = role[0] == "master"
         leader = host.node if is_master else self._nodes.get(f"{role[1]} {role[2]}", "")
@@ -314,9 +306,8 @@ class Redis(RedisServer):
             await self._clients[host.node, PORT].config_set(name, text)
 
     async def wait_for_follower(self, leader: Host, follower: Host) -> None:
-        await switchover.wait_for_replica(
-            self._clients[leader.node, PORT], self._clients[follower.node, PORT]
-        )
+        master, replica = self._clients[leader.node, PORT], self._clients[follower.node, PORT]
+        await switchover.wait_for_replica(master, replica)
 
 
 class RedisCluster(RedisServer):
@@ -359,10 +350,8 @@ class RedisCluster(RedisServer):
         return [["redis-server", "redis.conf"]]
 
     async def form(self) -> None:
-        addresses = [
-            f"{host.address}:{host.port(PORT)}"
-            for host in cluster_creation_order(list(self.hosts.values()))
-        ]
+        hosts = cluster_creation_order(list(self.hosts.values()))
+        addresses = [f"{host.address}:{host.port(PORT)}" for host in hosts]
         create = ("redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "1")
         await self.first_host.run(*create, "--cluster-yes")
 
@@ -388,12 +377,8 @@ class RedisCluster(RedisServer):
                 leader = self._node_at_address(address)
                 master_id, term = node["node_id"], int(node["epoch"])
         if leader and term >= self._term:  # a partitioned node reports a stale master
-            replicas = [
-                self._node_at_address(peer)
-                for peer in nodes
-                if nodes[peer]["master_id"] == master_id
-            ]
-            self._term, self._shard = term, [leader, *replicas]
+            replicas = [peer for peer in nodes if nodes[peer]["master_id"] == master_id]
+            self._term, self._shard = term, [leader, *map(self._node_at_address, replicas)]
         is_master = leader == host.node
         return control_pb2.NodeStatus(
             role=event_pb2.ROLE_LEADER if is_master else event_pb2.ROLE_FOLLOWER,

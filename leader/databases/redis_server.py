@@ -92,7 +92,6 @@ class ServerSettings:
     )
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid setting."""
         if self.down_after_ns < 100 * MILLISECOND_NS:
             yield "down_after is too short, expected at least 100ms"
         for name, count in (("copies", self.copies), ("min_replicas", self.min_replicas)):
@@ -100,7 +99,6 @@ class ServerSettings:
                 yield f"{name} is {count}, expected 0 to {members - 1}"
 
     def summary(self, members: int) -> list[str]:
-        """Return short labels for the main settings, for the column headers of a report."""
         return [
             f"WAIT {self.copies}" if self.copies else "async",
             *([f"min-replicas-to-write {self.min_replicas}"] if self.min_replicas else []),
@@ -185,19 +183,15 @@ class RedisServer(Engine):
 
     def _login_options(self) -> dict[str, Any]:
         """Return the driver's login and TLS options, which only an attached cluster has."""
-        if self.site is None:
+        if (site := self.site) is None:
             return {}
-        credentials = {
-            "username": self.site.user,
-            "password": self.site.password,
-            "db": self.site.database,
-        }
+        credentials = {"username": site.user, "password": site.password, "db": site.database}
         options: dict[str, Any] = {key: value for key, value in credentials.items() if value}
-        if self.site.tls is None:
+        if site.tls is None:
             return options
-        ca, key, certificate = (path or None for path in self.site.tls.files)
-        options |= {"ssl": True, "ssl_check_hostname": self.site.tls.verify}
-        options["ssl_cert_reqs"] = "required" if self.site.tls.verify else "none"
+        ca, key, certificate = (path or None for path in site.tls.files)
+        options |= {"ssl": True, "ssl_check_hostname": site.tls.verify}
+        options["ssl_cert_reqs"] = "required" if site.tls.verify else "none"
         return options | {"ssl_ca_certs": ca, "ssl_keyfile": key, "ssl_certfile": certificate}
 
     async def connect(self, host: Host) -> None:
@@ -334,7 +328,6 @@ def server_address(host: Host) -> str:
 
 
 def _escape_glob(text: str) -> str:
-    """Return a glob pattern that matches exactly this text."""
     return re.sub(r"([*?[\]\\])", r"\\\1", text)
 
 

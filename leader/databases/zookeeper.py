@@ -70,7 +70,6 @@ class ZookeeperSettings:
             yield f"silence (the failure timeout) is too short, expected at least {5 * TICK_MS}ms"
 
     def summary(self, members: int) -> list[str]:
-        """Return short labels for the main settings, for the column headers of a report."""
         timeout = f"failure timeout {format_exact_duration(self.silence_ns)}"
         return ["sync reads", timeout] if self.sync_reads else [timeout]
 

@@ -102,7 +102,6 @@ class CassandraSettings:
     synced: Sync = setting(Sync.PERIODIC, "when a write is synced to disk (commitlog_sync)")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each invalid setting."""
         if not 1 <= self.n <= members:
             yield f"n is {self.n}, expected 1 to {members}, the number of nodes"
         for name, count in (("r", self.r), ("w", self.w)):
@@ -111,7 +110,6 @@ class CassandraSettings:
                 yield f"{name} is {count}, expected one of {', '.join(map(str, offered))}"
 
     def summary(self, members: int) -> list[str]:
-        """Return short labels for the main settings, for the column headers of a report."""
         return ["strict", "LWW", f"{self.synced} sync"]
 
 

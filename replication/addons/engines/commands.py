@@ -5,8 +5,8 @@ import contextlib
 import os
 import signal
 from collections.abc import Mapping
-from dataclasses import dataclass
 from pathlib import Path
+from subprocess import CompletedProcess
 from tempfile import TemporaryFile
 from types import MappingProxyType
 
@@ -16,21 +16,12 @@ from replication.cluster.process import process_state
 POLL_S = 0.001
 
 
-@dataclass(frozen=True, slots=True)
-class CommandResult:
-    """The exit code, standard output and standard error of a finished process."""
-
-    exit_code: int
-    stdout: str
-    stderr: str
-
-
 async def run_subprocess(
     *command: str,
     stdin_text: str = "",
     folder: Path | None = None,
     environment: Mapping[str, str] = MappingProxyType({}),
-) -> CommandResult:
+) -> CompletedProcess[str]:
     """Run a command to completion. ``environment`` is added to that of this process."""
     # Input comes from a file: with a pipe, uvloop raises RuntimeError if the program exits before
     # all input is written, even if the input is empty.
@@ -52,9 +43,8 @@ async def run_subprocess(
         if process.returncode is None:  # the caller was cancelled
             await _kill_process_tree(process)
     assert process.returncode is not None, "the process has exited"
-    return CommandResult(
-        process.returncode, stdout.decode(errors="replace"), stderr.decode(errors="replace")
-    )
+    output, errors = stdout.decode(errors="replace"), stderr.decode(errors="replace")
+    return CompletedProcess(command, process.returncode, output, errors)
 
 
 async def _kill_process_tree(process: asyncio.subprocess.Process) -> None:

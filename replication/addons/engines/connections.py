@@ -91,7 +91,6 @@ class ConnectionPool:
     @asynccontextmanager
     async def _borrow(self, host: Host) -> AsyncIterator[Any]:
         connection = await self._acquire(host)
-        self._busy.setdefault(host.node, []).append(connection)
         try:
             yield connection
         except asyncio.CancelledError:  # the node is still busy with the request
@@ -107,7 +106,6 @@ class ConnectionPool:
 
     async def _run(self, host: Host, work: Callable[[Any], Coroutine[Any, Any, _T]]) -> _T:
         connection = await self._acquire(host)
-        self._busy.setdefault(host.node, []).append(connection)
 
         async def finish() -> _T:
             try:
@@ -118,7 +116,7 @@ class ConnectionPool:
         return await asyncio.shield(self._tasks.spawn(finish()))
 
     async def _acquire(self, host: Host) -> Any:
-        """Return an idle connection to ``host``, opening a new one if there is none.
+        """Reserve an idle connection to ``host``, opening a new one if there is none.
 
         If the caller is cancelled, a connection that is still opening joins the pool later.
         """
@@ -126,6 +124,7 @@ class ConnectionPool:
             idle = self._idle.get(host.node, [])
             while idle:
                 if not self._is_closed(connection := idle.pop()):
+                    self._busy.setdefault(host.node, []).append(connection)
                     return connection
             try:
                 await asyncio.shield(self._tasks.spawn(self._open(host)))

@@ -84,7 +84,7 @@ class Host:
             folder=self.folder,
             environment=self.environment,
         )
-        if result.exit_code:
+        if result.returncode:
             output = (result.stderr or result.stdout).strip()[-ERROR_OUTPUT_CHARS_MAX:]
             for prefix in (PRIVATE_SHARED_MEMORY_PREFIX, NON_ROOT_PREFIX):
                 if command[: len(prefix)] == tuple(prefix):

@@ -6,6 +6,7 @@ built-in clusters.
 """
 
 import asyncio
+from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Protocol, TypeAlias
 
@@ -74,20 +75,21 @@ def decode_bare_version(stored: StoredValue) -> storage_pb2.Version:
 class Store(Protocol):
     """The key-value operations that ``KvAdapter`` needs from an ``Engine`` or another store."""
 
-    @property
-    def hosts(self) -> Mapping[str, Host]:
-        """The host of each node, by node name, in node order."""
+    hosts: Mapping[str, Host]  # by node name, in node order
 
+    @abstractmethod
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
     ) -> StoredValue | None:
         """Return the value of ``key``, or None if it has none."""
 
+    @abstractmethod
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
     ) -> None:
         """Set ``key`` to ``text``."""
 
+    @abstractmethod
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
         """Compare-and-set ``key`` from ``old`` to ``new``; return whether it was set."""
 
@@ -123,11 +125,8 @@ class KvAdapter:
         self._prefix = prefix
         self._is_up = is_up
         self._context = SEEN_CONTEXT if contexts else b""
-        self._encode, self._decode = (
-            (encode_bare_value, decode_bare_version)
-            if shared
-            else (encode_with_write_id, decode_version)
-        )
+        self._encode = encode_bare_value if shared else encode_with_write_id
+        self._decode = decode_bare_version if shared else decode_version
         self._tasks = BackgroundTasks()
 
     def submit(self, attempt: Attempt, sink: AttemptSink) -> bool:
@@ -197,9 +196,8 @@ class KvAdapter:
             self._require_value(stored, check.expected if check.HasField("expected") else None)
             checks[key] = None if stored is None else stored.text
         texts = map(self._encode, _split_writes(request))
-        writes = dict(
-            zip(self._prefixed_keys(write.key for write in request.writes), texts, strict=True)
-        )
+        written_keys = self._prefixed_keys(write.key for write in request.writes)
+        writes = dict(zip(written_keys, texts, strict=True))
         transaction = Transaction((), request.consistency, checks, writes, stays_open)
         await self._transact(node, transaction)
 
@@ -256,7 +254,6 @@ class KvAdapter:
 
 
 def _split_writes(request: storage_pb2.TransactRequest) -> Iterable[KeyRequest]:
-    """Yield each write of a transaction as a separate request."""
     first = request.write_id
     for offset, write in enumerate(request.writes):
         writer = storage_pb2.WriteId(client_id=first.client_id, sequence=first.sequence + offset)

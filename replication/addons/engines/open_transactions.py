@@ -90,9 +90,8 @@ class OpenTransactions:
         if transaction.for_update and transaction.timeout_s is not None:
             # Writes that are lost or never sent must not block the keys.
             asyncio.get_running_loop().call_later(transaction.timeout_s, begun.abandon)
-        task = asyncio.ensure_future(
-            self._perform(host, transaction, begun.exchange_reads_for_writes)
-        )
+        performing = self._perform(host, transaction, begun.exchange_reads_for_writes)
+        task = asyncio.ensure_future(performing)
         task.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
         self._open[transaction.client] = begun, task
         try:

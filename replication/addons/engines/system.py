@@ -205,11 +205,8 @@ class DatabaseCluster:
                 # Setup skips some syncs to save time, so mark its writes as durable.
                 await self._disks.mark_synced(self._nodes)
         except TimeoutError:
-            message = (
-                f"{self._backend.title} is not available "
-                f"after {limit_s:g} s: {self.not_ready_reason}"
-            )
-            raise NodeFailed("", message) from None
+            message = f"{self._backend.title} is not available after {limit_s:g} s"
+            raise NodeFailed("", f"{message}: {self.not_ready_reason}") from None
         except CommandFailed as error:
             raise NodeFailed("", str(error)) from None
 
@@ -220,7 +217,7 @@ class DatabaseCluster:
 
     @property
     def _start_limit_s(self) -> float:
-        return max(START_S_MIN, START_TIMEOUT_FACTOR * self._cluster.engine.package.start_s)
+        return max(START_S_MIN, START_TIMEOUT_FACTOR * self.engine.package.start_s)
 
     def _startup_batches(self, engine: Engine) -> Iterable[Sequence[NodeId]]:
         """Return the startup order, as batches of nodes that start in parallel."""
@@ -235,22 +232,18 @@ class DatabaseCluster:
         needed_mb = len(self._nodes) * self._engine_type.package.disk_mb
         free_mb = shutil.disk_usage(self._folder).free >> 20
         if free_mb < needed_mb:
-            nodes = f"{len(self._nodes)} nodes of {self._backend.title}"
-            message = (
-                f"{nodes} need {needed_mb} MB of disk space, but only {free_mb} MB are free in "
-                f"{self._folder}"
-            )
+            need = f"{len(self._nodes)} nodes of {self._backend.title} need {needed_mb} MB"
+            message = f"{need} of disk space, but only {free_mb} MB are free in {self._folder}"
             raise NodeFailed("", message)
 
     async def _run_failover_monitor(self) -> None:
         """Run the adapter's failover monitor (``Engine.operate``); record a crash as a failure."""
         try:
-            await self._cluster.engine.operate(self._restart)
+            await self.engine.operate(self._restart)
         except Exception as error:
             # This is a bug in the adapter. The cluster continues without its monitor.
-            self._on_node_exit(
-                NodeFailed("", f"the failover monitor of {self._backend.title} crashed: {error!r}")
-            )
+            message = f"the failover monitor of {self._backend.title} crashed: {error!r}"
+            self._on_node_exit(NodeFailed("", message))
 
     async def _restart(self, name: NodeId) -> None:
         """Kill and restart a node; do nothing if the node is down or paused."""
@@ -293,7 +286,6 @@ class DatabaseCluster:
         return ClusterComponents(engine, nodes, work, clients)
 
     def _port_overrides(self, node: NodeId) -> Mapping[int, int]:
-        """Map default ports to the ports that ``node`` uses instead; empty by default."""
         return {}
 
     def _create_node(self, host: Host) -> DatabaseNode | AttachedNode:
@@ -305,7 +297,7 @@ class DatabaseCluster:
             await self._start_and_connect_locked(name)
 
     async def _start_and_connect_locked(self, name: NodeId) -> None:
-        engine, node = self._cluster.engine, self._node(name)
+        engine, node = self.engine, self._node(name)
         if not node.is_running:
             is_new = await self._disks.mount(name)
             await engine.prepare(node.host)
@@ -322,19 +314,16 @@ class DatabaseCluster:
                 if (task := asyncio.current_task()) and task.cancelling():
                     raise asyncio.CancelledError from error  # the driver masked our cancellation
                 cause = error.__cause__ or error
-                self.not_ready_reason = (
-                    f"{name} reports: {str(cause).rstrip('.') or type(cause).__name__}"
-                )
+                message = str(cause).rstrip(".") or type(cause).__name__
+                self.not_ready_reason = f"{name} reports: {message}"
                 if not node.is_running:
                     raise NodeFailed(name, node.describe_exit()) from error
                 await asyncio.sleep(POLL_S)
 
     async def unavailability_reason(self, members: Sequence[NodeId]) -> str:
-        """Return why ``members`` are not fully available to clients, or "" if they are."""
         return not_serving_reason(members, await self.statuses(members))
 
     async def wait_until_available(self) -> None:
-        """Wait until all nodes are fully available to clients."""
         while missing := await self.unavailability_reason(self._nodes):
             self.not_ready_reason = missing
             await asyncio.sleep(POLL_S)
@@ -376,7 +365,6 @@ class DatabaseCluster:
     # Nodes.
 
     def is_running(self, node: NodeId) -> bool:
-        """Return whether the node's process exists, paused or not."""
         return self._node(node).is_running
 
     def is_up(self, node: NodeId) -> bool:
@@ -401,34 +389,25 @@ class DatabaseCluster:
         return Evidence(f"{node} restarted" + (f" as pid {pid}" if pid else ""), True)
 
     async def kill(self, node: NodeId) -> Evidence:
-        """Kill a node with SIGKILL; its page cache survives."""
         self._responding_nodes.discard(node)
         return await self._node(node).kill()
 
     async def terminate(self, node: NodeId) -> Evidence:
-        """Shut a node down gracefully, by default with SIGTERM."""
         self._responding_nodes.discard(node)
         return await self._node(node).terminate()
 
     async def wipe(self, node: NodeId) -> Evidence:
-        """Delete all files of a node that is down, except its log."""
         evidence = await asyncio.to_thread(self._node(node).wipe)
         await self._disks.mark_synced([node])
         return evidence
 
     async def pause(self, node: NodeId) -> Evidence:
-        """Pause a node with SIGSTOP."""
         return await self._node(node).pause()
 
     async def resume(self, node: NodeId) -> Evidence:
-        """Resume a node with SIGCONT."""
         return await self._node(node).resume()
 
     async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
-        """Simulate a power loss: kill a node and discard its unsynced writes.
-
-        With ``torn``, a random part of those writes survives.
-        """
         return [await self.kill(node), *await self._disks.cut_power(node, torn=torn)]
 
     # Links, clocks and disks.
@@ -447,10 +426,6 @@ class DatabaseCluster:
         return [rule for rule in rules if not nodes.issuperset((rule.source, rule.destination))]
 
     async def affected_message_counts(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
-        """Return how many packets or client requests were dropped or delayed on each link.
-
-        ``verb`` selects the count: "dropped" or "delayed".
-        """
         gates = self._cluster.clients.gates
         counted = await self._network.affected_message_counts(verb, links)
         return {
@@ -474,7 +449,7 @@ class DatabaseCluster:
         return await self._disks.set_faults(node, state, is_running=self.is_running(node))
 
     async def _needs_restart(self, node: NodeId) -> bool:
-        engine = self._cluster.engine
+        engine = self.engine
         try:
             async with asyncio.timeout(RESTART_QUERY_TIMEOUT_S):
                 return self.is_up(node) and await engine.needs_restart(engine.hosts[node])
@@ -503,7 +478,7 @@ class DatabaseCluster:
         }
 
     async def _status(self, node: NodeId, timeout_s: float) -> control_pb2.NodeStatus | None:
-        engine = self._cluster.engine
+        engine = self.engine
         try:
             async with asyncio.timeout(timeout_s):
                 status = await engine.status(engine.hosts[node])
@@ -513,7 +488,6 @@ class DatabaseCluster:
         return status
 
     async def _watch_node_role(self, node: NodeId) -> None:
-        """Poll the role of a node and record the changes."""
         previous: event_pb2.RoleChanged | None = None
         while not self._stopping:  # a driver may turn a cancellation into its own error
             status = await self._status(node, ROLE_POLL_TIMEOUT_S) if self.is_up(node) else None
@@ -530,7 +504,7 @@ class DatabaseCluster:
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
         """Return every key that a replica stores, without the values. Raises NoAnswer."""
-        engine = self._cluster.engine
+        engine = self.engine
         try:
             async with asyncio.timeout(CONTENTS_TIMEOUT_S):
                 values = await engine.contents(engine.hosts[node], self._prefix)
@@ -564,14 +538,12 @@ class DatabaseCluster:
         )
 
     def _describe_conditions(self) -> str:
-        engine = self._cluster.engine
         title, disks = self._backend.title, self._disks.is_enabled
-        return engine.conditions(title, transacting=self._transacting, disks=disks)
+        return self.engine.conditions(title, transacting=self._transacting, disks=disks)
 
     # Workload.
 
     def connect(self, client: str, sink: AttemptSink) -> ClientLink:
-        """Return the link through which ``client`` reaches the nodes."""
         return self._cluster.clients.connect(client, sink)
 
     async def command(

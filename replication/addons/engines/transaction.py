@@ -23,10 +23,8 @@ class Isolation(StrEnum):
     @with_old_keywords
     def describe(self, default_level: "Isolation") -> str:
         """Return a sentence for reports that names this level and the database's default."""
-        default = (
-            " (the default)" if self is default_level else f" (default {default_level.sql_name})"
-        )
-        return f"Transactions use the {self.sql_name} isolation level{default}."
+        default = "the default" if self is default_level else f"default {default_level.sql_name}"
+        return f"Transactions use the {self.sql_name} isolation level ({default})."
 
 
 class TransferMode(StrEnum):

@@ -8,7 +8,6 @@
     workloads         translates key-value operations to the lin-kv and broadcast workloads
     system            all replicas as a ``replication.system.System``
     real_time         runs a program's side of a scenario
-    simulate          compares a program (real time) with a simulated backend (virtual time)
 
 The protocol is that of https://github.com/jepsen-io/maelstrom, in its ``doc/protocol.md`` and
 ``doc/workloads.md``.

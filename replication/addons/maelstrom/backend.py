@@ -86,8 +86,6 @@ def _executable_problem(path: Path) -> str:
         return "the first line has a Windows line ending (CRLF); convert the file to LF"
     interpreter = line.removeprefix(SCRIPT).decode(errors="replace").split()
     if not interpreter or not Path(interpreter[0]).exists():
-        return (
-            "the interpreter in the first line does not exist: "
-            f"{' '.join(interpreter) or '(empty)'}"
-        )
+        shown = " ".join(interpreter) or "(empty)"
+        return f"the interpreter in the first line does not exist: {shown}"
     return ""

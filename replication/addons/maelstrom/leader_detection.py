@@ -18,9 +18,8 @@ class LeaderDetector:
 
     def __init__(self, nodes: Sequence[NodeId]) -> None:
         self._nodes = nodes
-        self._recent_messages: deque[tuple[NodeId, NodeId, bool]] = deque(
-            maxlen=WINDOW_ROUNDS * (len(nodes) - 1)
-        )
+        window = WINDOW_ROUNDS * (len(nodes) - 1)
+        self._recent_messages: deque[tuple[NodeId, NodeId, bool]] = deque(maxlen=window)
         self.leader: NodeId | None = None
         self.changes = 0  # number of leader changes
 
@@ -47,10 +46,9 @@ class LeaderDetector:
         return self._is_apparent_leader(node) and not any(map(self._is_apparent_leader, others))
 
     def _is_apparent_leader(self, node: NodeId) -> bool:
-        addressed = {to for source, to, _ in self._recent_messages if source == node}
-        reached = {
-            to for source, to, arrives in self._recent_messages if source == node and arrives
-        }
+        sent = [(to, arrives) for source, to, arrives in self._recent_messages if source == node]
+        addressed = {to for to, _ in sent}
+        reached = {to for to, arrives in sent if arrives}
         if len(addressed) == len(self._nodes) - 1 and 2 * (len(reached) + 1) > len(self._nodes):
             return True
         pairs = [{source, to} for source, to, arrives in self._recent_messages if arrives]

@@ -51,15 +51,13 @@ class EmulatedNetwork:
         for delay_ns in delays_ns:
             if delay_ns:
                 gate.in_flight += 1
-                self._clock.at(
-                    now_ns + delay_ns, partial(self._deliver_delayed, gate, destination, line)
-                )
+                deliver = partial(self._deliver_delayed, gate, destination, line)
+                self._clock.at(now_ns + delay_ns, deliver)
             else:
                 self._deliver(destination, line)
         return bool(delays_ns)
 
     def _deliver_delayed(self, gate: LinkFaultInjector, destination: NodeId, line: bytes) -> None:
-        """Deliver a delayed message, unless its link was partitioned in the meantime."""
         gate.in_flight -= 1
         if gate.fault is not None and gate.fault.loss >= 1:
             gate.dropped += 1

@@ -77,9 +77,8 @@ class RequestClient:
         self._pending_replies[msg_id] = answer
         body = {"type": kind, "msg_id": msg_id, **fields}
         try:
-            self._write_line(
-                node, msgspec.json.encode({"src": CLIENT, "dest": self.names[node], "body": body})
-            )
+            message = {"src": CLIENT, "dest": self.names[node], "body": body}
+            self._write_line(node, msgspec.json.encode(message))
             reply = await answer
         finally:
             del self._pending_replies[msg_id]

@@ -146,9 +146,8 @@ class MaelstromCluster:
                 self._record_leader_change()
         else:
             reason = UNKNOWN_DESTINATION_HINTS.get(message.dest, "there is no such node")
-            self._on_node_failure(
-                NodeFailed(node, f"{node} sent a message to {message.dest}: {reason}")
-            )
+            problem = f"{node} sent a message to {message.dest}: {reason}"
+            self._on_node_failure(NodeFailed(node, problem))
 
     def _record_leader_change(self) -> None:
         for node in self._nodes:

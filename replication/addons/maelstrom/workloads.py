@@ -4,13 +4,13 @@ Each written value gets a unique integer, so a read identifies the write that it
 """
 
 import asyncio
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeAlias
 
 from replication.addons.engines.engine import StoredValue
 from replication.addons.engines.host import Host
-from replication.addons.engines.kv_adapter import key_contents
+from replication.addons.engines.kv_adapter import Store, key_contents
 from replication.addons.maelstrom.requests import PreconditionFailed, RequestClient
 from replication.client.requests import SEPARATOR
 from replication.errors import Indefinite, InvalidRequest, NotLeader
@@ -24,11 +24,8 @@ COMPARED_KEYS_MAX = 20  # keys compared between replicas; each costs one read at
 UNKNOWN_WRITER_PREFIX = "P nobody:1|"  # prefix of a value that no client has written
 
 
-class Workload(ABC):
-    """Base class that translates client operations to the requests of a Maelstrom workload.
-
-    It implements the interface ``engines.kv_adapter.Store``.
-    """
+class Workload(Store):
+    """Base class that translates client operations to the requests of a Maelstrom workload."""
 
     def __init__(
         self, client: RequestClient, hosts: Mapping[str, Host], keys: Sequence[str]
@@ -46,7 +43,7 @@ class Workload(ABC):
         """Return the messages to send to a replica after init, as (type, fields)."""
         return ()
 
-    async def prepare(self, node: NodeId) -> None:  # noqa: B027
+    async def prepare(self, node: NodeId) -> None:
         """Write through ``node`` any data that must exist before the clients start."""
 
     @abstractmethod
@@ -56,18 +53,6 @@ class Workload(ABC):
     @abstractmethod
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
         """Return the replica's contents, obtained through reads."""
-
-    @abstractmethod
-    async def read(self, host: Host, key: str, level: Level) -> StoredValue | None:
-        """Return the value of the key, or None if it has none."""
-
-    @abstractmethod
-    async def write(self, host: Host, key: str, text: str, level: Level) -> None:
-        """Set the key to ``text``."""
-
-    @abstractmethod
-    async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
-        """Set the key to ``new`` if its value is ``old``; return whether it was set."""
 
     def _encode_value(self, text: str) -> int:
         number = self._numbers.setdefault(text, ABSENT_VALUE + 1 + len(self._numbers))
@@ -98,9 +83,8 @@ class LinKv(Workload):
         """
         keys = [*self._written][-COMPARED_KEYS_MAX:]
         try:
-            values = await asyncio.gather(
-                *(self._read_value(node, self._keys[key]) for key in keys)
-            )
+            reads = [self._read_value(node, self._keys[key]) for key in keys]
+            values = await asyncio.gather(*reads)
         except NotLeader:
             return ()
         return [

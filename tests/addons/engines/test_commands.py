@@ -19,7 +19,7 @@ def test_program_may_exit_before_reading_its_input(given: str) -> None:
     async def run() -> None:
         # Block the event loop from the program's start to its exit.
         asyncio.get_running_loop().call_soon(time.sleep, 0.1)
-        assert (await run_subprocess("true", stdin_text=given)).exit_code == 0
+        assert (await run_subprocess("true", stdin_text=given)).returncode == 0
 
     uvloop.run(run())
 

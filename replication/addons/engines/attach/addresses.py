@@ -53,13 +53,8 @@ async def locate_node(site: Site, engine: Engine, node: str) -> Host:
         sentinel_port = default_ports[1]
         port_addresses[sentinel_port], port = (await look_up(sentinel))[0]
         ports[sentinel_port] = int(port or sentinel_port)
-    host = replace(
-        engine.hosts[node],
-        address=address,
-        binds=address,
-        ports=ports,
-        port_addresses=port_addresses,
-    )
+    old = engine.hosts[node]
+    host = replace(old, address=address, binds=address, ports=ports, port_addresses=port_addresses)
     engine.hosts = {**engine.hosts, node: host}
     for default_port in default_ports[:1]:
         engine.add_alias(node, address, host.port(default_port))

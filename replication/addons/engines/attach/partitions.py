@@ -62,9 +62,8 @@ def unsupported_partition_reason(
     links = {(rule.source, rule.destination) for rule in rules}
     if any((destination, source) not in links for source, destination in links):
         return "the site file's commands cannot create a one-way partition"
-    fully_isolated = all(
-        len(peers) == len(nodes) - 1 for peers in nodes_to_isolate(rules, nodes).values()
-    )
+    isolated = nodes_to_isolate(rules, nodes)
+    fully_isolated = all(len(peers) == len(nodes) - 1 for peers in isolated.values())
     if not fully_isolated and not re.search(r"\{peers[.}]", cut_command):
         return (
             f"the cut command in [faults] has no {PEERS_PLACEHOLDER} placeholder, so it can only "
@@ -78,12 +77,8 @@ def nft_drop_rules(peers_by_family: Mapping[str, str]) -> str:
 
     ``peers_by_family`` maps "ip" or "ip6" to a comma-separated list of addresses.
     """
-    chains = " ".join(
-        f"chain {hook} {{ type filter hook {hook} priority 0; "
-        + "".join(
-            f"{family} {end} {{ {peers} }} drop; " for family, peers in peers_by_family.items()
-        )
-        + "};"
-        for hook, end in (("input", "saddr"), ("output", "daddr"))
-    )
-    return f"table {NFT_TABLE} {{ {chains} }}"
+    chains = []
+    for hook, end in (("input", "saddr"), ("output", "daddr")):
+        drops = (f"{family} {end} {{ {peers} }} drop;" for family, peers in peers_by_family.items())
+        chains.append(f"chain {hook} {{ type filter hook {hook} priority 0; {' '.join(drops)} }};")
+    return f"table {NFT_TABLE} {{ {' '.join(chains)} }}"

@@ -64,8 +64,7 @@ def suppress_interrupts(*, allow_first: bool = False) -> Iterator[None]:
     def handle_sigint(number: int, frame: FrameType | None) -> None:
         nonlocal heard
         if heard:
-            notice = "\nRestoring the cluster; this may take a minute.\n"
-            sys.stderr.write(notice)
+            sys.stderr.write("\nRestoring the cluster; this may take a minute.\n")
         else:
             heard = True
             previous_handler(number, frame)
@@ -88,7 +87,7 @@ async def delete_test_keys(engine: Engine, nodes: Iterable[str], prefix: str) ->
     if not command:
         return ""
     hosts, reason = [engine.hosts[node] for node in nodes], "no node responds"
-    try:
+    with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(CLEANUP_TIMEOUT_S):
             while hosts:
                 try:
@@ -104,8 +103,6 @@ async def delete_test_keys(engine: Engine, nodes: Iterable[str], prefix: str) ->
                 except Exception as error:  # any driver error
                     reason = driver_error_message(error)
                 await asyncio.sleep(POLL_S)
-    except TimeoutError:
-        pass
     return f"test keys remain in the cluster ({reason}). To delete them: {command}"
 
 
@@ -126,7 +123,6 @@ class AttachedCluster(DatabaseCluster):
     """A database cluster that was already running and that a scenario now tests."""
 
     def __init__(self, *args: Any, **keywords: Any) -> None:
-        """Take the same arguments as ``DatabaseCluster``."""
         self._attached_nodes: dict[NodeId, AttachedNode] = {}
         super().__init__(*args, **keywords)
         # The cluster outlives the run, so each run uses its own key prefix.
@@ -196,9 +192,8 @@ class AttachedCluster(DatabaseCluster):
         try:
             yield
         except Exception as error:  # any driver error
-            self.not_ready_reason = (
-                f"{node} reports: {driver_error_message(error.__cause__ or error)}"
-            )
+            message = driver_error_message(error.__cause__ or error)
+            self.not_ready_reason = f"{node} reports: {message}"
             raise NodeFailed(node, self.not_ready_reason) from error
 
     async def _locate(self, node: NodeId) -> None:
@@ -308,10 +303,9 @@ class AttachedCluster(DatabaseCluster):
         await super().set_links(rules)
         isolated = [name for name, node in self._attached_nodes.items() if node.isolated_from]
         evidence = await apply_partition(self._attached_nodes, rules)
-        healed = [name for name in isolated if not self._attached_nodes[name].isolated_from]
-        self._tasks += [
-            asyncio.create_task(self._reconnect_after_partition(name)) for name in healed
-        ]
+        for name in isolated:
+            if not self._attached_nodes[name].isolated_from:
+                self._tasks.append(asyncio.create_task(self._reconnect_after_partition(name)))
         return evidence
 
     async def _reconnect_after_partition(self, name: NodeId) -> None:

@@ -144,10 +144,8 @@ class Site(_StrictModel):
         """Yield a message for each password variable or TLS file that this machine lacks."""
         for key in ("password_from", "sentinel_password_from"):
             if (variable := getattr(self, key)) and variable not in os.environ:
-                yield (
-                    f"{key}: the environment variable {variable} is not set; run: "
-                    f"export {variable}=..."
-                )
+                hint = f"run: export {variable}=..."
+                yield f"{key}: the environment variable {variable} is not set; {hint}"
         for key, name in self.tls.paths_by_key().items() if self.tls else ():
             if not Path(name).is_file():
                 yield f"tls.{key}: file not found: {name}"
@@ -158,9 +156,8 @@ def read_site(file: Path) -> Site:
     try:
         site = Site.model_validate(read_toml(file))
     except ValidationError as error:
-        raise ConfigError(
-            [f"{file}: {_format_validation_error(details)}" for details in error.errors()]
-        ) from None
+        problems = [f"{file}: {_format_validation_error(details)}" for details in error.errors()]
+        raise ConfigError(problems) from None
     if problems := [f"{file}: {problem}" for problem in _validate_site(site)]:
         raise ConfigError(problems)
     if site.tls is None:

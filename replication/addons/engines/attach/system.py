@@ -47,12 +47,10 @@ def attached(file: str) -> Backend:
     site = read_site(Path(file))
     backend = load_backend(site.engine)
     if backend.engine is None:
-        raise ConfigError(
-            [f"{file}: {site.engine} is not a real database, so it cannot be attached"]
-        )
-    if unknown := [
-        key for key in site.optional_settings_in_use() if key not in backend.engine.accepts
-    ]:
+        problem = f"{site.engine} is not a real database, so it cannot be attached"
+        raise ConfigError([f"{file}: {problem}"])
+    used = site.optional_settings_in_use()
+    if unknown := [key for key in used if key not in backend.engine.accepts]:
         reason = f"not supported for {backend.engine.product or backend.title}"
         raise ConfigError([f"{file}: {key}: {reason}" for key in unknown])
     attributes = {"site": site, "cannot": dict(_unsupported_faults(site))}
@@ -73,7 +71,6 @@ def _guarantees_without_durability(
 
 
 def _unsupported_faults(site: Site) -> Iterator[tuple[str, str]]:
-    """Yield (fault kind, reason) for each fault that the site file has no commands for."""
     for kind in FaultKind:
         missing = [command for command in kind.spec.site_commands if command not in site.faults]
         if not kind.spec.site_commands:
@@ -108,22 +105,18 @@ class AttachedNode:
             await self._retry_recovery_command("start")
 
     async def kill(self) -> Evidence:
-        """Kill the node with the site's ``kill`` command."""
-        return await self._run_command_uncancellable("kill")
+        return await self._run_shielded("kill")
 
     async def terminate(self) -> Evidence:
-        """Shut the node down gracefully with the site's ``stop`` command."""
-        return await self._run_command_uncancellable("stop")
+        return await self._run_shielded("stop")
 
     async def pause(self) -> Evidence:
-        """Pause the node with the site's ``pause`` command."""
-        return await self._run_command_uncancellable("pause")
+        return await self._run_shielded("pause")
 
     async def resume(self) -> Evidence:
-        """Resume the node if it is paused."""
         if not self.paused:
             return Evidence(f"{self.host.node} was not paused", True)
-        return await self._run_command_uncancellable("resume")
+        return await self._run_shielded("resume")
 
     async def isolate_from(self, peers: Sequence[str]) -> Sequence[Evidence]:
         """Partition the node from the nodes ``peers``, replacing any earlier partition.
@@ -132,9 +125,9 @@ class AttachedNode:
         """
         evidence = []
         if self.isolated_from and peers != self.isolated_from:
-            evidence.append(await self._run_command_uncancellable("heal"))
+            evidence.append(await self._run_shielded("heal"))
         if peers and peers != self.isolated_from:
-            evidence.append(await self._run_command_uncancellable("cut", peers))
+            evidence.append(await self._run_shielded("cut", peers))
         return evidence
 
     async def release(self) -> None:
@@ -154,7 +147,7 @@ class AttachedNode:
         """
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(RECOVERY_TIMEOUT_S):
-                while not (await self._run_command_uncancellable(command)).confirmed:  # noqa: ASYNC110
+                while not (await self._run_shielded(command)).confirmed:  # noqa: ASYNC110
                     await asyncio.sleep(RETRY_INTERVAL_S)
 
     def recovery_commands(self) -> Iterator[str]:
@@ -164,19 +157,13 @@ class AttachedNode:
             yield self._site.command(command, self.host.node)
 
     def describe_exit(self) -> str:
-        """Return the message for a node that did not start."""
         return f"{self.host.node} ({self.host.address}) did not start"
 
     def wipe(self) -> Evidence:
-        """Delete nothing, and return evidence saying that attached nodes are never wiped."""
-        return Evidence(
-            f"{self.host.node} belongs to an attached cluster, so its files are never deleted",
-            False,
-        )
+        message = f"{self.host.node} belongs to an attached cluster, so its files are never deleted"
+        return Evidence(message, False)
 
-    async def _run_command_uncancellable(
-        self, command: Command, peers: Sequence[str] = ()
-    ) -> Evidence:
+    async def _run_shielded(self, command: Command, peers: Sequence[str] = ()) -> Evidence:
         return await asyncio.shield(asyncio.ensure_future(self._run_command(command, peers)))
 
     async def _run_command(self, command: Command, peers: Sequence[str]) -> Evidence:

@@ -5,7 +5,6 @@ The file system itself is in ``replication.addons.engines.disk``.
 
 import asyncio
 import json
-import subprocess
 import sys
 import tempfile
 from collections.abc import Iterable, Mapping
@@ -14,7 +13,11 @@ from pathlib import Path
 
 from replication.addons.engines.commands import run_subprocess
 from replication.addons.engines.host import LOG_FILE, NodeExited
-from replication.addons.engines.sandbox.namespaces import UNSHARE_PREFIX, supports_namespaces
+from replication.addons.engines.sandbox.namespaces import (
+    UNSHARE_PREFIX,
+    command_succeeds,
+    supports_namespaces,
+)
 from replication.cluster.process import child_environment
 from replication.protocol import NodeId
 from replication.system import DiskCounts, DiskState, Evidence, NoAnswer
@@ -30,14 +33,8 @@ def can_mount_disks() -> bool:
     if not supports_namespaces():
         return False
     with tempfile.TemporaryDirectory() as folder:
-        result = subprocess.run(
-            (*UNSHARE_PREFIX, *SERVER_COMMAND, folder, LOG_FILE),
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            env=child_environment(),
-            check=False,
-        )
-    return not result.returncode
+        server = (*SERVER_COMMAND, folder, LOG_FILE)
+        return command_succeeds(*UNSHARE_PREFIX, *server, env=child_environment())
 
 
 class SimulatedDisk:
@@ -136,7 +133,6 @@ class SimulatedDisks:
 
     @property
     def is_enabled(self) -> bool:
-        """Whether the nodes use simulated disks."""
         return bool(self._disks)
 
     def _has_power(self, node: NodeId) -> bool:

@@ -68,9 +68,8 @@ class FuseFileTree:
 
         ``spared`` names one file in the folder, such as the log, that never loses writes.
         """
-        root = FuseInode(
-            os.open(folder, os.O_PATH | os.O_CLOEXEC), ROOT, _inode_key(os.stat(folder))
-        )
+        descriptor = os.open(folder, os.O_PATH | os.O_CLOEXEC)
+        root = FuseInode(descriptor, ROOT, _inode_key(os.stat(folder)))
         self._nodes = {ROOT: root}
         self._by_inode = {root.inode: root}
         self._last_node_number = ROOT
@@ -145,7 +144,6 @@ class FuseFileTree:
         self._close_if_unused(node)
 
     def _close_if_unused(self, node: FuseInode) -> None:
-        """Close an inode if the kernel no longer refers to it and it has no unsynced data."""
         if node.lookups <= 0 and node.unsynced is None and node.number != ROOT:
             del self._nodes[node.number], self._by_inode[node.inode]
 
@@ -182,10 +180,7 @@ class FuseFileTree:
         return fuse.encode_statfs_reply(os.statvfs(self._nodes[ROOT].proc_path), self.space.blocks)
 
     def _open_folder(self, folder: FuseInode, _: memoryview) -> bytes:
-        """Handle OPENDIR: save a snapshot of the folder's entries and return a handle to it.
-
-        The snapshot is needed because entries may change while a process reads them in parts.
-        """
+        """Return a handle to a snapshot: entries may change while they are read in parts."""
         with os.scandir(folder.proc_path) as scan:
             entries = [
                 (os.fsencode(entry.name), entry.stat(follow_symlinks=False)) for entry in scan
@@ -350,9 +345,8 @@ class FuseFileTree:
 
     def _rename_with_flags(self, folder: FuseInode, payload: memoryview) -> bytes:
         to, flags, _ = fuse.RENAME2_IN.unpack_from(payload)
-        return self._apply_rename(
-            folder, self._nodes[to], flags, bytes(payload[fuse.RENAME2_IN.size : -1])
-        )
+        names = bytes(payload[fuse.RENAME2_IN.size : -1])
+        return self._apply_rename(folder, self._nodes[to], flags, names)
 
     def _apply_rename(self, folder: FuseInode, to: FuseInode, flags: int, names: bytes) -> bytes:
         if flags & ~RENAME_NOREPLACE:

@@ -73,8 +73,7 @@ class DiskServer:
                 command = os.read(command_fd, fuse.BLOCK).decode().split()
                 if not self._handle_command(command, reply_fd):
                     return
-            if self._pending_syncs:
-                self._complete_due_syncs()
+            self._complete_due_syncs()
             if time.monotonic() > write_back_s:
                 self._files.write_back()
                 write_back_s = time.monotonic() + WRITE_BACK_S
@@ -156,10 +155,10 @@ class DiskServer:
 
     def _handle_command(self, command: list[str], reply_fd: int) -> bool:
         """Execute a command and send its reply; return whether to keep serving."""
+        reply: dict[str, int] = {}
         match command:
             case ["settle"]:
                 self._files.sync_all()
-                reply = {}
             case ["set", slow_ns, stalled, full]:
                 self._slow_s, self._stalled = int(slow_ns) / 1e9, stalled == "1"
                 self._files.space.set_full(full == "1")
@@ -168,8 +167,6 @@ class DiskServer:
             case ["cut", torn]:
                 reply = self._files.discard_unsynced(Random() if torn == "1" else None)
                 reply["refused"] = self._files.space.refused_count
-            case _:
-                reply = {}
         keep_serving = command[:1] in (["settle"], ["set"])
         if not keep_serving:
             self._files.close()

@@ -110,7 +110,6 @@ def _bits(first: int, stop: int) -> int:
 
 
 def _data_blocks(descriptor: int) -> int:
-    """Return the bit set of the blocks of a file that contain data."""
     # A preallocated block counts as data for as long as it is in the page cache.
     os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
     blocks = end = 0

@@ -86,7 +86,6 @@ class FileUndoLog:
 
 
 def _has_no_data_after(descriptor: int, start: int) -> bool:
-    """Return whether the file has no data from ``start`` to its end."""
     try:
         os.lseek(descriptor, start, os.SEEK_DATA)
     except OSError as error:
@@ -129,7 +128,6 @@ class DirectoryUndoLog:
         self._moves: list[DirectoryChange] = []
 
     def record_creation(self, folder: FolderHandle, name: bytes) -> None:
-        """Record a new directory entry."""
         self._moves.append(DirectoryChange(folder, name))
 
     def move(self, folder: FolderHandle, name: bytes, to: FolderHandle, new: bytes) -> None:

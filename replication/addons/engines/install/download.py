@@ -109,9 +109,8 @@ def install(request: Request, report_step: Callable[[str], None] = lambda step: 
         with _exclusive(request):
             return _install(request, report_step)
     except OSError as error:
-        raise DownloadFailed(
-            f"cannot install {request.name} in {packages.CACHE}: {error}"
-        ) from None
+        message = f"cannot install {request.name} in {packages.CACHE}: {error}"
+        raise DownloadFailed(message) from None
 
 
 def _install(request: Request, report_step: Callable[[str], None]) -> Outcome:
@@ -178,20 +177,18 @@ def _find_existing(request: Request, offered: str) -> Path | None:
 
 def _check(request: Request, folder: Path) -> None:
     """Raise DownloadFailed unless the download in ``folder`` works and is the requested release."""
-    name, package = request.name, request.package
+    package = request.package
     installation = packages.installation_at(folder, package)
-    if installation.missing:
-        missing = ", ".join(installation.missing)
-        raise DownloadFailed(f"{name} was downloaded, but {missing} is still missing")
     version = packages.detect_version(package, installation)
-    if package.version and not version:
-        command = " ".join(package.version)
-        raise DownloadFailed(f"{name} was downloaded, but this command fails: {command}")
-    if request.version and version != request.version:
-        actual = version or "unknown"
-        raise DownloadFailed(
-            f"{name} was downloaded, but its version is {actual}, not {request.version}"
-        )
+    if installation.missing:
+        problem = f"{', '.join(installation.missing)} is still missing"
+    elif package.version and not version:
+        problem = f"this command fails: {' '.join(package.version)}"
+    elif request.version and version != request.version:
+        problem = f"its version is {version or 'unknown'}, not {request.version}"
+    else:
+        return
+    raise DownloadFailed(f"{request.name} was downloaded, but {problem}")
 
 
 def _use(request: Request, root: Path, source: Source | None, notes: tuple[str, ...]) -> Outcome:

@@ -48,9 +48,7 @@ def _side_problems(plan: Plan, family: Family, backend: Backend) -> Iterator[str
     if engine.site is not None:
         yield from _site_mismatches(plan, engine.site)
     for fault in plan.faults:
-        if family in fault.targets and (
-            why := _unsupported_fault_reason(fault, plan, family, backend)
-        ):
+        if family in fault.targets and (why := _fault_problem(fault, plan, family, engine)):
             yield f"fault[{fault.number}]: cannot inject {fault.kind} into {backend.title}: {why}"
     if plan.regions and engine.site is not None:
         yield (
@@ -72,8 +70,8 @@ def missing_prerequisites(backend: Backend, nodes: int) -> Iterator[str]:
     assert backend.engine is not None, "the backend is a real database"
     package = backend.engine.package
     for driver in package.drivers:
-        if find_spec(driver.partition(".")[0]) is None:
-            wanted = install_command("engines", driver.partition(".")[0])
+        if find_spec(module := driver.partition(".")[0]) is None:
+            wanted = install_command("engines", module)
             yield f"the Python driver for {backend.title} is not installed; run: {wanted}"
     if backend.engine.site is not None:
         return
@@ -83,10 +81,8 @@ def missing_prerequisites(backend: Backend, nodes: int) -> Iterator[str]:
         lacking = f"is not installed ({', '.join(installation.missing)} not found)"
         yield f"{backend.title} {lacking}; {install_hint(backend.name, package)}"
     elif package.version and not installed_version:
-        yield (
-            f"`{' '.join(package.version)}` prints no version; check that the program is "
-            f"{backend.title}"
-        )
+        command = " ".join(package.version)
+        yield f"`{command}` prints no version; check that the program is {backend.title}"
     elif is_version_too_old(package, installed_version):
         oldest = ".".join(map(str, package.version_min))
         yield f"{backend.title} {installed_version} is too old, expected {oldest} or later"
@@ -103,7 +99,6 @@ def _free_memory_mb() -> int:
 
 
 def _site_mismatches(plan: Plan, site: Site) -> Iterator[str]:
-    """Yield each reason why the plan cannot run on this attached cluster."""
     if list(site.nodes) != list(plan.nodes):
         planned, actual = ", ".join(plan.nodes), ", ".join(site.nodes)
         hint = f"; add --set cluster.nodes={len(site.nodes)}" * (len(site.nodes) != len(plan.nodes))
@@ -118,12 +113,8 @@ NO_FUSE = (
 NO_DELAYS = "this kernel cannot delay packets (no sch_netem)"
 
 
-def _unsupported_fault_reason(
-    fault: PlannedFault, plan: Plan, family: Family, backend: Backend
-) -> str:
+def _fault_problem(fault: PlannedFault, plan: Plan, family: Family, engine: type[Engine]) -> str:
     """Return why a fault cannot be injected into a database, or "" if it can."""
-    assert backend.engine is not None, "the backend is a real database"
-    engine: type[Engine] = backend.engine
     site = engine.site
     if fault.kind in engine.cannot:
         return engine.cannot[fault.kind]

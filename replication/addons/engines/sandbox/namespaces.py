@@ -45,11 +45,8 @@ UNSHARE_PREFIX = (
 FILE_CAPABILITIES = "+dac_override,+fowner"
 DROP_ROOT_PREFIX = (
     *("setpriv", "--reuid=1000", "--regid=1000", "--clear-groups"),
-    *(
-        "--securebits=+no_setuid_fixup",
-        f"--inh-caps={FILE_CAPABILITIES}",
-        f"--ambient-caps={FILE_CAPABILITIES}",
-    ),
+    "--securebits=+no_setuid_fixup",
+    *(f"--inh-caps={FILE_CAPABILITIES}", f"--ambient-caps={FILE_CAPABILITIES}"),
 )
 
 ROUTES = Path("/proc/self/net/route")
@@ -85,10 +82,10 @@ def supports_netem() -> bool:
     return supports_namespaces() and command_succeeds(*UNSHARE_PREFIX, *netem)
 
 
-def command_succeeds(*command: str) -> bool:
+def command_succeeds(*command: str, env: Mapping[str, str] | None = None) -> bool:
     """Run a command, and return whether it exists and exits with code 0."""
     try:
-        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, env=env)
     except OSError:
         return False
     return not result.returncode
@@ -197,7 +194,7 @@ class NamespaceNetwork:
 
     async def _configure(self, node: str, *command: str, stdin_text: str = "") -> None:
         result = await run_subprocess(*self.command_prefix(node), *command, stdin_text=stdin_text)
-        if result.exit_code:
+        if result.returncode:
             raise NodeFailed(node, f"network setup of {node} failed: {result.stderr.strip()}")
 
     def _veth_commands(self) -> Iterator[str]:
@@ -232,9 +229,8 @@ class NamespaceNetwork:
 
     async def _run_batch(self, node: str, tool: str, lines: Iterable[str]) -> None:
         """Run a batch of ``ip`` or ``tc`` commands in the namespace of ``node``."""
-        await self._configure(
-            node, *tool.split(), "-batch", "-", stdin_text="\n".join(lines) + "\n"
-        )
+        batch = "\n".join(lines) + "\n"
+        await self._configure(node, *tool.split(), "-batch", "-", stdin_text=batch)
 
     # Faults.
 
@@ -314,9 +310,8 @@ class NamespaceNetwork:
         """Return how many packets to each peer have passed through a netem queue."""
         if all(source != node for source, _ in self._netem_links):
             return {}
-        result = await run_subprocess(
-            *self.command_prefix(node), "tc", "-s", "-json", "qdisc", "show"
-        )
+        show = ("tc", "-s", "-json", "qdisc", "show")
+        result = await run_subprocess(*self.command_prefix(node), *show)
         return {
             queue["dev"].removeprefix("to-"): queue["packets"]
             for queue in msgspec.json.decode(result.stdout)

@@ -30,6 +30,7 @@ import uvloop
 
 from replication.addons.engines.host import ERROR_OUTPUT_CHARS_MAX
 from replication.addons.engines.sandbox.addresses import (
+    ADVERTISED_OCTET,
     BIND_OCTET,
     CLIENT_PROXY_OCTET,
     AddressBlock,
@@ -63,15 +64,13 @@ class PartitionProxy:
         Connections from external applications to ``client_ports`` are forwarded to the client proxy
         in ``address_block``.
         """
-        self._addresses = _node_addresses(nodes, address_block)
-        arguments = _ProxyArguments(
+        self._arguments = _ProxyArguments(
             str(folder),
             list(nodes),
             [port + address_block.port_offset for port in ports],
             address_block,
             [port + address_block.port_offset for port in client_ports],
         )
-        self._arguments = msgspec.json.encode(arguments).decode()
         self._process: asyncio.subprocess.Process | None = None
         self._exchange_lock = asyncio.Lock()
         self._blocked_links: list[Link] = []
@@ -86,11 +85,11 @@ class PartitionProxy:
 
     def address(self, node: str) -> str:
         """Return the proxy address at which the other nodes reach ``node``."""
-        return self._addresses[node][0]
+        return self._arguments.address(node, ADVERTISED_OCTET)
 
     def bind_address(self, node: str) -> str:
         """Return the address at which ``node`` listens."""
-        return self._addresses[node][1]
+        return self._arguments.address(node, BIND_OCTET)
 
     def command_prefix(self, node: str) -> tuple[str, ...]:
         """Return an empty prefix: commands run on this machine."""
@@ -99,7 +98,7 @@ class PartitionProxy:
     async def start(self) -> None:
         """Start the proxy; return when it is listening."""
         self._process = await asyncio.create_subprocess_exec(
-            *(*PROXY_COMMAND, self._arguments),
+            *(*PROXY_COMMAND, msgspec.json.encode(self._arguments).decode()),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
@@ -113,7 +112,7 @@ class PartitionProxy:
         Rules for links between clients and nodes are ignored.
         """
         links = [(rule.source, rule.destination) for rule in rules if rule.loss >= 1]
-        self._blocked_links = [link for link in links if self._addresses.keys() >= set(link)]
+        self._blocked_links = [link for link in links if set(link) <= set(self._arguments.nodes)]
         await self._sync_with_proxy()
 
     async def affected_message_counts(self, effect: str, links: Iterable[Link]) -> dict[Link, int]:
@@ -155,17 +154,17 @@ class _ProxyArguments(msgspec.Struct):
     address_block: AddressBlock
     client_ports: list[int]
 
+    def address(self, node: str, second_octet: int) -> str:
+        return self.address_block.address(self.nodes.index(node) + 1, second_octet)
+
 
 class _ProxyServer:
     """The server inside the proxy process, which relays all traffic between nodes."""
 
     def __init__(self, arguments: _ProxyArguments) -> None:
         self._folder = f"{arguments.folder}/"
-        self._addresses = _node_addresses(arguments.nodes, arguments.address_block)
-        self._client_proxy_addresses = {
-            node: arguments.address_block.address(number, CLIENT_PROXY_OCTET)
-            for number, node in enumerate(arguments.nodes, 1)
-        }
+        self._nodes = arguments.nodes
+        self._address = arguments.address
         self._client_ports = frozenset(arguments.client_ports)
         # The event of a partitioned link is set when the link heals.
         self._blocked_links: dict[Link, asyncio.Event] = {}
@@ -186,7 +185,8 @@ class _ProxyServer:
 
     async def listen(self, port: int) -> None:
         """Listen on ``port`` at the advertised address of each node."""
-        for node, (advertised, _) in self._addresses.items():
+        for node in self._nodes:
+            advertised = self._address(node, ADVERTISED_OCTET)
             Listener(bind_socket(advertised, port), port, node).open(self._on_accept)
 
     def _on_accept(self, listener: Listener, client: socket.socket) -> None:
@@ -204,13 +204,9 @@ class _ProxyServer:
         if caller == CLIENT_SOURCE and port not in self._client_ports:
             caller = UNKNOWN_SOURCE
         outbound, inbound = (caller, node), (node, caller)
-        target = (
-            self._client_proxy_addresses[node]
-            if caller == CLIENT_SOURCE
-            else self._addresses[node][1]
-        )
+        target = self._address(node, CLIENT_PROXY_OCTET if caller == CLIENT_SOURCE else BIND_OCTET)
         # The source address that the destination sees.
-        source = (self._addresses[caller][0], 0) if caller in self._addresses else None
+        source = (self._address(caller, ADVERTISED_OCTET), 0) if caller in self._nodes else None
         with closing(writer):
             await self._wait_for_link(outbound)
             try:
@@ -237,11 +233,10 @@ class _ProxyServer:
             return
         self._refusing_listeners.add(listener)
         listener.refuse_connections()
+        address = self._address(listener.node, BIND_OCTET)
         while all(listener.node != destination for _, destination in self._blocked_links):
             try:
-                _, writer = await asyncio.open_connection(
-                    self._addresses[listener.node][1], listener.port
-                )
+                _, writer = await asyncio.open_connection(address, listener.port)
             except OSError:
                 await asyncio.sleep(RECONNECT_INTERVAL_S)
             else:
@@ -255,23 +250,19 @@ class _ProxyServer:
             self._held_back_counts[link] += 1
             await self._blocked_links[link].wait()
 
-    def _identify_source(
-        self, source_address: tuple[str, int], destination_address: tuple[str, int]
-    ) -> str:
-        """Return the node that connected from ``source_address`` to ``destination_address``.
+    def _identify_source(self, source: tuple[str, int], destination: tuple[str, int]) -> str:
+        """Return the node that connected from the address ``source`` to ``destination``.
 
         Returns CLIENT_SOURCE if a process other than a node opened it, and UNKNOWN_SOURCE if the
         socket was closed before its owner was found.
         """
-        end = _find_socket_id(source_address, destination_address)
+        end = _find_socket_id(source, destination)
         if end is None:
             return UNKNOWN_SOURCE
+        if node := self._node_owning_socket(end):
+            return node
         # If the socket was closed during the search, its owner may have been a node.
-        return self._node_owning_socket(end) or (
-            CLIENT_SOURCE
-            if _find_socket_id(source_address, destination_address) == end
-            else UNKNOWN_SOURCE
-        )
+        return CLIENT_SOURCE if _find_socket_id(source, destination) == end else UNKNOWN_SOURCE
 
     def _node_owning_socket(self, socket_id: str) -> str:
         """Return the node that has ``socket_id`` open, or UNKNOWN_SOURCE if none does."""
@@ -280,16 +271,6 @@ class _ProxyServer:
             if cwd.startswith(self._folder) and socket_id in _open_files(process):
                 return cwd.removeprefix(self._folder).partition("/")[0]
         return UNKNOWN_SOURCE
-
-
-def _node_addresses(
-    nodes: Sequence[str], address_block: AddressBlock
-) -> dict[str, tuple[str, str]]:
-    """Return the advertised address and the bind address of each node."""
-    return {
-        node: (address_block.address(number), address_block.address(number, BIND_OCTET))
-        for number, node in enumerate(nodes, 1)
-    }
 
 
 def _find_socket_id(local_address: tuple[str, int], remote_address: tuple[str, int]) -> str | None:
@@ -313,7 +294,6 @@ def _proc_net_address(address: str, port: int) -> str:
 
 
 def _open_files(process: str) -> Iterator[str]:
-    """Yield the files and sockets that a process has open."""
     folder = f"/proc/{process}/fd"
     with suppress(OSError):
         for descriptor in os.listdir(folder):
@@ -321,7 +301,6 @@ def _open_files(process: str) -> Iterator[str]:
 
 
 def _read_symlink(link: str) -> str:
-    """Return the target of a symlink, or "" if it is gone or not readable."""
     try:
         return os.readlink(link)
     except OSError:

@@ -74,9 +74,8 @@ class DatabaseNode:
     @property
     def is_running(self) -> bool:
         """Whether all of the node's programs are running; paused programs count as running."""
-        return bool(self._processes) and all(
-            process.returncode is None for process in self._processes
-        )
+        processes = self._processes
+        return bool(processes) and all(process.returncode is None for process in processes)
 
     async def start(self, commands: Sequence[Sequence[str]]) -> None:
         """Start one program per command; raise NodeFailed if ``release`` has been called."""

@@ -51,12 +51,11 @@ def generate_site_file(
 
     Raises ConfigError with the reason if ``file`` describes no cluster.
     """
-    name = "standard input" if file == STDIN else file.name
-    text = read_text(Path("/dev/stdin") if file == STDIN else file)
+    source = None if file == STDIN else file
+    name = source.name if source else "standard input"
+    text = read_text(source or Path("/dev/stdin"))
     try:
-        cluster = _parse_cluster(
-            text, None if file == STDIN else file, Choice(engine, services, port)
-        )
+        cluster = _parse_cluster(text, source, Choice(engine, services, port))
     except ConfigError as error:
         raise ConfigError([f"{name}: {problem}" for problem in error.problems]) from None
     return to_toml(dict(_site_entries(cluster)), "\n".join(_header_lines(cluster, name)))

@@ -71,9 +71,8 @@ def discover_cluster(
     for node in selection.nodes:
         service = project.services[node.name]
         if (count := service.get("scale", (service.get("deploy") or {}).get("replicas", 1))) != 1:
-            raise ConfigError(
-                [f"services.{node.name} has {count} containers; give each node its own service"]
-            )
+            problem = f"services.{node.name} has {count} containers; give each node its own service"
+            raise ConfigError([problem])
     login = login_entries(selection)
     for key, value in login.items():
         if UNSET_PREFIX in str(value):
@@ -92,9 +91,8 @@ def discover_cluster(
     if project.unset_variables:
         variables = ", ".join(project.unset_variables)
         remarks.append(f"Not set, so set them as for `docker compose up`: {variables}.")
-    if any(
-        not member.address.startswith((LOCALHOST, f"$({project.command}")) for member in members
-    ):
+    published = (LOCALHOST, f"$({project.command}")
+    if not all(member.address.startswith(published) for member in members):
         remarks.append("Docker Desktop reaches only published ports, not container addresses.")
     if reconnections:
         faults |= _partition_commands(project, selection, list(reconnections))
@@ -157,7 +155,6 @@ def _describe_node(
 
 
 def _network_owner(project: ComposeProject, name: str) -> str:
-    """Return the service whose network namespace the service ``name`` uses."""
     kind, _, owner = project.services[name].get("network_mode", "").partition(":")
     return require_safe_name(owner, "service") if kind == "service" else name
 
@@ -201,9 +198,8 @@ def _aliases(project: ComposeProject, node: Container, port: int) -> Iterator[st
     if SAFE_NAME_PATTERN.fullmatch(announced_address):
         yield f"{announced_address}:{announced_port if announced_port.isdecimal() else port}"
     owner = _network_owner(project, node.name)
-    if not all(
-        options.get("ipv4_address") for options in networks_of(project.services[owner]).values()
-    ):
+    networks = networks_of(project.services[owner])
+    if not all(options.get("ipv4_address") for options in networks.values()):
         yield _container_addresses(project, owner, "IPAddress", f":{port} ")
 
 
@@ -240,12 +236,11 @@ def _partition_commands(
     fields = {"ip": "IPAddress"}
     if all(project.networks[network].get("enable_ipv6") for network in networks):
         fields["ip6"] = "GlobalIPv6Address"
-    rules = nft_drop_rules(
-        {
-            family: f"$(echo {_container_addresses(project, peers, field, ',')})"
-            for family, field in fields.items()
-        }
-    )
+    addresses = {
+        family: f"$(echo {_container_addresses(project, peers, field, ',')})"
+        for family, field in fields.items()
+    }
+    rules = nft_drop_rules(addresses)
     names = {
         network: require_safe_name(project.networks[network]["name"], "network")
         for network in networks

@@ -77,9 +77,8 @@ def _command_line(service: Mapping[str, Any], dockerfile: str) -> str:
 
 def _copied_files(dockerfile: str, context: Path) -> Iterator[tuple[str, Path]]:
     """Yield the path in the container and the local path of each file that a build copies."""
-    for source, target in re.findall(
-        r"(?im)^(?:COPY|ADD)\s+(?:--ch\S+\s+)*(\S+)\s+(\S+)$", dockerfile
-    ):
+    pattern = r"(?im)^(?:COPY|ADD)\s+(?:--ch\S+\s+)*(\S+)\s+(\S+)$"
+    for source, target in re.findall(pattern, dockerfile):
         is_folder = target.endswith(("/", "."))
         yield (f"{target}/{Path(source).name}" if is_folder else target), context / source
 
@@ -102,7 +101,8 @@ def _host_names(name: str, service: Mapping[str, Any]) -> Iterator[str]:
     yield from (service[key] for key in ("container_name", "hostname") if service.get(key))
     for options in networks_of(service).values():
         yield from options.get("aliases") or ()
-        yield from (options[key] for key in ("ipv4_address",) if options.get(key))
+        if address := options.get("ipv4_address"):
+            yield address
 
 
 def _read_without_comments(file: Path) -> str:

@@ -203,9 +203,8 @@ def configured_port(container: Container, database: SupportedDatabase) -> int | 
     elif database.engine == "etcd":
         candidates = re.findall(r":(\d+)", etcd_client_urls(container))
     elif database.engine == "patroni":
-        section = re.search(
-            r"^postgresql:\n(?:[ \t].*\n|\n)*?\s+listen: (.*)", container.text, re.M
-        )
+        pattern = r"^postgresql:\n(?:[ \t].*\n|\n)*?\s+listen: (.*)"
+        section = re.search(pattern, container.text, re.MULTILINE)
         listen = environment.get("PATRONI_POSTGRESQL_LISTEN") or (section[1] if section else "")
         candidates = re.findall(r":(\d+)", listen) + candidates
     elif database.engine == "postgresql":
@@ -222,12 +221,12 @@ def sentinel_port(container: Container) -> int:
     variables = ("REDIS_SENTINEL_PORT_NUMBER", "VALKEY_SENTINEL_PORT_NUMBER", "SENTINEL_PORT")
     text = f"{container.command}\n{container.configuration}"
     in_text = re.findall(rf"{SETTING_START}port{SETTING_VALUE}", text, re.MULTILINE)
-    if roles_of(container) != {SENTINEL}:  # the other port is that of its server
+    is_only_sentinel = roles_of(container) == {SENTINEL}
+    if not is_only_sentinel:  # the other port is that of its server
         in_text = [port for port in in_text if port != redis_setting(container, "port")]
-    only_port = container.ports if len(container.ports) == 1 else ()
     candidates = [*in_text, first_set_variable(container.environment, variables)]
-    if roles_of(container) == {SENTINEL}:
-        candidates += map(str, only_port)
+    if is_only_sentinel and len(container.ports) == 1:
+        candidates.append(str(container.ports[0]))
     return _first_port(candidates) or SENTINEL_PORT
 
 

@@ -31,9 +31,8 @@ def parse_host_list(text: str) -> Sequence[str]:
     if not all(SSH_HOST_PATTERN.fullmatch(host.removeprefix("-")) for host in hosts):
         return []
     if options := [host for host in hosts if host.startswith("-")]:
-        raise ConfigError(
-            [f'the host {options[0]} starts with "-", so ssh would take it for an option']
-        )
+        problem = f'the host {options[0]} starts with "-", so ssh would take it for an option'
+        raise ConfigError([problem])
     return hosts
 
 
@@ -43,9 +42,8 @@ def discover_cluster(hosts: Sequence[str], engine: str | None) -> DiscoveredClus
     Raises ConfigError if ``engine`` is missing or unsupported, or a host is listed twice.
     """
     if engine is None:
-        raise ConfigError(
-            ["a host list does not name the database; add --engine etcd, for example"]
-        )
+        problem = "a host list does not name the database; add --engine etcd, for example"
+        raise ConfigError([problem])
     if duplicates := [host for host in dict.fromkeys(hosts) if hosts.count(host) > 1]:
         raise ConfigError([f"{', '.join(duplicates)} is listed twice"])
     known = find_supported_database(engine)
@@ -65,17 +63,15 @@ def discover_cluster(hosts: Sequence[str], engine: str | None) -> DiscoveredClus
 def _fault_commands(
     database: SupportedDatabase, members: Sequence[DiscoveredNode]
 ) -> dict[str, str]:
-    units = database.systemd_unit
+    unit = units = database.systemd_unit
     if database.engine == "postgresql":  # Debian's unit of that name has no process itself
         units += " 'postgresql@*'"
     ip = "ip6" if any(":" in member.address for member in members) else "ip"
     commands = {
         # Without the second command systemd may start it again at once (Restart=).
-        "kill": (
-            f"systemctl kill --signal=KILL {units}; sudo systemctl stop {database.systemd_unit}"
-        ),
-        "start": f"systemctl start {database.systemd_unit}",
-        "stop": f"systemctl stop {database.systemd_unit}",
+        "kill": f"systemctl kill --signal=KILL {units}; sudo systemctl stop {unit}",
+        "start": f"systemctl start {unit}",
+        "stop": f"systemctl stop {unit}",
         "pause": f"systemctl kill --signal=STOP {units}",
         "resume": f"systemctl kill --signal=CONT {units}",
         "cut": f"nft '{nft_drop_rules({ip: PEERS_PLACEHOLDER})}'",

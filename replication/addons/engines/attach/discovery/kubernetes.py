@@ -51,9 +51,8 @@ def discover_cluster(document: Mapping[str, Any], choice: Choice) -> DiscoveredC
     """
     kind = document["kind"]
     if kind not in ("List", "PodList", "Pod"):
-        raise ConfigError(
-            [f"the input is a {kind}, expected the output of `kubectl get pods -o json`"]
-        )
+        problem = f"the input is a {kind}, expected the output of `kubectl get pods -o json`"
+        raise ConfigError([problem])
     try:
         pods = {pod["metadata"]["name"]: pod for pod in document.get("items", [document])}
         containers = {name: _containers_of(pod) for name, pod in pods.items()}
@@ -68,10 +67,8 @@ def discover_cluster(document: Mapping[str, Any], choice: Choice) -> DiscoveredC
         remarks += _password_export_hints(pods[first], mains[first], login.get("password_from"))
         faults = _fault_commands([pods[node.name] for node in selection.nodes])
         if not faults:
-            remarks.append(
-                "No faults can be injected: a deleted pod would not be recreated under the same "
-                "name."
-            )
+            reason = "a deleted pod would not be recreated under the same name"
+            remarks.append(f"No faults can be injected: {reason}.")
         return DiscoveredCluster(selection.database, members, faults, remarks, login)
     except (KeyError, IndexError, TypeError, AttributeError) as error:
         raise ConfigError([f"the input is not a pod list in kubectl's format: {error!r}"]) from None

@@ -28,10 +28,7 @@ class SupportedDatabase:
     database: tuple[str, ...] = ()
 
     def login_settings(self, environment: Mapping[str, str]) -> dict[str, str]:
-        """Return the login entries of a site file, derived from a container's environment.
-
-        The entries are ``user``, ``password_from`` and ``database``. Empty ones are omitted.
-        """
+        """Return the login entries of a site file, derived from a container's environment."""
         given = {name.removesuffix("_FILE") for name in environment}
         password = next((variable for variable in self.password if variable in given), "")
         default_user = self.user_with_password if password else self.user_without_password
@@ -143,9 +140,8 @@ def find_supported_database(engine: str) -> SupportedDatabase:
     for known in SUPPORTED_DATABASES:
         if known.engine == engine.lower():
             return known
-    raise ConfigError(
-        [f'cannot generate a site file for "{engine}", expected {SUPPORTED_ENGINES_TEXT}']
-    )
+    problem = f'cannot generate a site file for "{engine}", expected {SUPPORTED_ENGINES_TEXT}'
+    raise ConfigError([problem])
 
 
 def require_safe_name(name: str, kind: str) -> str:

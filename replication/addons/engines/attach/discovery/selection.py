@@ -81,15 +81,14 @@ def select_cluster(containers: Sequence[Container], choice: Choice, kind: str) -
     for container in (*nodes, *coordinators):
         require_safe_name(container.name, kind)
     unlinked = "not chosen" if choice.services else "not linked to the nodes; see --service"
-    left_out = {
-        other.name: unlinked
-        if other in foreign
-        else "part of another database or cluster"
-        if roles[other.name]
-        else "not recognized as a database server"
-        for other in others
-        if other not in coordinators
-    }
+    left_out = {}
+    for other in others:
+        if other in foreign:
+            left_out[other.name] = unlinked
+        elif not roles[other.name]:
+            left_out[other.name] = "not recognized as a database server"
+        elif other not in coordinators:
+            left_out[other.name] = "part of another database or cluster"
     return Selection(find_supported_database(engine), nodes, coordinators, left_out)
 
 
@@ -161,19 +160,11 @@ def _select_group(
         return list(servers)  # the definitions show no links, so the run has to confirm them
     if not clusters:
         listing = ", ".join(server.name for server in servers)
-        raise ConfigError(
-            [
-                f"{listing} run {engine}, but they differ and none refers to another; if some are "
-                "one cluster, name them with --service"
-            ]
-        )
+        problem = f"{listing} run {engine}, but they differ and none refers to another"
+        raise ConfigError([f"{problem}; if some are one cluster, name them with --service"])
     names = [",".join(server.name for server in group) for group in clusters]
-    raise ConfigError(
-        [
-            f"found separate {engine} deployments ({'; '.join(names)}); name the nodes of one, "
-            f"as in --service {names[0]}"
-        ]
-    )
+    problem = f"found separate {engine} deployments ({'; '.join(names)})"
+    raise ConfigError([f"{problem}; name the nodes of one, as in --service {names[0]}"])
 
 
 def _linked_groups(
@@ -207,9 +198,8 @@ def _patroni_scope(server: Container) -> str:
 def client_port(node: Container, database: SupportedDatabase, choice: Choice) -> int:
     """Return the port of a node inside its container; raise ConfigError if it is in doubt."""
     if redis_server_count(node) > 1:
-        raise ConfigError(
-            [f"{node.name} runs several Redis servers, so a fault would hit them all"]
-        )
+        problem = f"{node.name} runs several Redis servers, so a fault would hit them all"
+        raise ConfigError([problem])
     if port := choice.port or configured_port(node, database):
         return port
     candidates = [port for port in node.ports if port not in database.other_ports]
@@ -219,12 +209,9 @@ def client_port(node: Container, database: SupportedDatabase, choice: Choice) ->
         return database.port
     if len(candidates) == 1:
         return candidates[0]
-    raise ConfigError(
-        [
-            f"{node.name} has the ports {', '.join(map(str, candidates))}, but not "
-            f"{database.port}; name the one on which {database.title} listens with --port"
-        ]
-    )
+    ports = ", ".join(map(str, candidates))
+    hint = f"name the one on which {database.title} listens with --port"
+    raise ConfigError([f"{node.name} has the ports {ports}, but not {database.port}; {hint}"])
 
 
 def login_entries(selection: Selection) -> dict[str, Any]:

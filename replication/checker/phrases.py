@@ -59,12 +59,9 @@ def describe_versions(view: View, seen: Iterable[SeenVersion]) -> str:
 
 
 def describe_evidence(view: View, operation: Operation) -> str:
-    """Return a phrase that says when and where a write was acknowledged or read.
-
-    ``operation`` is the write itself, or a read that returned it.
-    """
+    """Say where and when a write was acknowledged, or returned by the read ``operation``."""
     how = f"read by {operation.client}" if operation.kind is OperationKind.GET else "acknowledged"
-    return f"{how}{describe_serving_nodes(operation)} at {format_end_time(view, operation)}"
+    return f"{how}{describe_completion(view, operation)}"
 
 
 def describe_operation(view: View, operation: Operation) -> str:
@@ -74,10 +71,12 @@ def describe_operation(view: View, operation: Operation) -> str:
         action = f"{operation.client} read {result} of"
     else:
         action = f"{describe_client_write(view, operation)} of"
-    return (
-        f"{action} {operation.key}{describe_serving_nodes(operation)} "
-        f"at {format_end_time(view, operation)}"
-    )
+    return f"{action} {operation.key}{describe_completion(view, operation)}"
+
+
+def describe_completion(view: View, operation: Operation) -> str:
+    """Say where and when an operation ended, as in " by n4 in term 3 at 1.203 s"."""
+    return f"{describe_serving_nodes(operation)} at {format_end_time(view, operation)}"
 
 
 def format_end_time(view: View, operation: Operation) -> str:
@@ -117,8 +116,7 @@ def missed_write_witness(
     result = f"got {describe_versions(view, read.seen)}" if read.seen else "found nothing"
     text = (
         f"{read.client} began to read {read.key}{describe_serving_nodes(read)} at "
-        f"{format_time(view, read.invoke_ns)} "
-        f"and {result}, although {why}."
+        f"{format_time(view, read.invoke_ns)} and {result}, although {why}."
     )
     return build_witness(text, [*shown, read], read, read.invoke_ns)
 

@@ -158,17 +158,13 @@ def acknowledged_by_partition_side(view: View) -> dict[str, int]:
 
 
 def _acknowledged_during(view: View, window: FaultWindow) -> Mask:
-    """Return a mask of the operations invoked and acknowledged during a fault."""
     columns = view.columns
     ended = columns.complete <= _fault_effect_end_ns(view, window)
     return columns.ok & (columns.invoke >= window.start_ns) & ended
 
 
 def _fault_effect_end_ns(view: View, window: FaultWindow) -> int:
-    """Return when a fault stopped having an effect.
-
-    For an instantaneous fault, that is taken to be the end of the workload.
-    """
+    """An instantaneous fault is taken to have an effect until the end of the workload."""
     return max(window.end_ns, view.history.load_end_ns) if window.fault.momentary else window.end_ns
 
 
@@ -249,10 +245,7 @@ def finalize_external_history_finding(finding: Finding, caveats: Sequence[str]) 
 
 
 def _apply_caveats(finding: Finding, caveats: Sequence[str]) -> Finding:
-    """Add ``caveats`` to the finding's notes, and downgrade VALID to UNKNOWN if there are any.
-
-    A VIOLATED verdict stays unchanged, since the violation was observed. Returns the same finding.
-    """
+    """Add ``caveats`` to the notes, and downgrade VALID. A violation stands: it was observed."""
     finding.coverage.notes += caveats
     if finding.verdict is Verdict.UNKNOWN:
         finding.reason = finding.reason or finding.summary

@@ -37,7 +37,6 @@ by_invocation: Callable[[Operation], tuple[int, int]] = attrgetter("invoke_ns", 
 
 
 def by_completion(operation: Operation) -> tuple[int, int]:
-    """Return a key for sorting operations by completion time."""
     return end_ns(operation), operation.index
 
 

@@ -64,7 +64,6 @@ def _history_records(history: History) -> Iterator[dict[str, Any]]:
 
 
 def _without_defaults(operation: Operation) -> dict[str, Any]:
-    """Return an operation as a dict, omitting the fields that have their default value."""
     record = {}
     for field in fields(operation):
         value = getattr(operation, field.name)
@@ -130,9 +129,8 @@ def parse_record(place: str, line: bytes) -> dict[str, Any]:
     try:
         record = parse_json(line.decode())
     except json.JSONDecodeError as error:
-        raise ConfigError(
-            [f"{place}: column {error.colno}: {error.msg}, expected one JSON object"]
-        ) from None
+        message = f"column {error.colno}: {error.msg}, expected one JSON object"
+        raise ConfigError([f"{place}: {message}"]) from None
     except ValueError as error:  # not UTF-8, nested too deeply, or a number with too many digits
         raise ConfigError([f"{place}: {error}"]) from None
     if not isinstance(record, dict):

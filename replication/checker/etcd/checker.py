@@ -59,9 +59,8 @@ def check_report(report: Report, budget: Budget) -> Finding:
         finding.summary, finding.violations = mismatch.text, 1
         lines = [request.line for request in mismatch.requests]
         key = mismatch.keys[0] if len(mismatch.keys) == 1 else None
-        finding.witnesses = [
-            Witness(f"{mismatch.text}.", key, lines, mismatch.requests[0].begin_ns)
-        ]
+        at_ns = mismatch.requests[0].begin_ns
+        finding.witnesses = [Witness(f"{mismatch.text}.", key, lines, at_ns)]
     has_reads = any(
         isinstance(step, Range) for done in acknowledged for step, _ in done.request.results()
     )

@@ -252,9 +252,8 @@ class Replay:
     def _unfilled_gap(self, revision: int) -> Mismatch:
         reported, _, request = self._first_report(revision)
         text = f"{describe_request(request)} returned revision {reported}, but "
-        created = self._entries_created.get(revision)
         text += f"no request can have created revision {revision}"
-        if created:
+        if created := self._entries_created.get(revision):
             text += f", which put {describe_entry(created[0])} to {format_value(created[0].key)}"
         return Mismatch(revision - 1, text, [request], is_gap=True)
 
@@ -277,13 +276,14 @@ def _run_and_compare(
         text = f"{describe_request(request)} {text}"
         return state, Mismatch(revision, text, [request], keys, by_version)
 
+    def held(key: str) -> str:
+        return f"{format_value(key)} held {describe_entry(state.get(key))}"
+
     if expected.succeeded != request.response.succeeded:
         keys = [condition.key for condition in request.conditions]
-        held = ", ".join(
-            f"{format_value(key)} held {describe_entry(state.get(key))}" for key in keys
-        )
         outcome = "failed" if expected.succeeded else "passed"
-        text = f"{outcome} its comparison, although at revision {revision} {held}"
+        values = ", ".join(map(held, keys))
+        text = f"{outcome} its comparison, although at revision {revision} {values}"
         return mismatch(text, keys, any(condition.version for condition in request.conditions))
     for (step, result), wanted in zip(request.results(), expected.results, strict=True):
         if isinstance(result, RangeResult) and isinstance(wanted, RangeResult):
@@ -293,9 +293,7 @@ def _run_and_compare(
         elif result != wanted:
             key = getattr(step, "key", "")
             text = f"deleted {'a' if result else 'no'} key, although at revision {revision} "
-            return mismatch(
-                f"{text}{format_value(key)} held {describe_entry(state.get(key))}", [key]
-            )
+            return mismatch(text + held(key), [key])
     if request.revoked_lease and after is not state:
         key = min(state.keys() - after.keys())
         return mismatch(f"returned revision {revision} without deleting {format_value(key)}", ())

@@ -5,7 +5,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from replication.checker.formats.names import normalize_name
-from replication.errors import ConfigError
 
 ROLES: dict[str, tuple[str, ...]] = {
     role: tuple(names.split())
@@ -45,14 +44,10 @@ COLUMN_HINT = "say what another column holds with --column NAME=ROLE"
 
 @dataclass(slots=True)
 class ColumnRoles:
-    """Which column of a history table has which role, such as "key", "value" or "start".
-
-    ``units_ns`` holds the time unit of each role whose column name includes one, as in
-    ``start_ms``.
-    """
+    """Which column of a history table has which role, such as "key", "value" or "start"."""
 
     indexes: dict[str, int]
-    units_ns: dict[str, int]
+    units_ns: dict[str, int]  # by role, if the column name has a time unit, as in ``start_ms``
     unused: list[str]  # names of the other columns
 
     def __contains__(self, role: str) -> bool:
@@ -82,9 +77,8 @@ def infer_column_roles(names: Sequence[str], given: Mapping[str, str] | None = N
         if role is not None:
             column.roles, column.rank = [] if role == IGNORE else [role], -1
     # Unambiguous columns are assigned first: "return" is a time, unless there is an "end".
-    for column in sorted(
-        candidates, key=lambda named: (len(named.roles), named.rank, named.position)
-    ):
+    candidates.sort(key=lambda column: (len(column.roles), column.rank, column.position))
+    for column in candidates:
         role = next((role for role in column.roles if role not in columns.indexes), None)
         if role is None:
             columns.unused.append(names[column.position].strip())
@@ -97,7 +91,6 @@ def infer_column_roles(names: Sequence[str], given: Mapping[str, str] | None = N
 
 
 def describe_missing_columns(columns: ColumnRoles) -> str | None:
-    """Return an error message that names the missing required columns, or None if all exist."""
     missing = []
     if "operation" not in columns:
         missing.append("the operation (op)")
@@ -133,7 +126,3 @@ def _parse_column_name(place: int, name: str) -> _ColumnCandidate:
 
 def _roles_for_word(word: str) -> list[str]:
     return [role for role, names in ROLES.items() if word in names and role not in _FLAG_ROLES]
-
-
-def header_error(place: str, line: int, message: str) -> ConfigError:
-    return ConfigError([f"{place}:{line}: {message}, {EXPECTED_COLUMNS}; {COLUMN_HINT}"])

@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 
-from replication.checker.formats.columns import infer_column_roles
 from replication.checker.formats.mapping import OPERATION, NameMapping
 from replication.checker.formats.names import canonical_operation
 from replication.wording.phrases import pluralize
@@ -15,7 +14,7 @@ class CommentFilter:
     """Classifies the rows whose first cell starts with ``#``, and reports the ambiguous ones."""
 
     def __init__(self, names: Sequence[str], mapping: NameMapping) -> None:
-        roles = infer_column_roles(names, mapping.column_roles(names)).indexes
+        roles = mapping.infer_columns(names).indexes
         self._starts_with_text = all(
             role in _FREE_TEXT_ROLES for role, index in roles.items() if index == 0
         )

@@ -96,19 +96,16 @@ class EdnReader:
             case "flat":
                 text = token["flat"]
                 inner = [*self._parse_scalars(text[1:-1])]
-                parsed_values.append(
-                    self._build_map(token, inner) if text[0] == "{" else tuple(inner)
-                )
+                form = self._build_map(token, inner) if text[0] == "{" else tuple(inner)
+                parsed_values.append(form)
             case "scalars":
                 parsed_values += self._parse_scalars(token["scalars"])
             case "open":
                 parsed_values.append(self._parse_collection(token, depth + 1))
             case "text":
                 parsed_values.append(re.sub(r"\\(.)", _unescape, token["text"], flags=re.DOTALL))
-            case "char":
-                parsed_values.append(token["char"])
-            case "symbolic":
-                parsed_values.append(token["symbolic"])
+            case "char" | "symbolic" as group:
+                parsed_values.append(token[group])
             case "dropped":
                 parsed_values += self._skip_discarded(token, depth)
             case "close":
@@ -126,7 +123,9 @@ class EdnReader:
         """
         dropped, following = 1, list[Any]()
         while len(following) < dropped:
-            next_token = self._next_token(token)
+            next_token = next(self._tokens, None)
+            if next_token is None:
+                raise self._unterminated_error(token)
             if next_token.lastgroup == "dropped":
                 dropped += 1
             else:
@@ -159,13 +158,6 @@ class EdnReader:
         except TypeError:
             return dict(zip(map(to_hashable, forms[::2]), forms[1::2], strict=True))
 
-    def _next_token(self, inside: re.Match[str]) -> re.Match[str]:
-        """Return the next token; at the end of the text, raise ConfigError at token ``inside``."""
-        token = next(self._tokens, None)
-        if token is None:
-            raise self._unterminated_error(inside)
-        return token
-
     def _check_closing(self, opening: re.Match[str], closing: re.Match[str]) -> None:
         expected = _CLOSING_BRACKETS[opening["open"]]
         if closing["close"] != expected:
@@ -183,10 +175,7 @@ class EdnReader:
 
 
 class _ScalarCache(dict[str, Any]):
-    """Maps the text of an EDN scalar to its parsed value, parsing the text on first use.
-
-    Caching helps because a history mostly repeats the same few scalars.
-    """
+    """Parses the text of a scalar on first use: a history mostly repeats the same few."""
 
     def __missing__(self, text: str) -> Any:
         number = _NUMBER.fullmatch(text)

@@ -105,8 +105,7 @@ class _ReportParser:
         if any(request.kind.startswith("lease") for request in self._requests):
             notes.append("leases are assumed not to expire, as in etcd's own model")
         if self._unknown_fields:
-            names = sorted(self._unknown_fields)
-            notes.append(f"ignored fields: {join_names(names, len(names))}")
+            notes.append(f"ignored fields: {join_names(sorted(self._unknown_fields), None)}")
         return Report(self._requests, notes)
 
     def _collect_unknown_fields(self, record: Any) -> None:
@@ -205,9 +204,8 @@ def _parse_response(request: Request, output: dict[str, Any]) -> Response:
         failed, results = _field(txn, "Failure", bool), _field(txn, "Results", list)
     steps = request.on_failure if failed else request.on_success
     if len(results) != len(steps):
-        raise ValueError(
-            f"{pluralize(len(steps), 'operation')} with {pluralize(len(results), 'result')}"
-        )
+        operations = pluralize(len(steps), "operation")
+        raise ValueError(f"{operations} with {pluralize(len(results), 'result')}")
     return Response(revision, not failed, tuple(map(_parse_result, steps, results)))
 
 

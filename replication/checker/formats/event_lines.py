@@ -89,7 +89,8 @@ def _parse_edn_lines(
     numbers: list[int] = []
     others: dict[int, dict[str, Any]] = {}
     for number, line in enumerate(lines, first):
-        if line.startswith("{:") and line.endswith("}") and not _needs_full_parser(line):
+        has_string_or_nested_map = '"' in line or line.count("{") > 1
+        if line.startswith("{:") and line.endswith("}") and not has_string_or_nested_map:
             plain.append(line)
             numbers.append(number)
         elif line.strip() and not line.lstrip().startswith(";"):
@@ -102,11 +103,6 @@ def _parse_edn_lines(
         ]
     events = zip(numbers, decoded, strict=True)
     yield from sorted([*events, *others.items()], key=lambda pair: pair[0]) if others else events
-
-
-def _needs_full_parser(line: str) -> bool:
-    """Return whether the line has a string or a nested map."""
-    return '"' in line or line.count("{") > 1
 
 
 def _decode_as_json(block: str, keywords: dict[str, str]) -> list[dict[str, Any]] | None:

@@ -155,6 +155,7 @@ class _EventsToCallsConverter:
         self.has_decreasing_time = False  # whether timestamps decrease within one process
         self._place = place
         self._fields = fields
+        self._required = ", ".join(fields[:4])  # the fields that error messages ask for
         self._calls: list[Call] = []
         self._begins: list[float | None] = []
         self._ends: list[float | None] = []
@@ -172,9 +173,7 @@ class _EventsToCallsConverter:
         for position, (line, record) in enumerate(records):
             if not isinstance(record, dict):
                 actual = format_value(to_comparable(record))
-                self._report_problem(
-                    line, f"expected a map with {', '.join(fields[:4])}, found {actual}"
-                )
+                self._report_problem(line, f"expected a map with {self._required}, found {actual}")
                 continue
             process = record.get(fields.process)
             if process in _NEMESIS:
@@ -199,17 +198,14 @@ class _EventsToCallsConverter:
                 self.has_decreasing_time |= self._last.get(caller, at) > at
                 self._last[caller] = at
             if kind == "invoke":
-                self._record_invocation(position, line, process, caller, name, record, at)
+                self._record_invocation(position, line, caller, name, record, at)
             else:
                 self._record_completion(position, line, caller, name, kind, record, at)
 
     def _parse_nonstandard_event(
         self, line: int, record: dict[Any, Any]
     ) -> tuple[str | None, str | None]:
-        """Return (event type, operation name) for an event that the fast lookup did not recognize.
-
-        If the event is invalid, records the problem and returns (None, None).
-        """
+        """Return the type and operation of an event, or report a problem and return Nones."""
         fields = self._fields
         kind, name = record.get(fields.type), record.get(fields.f)
         if name is None and is_transaction(record.get(fields.value)):
@@ -217,13 +213,10 @@ class _EventsToCallsConverter:
         if kind is None or name is None:
             wanted = {"type": kind, "f": name}
             missing = " and ".join(field for field, value in wanted.items() if value is None)
-            self._report_problem(
-                line, f"an event without {missing}, expected {', '.join(fields[:4])}"
-            )
+            self._report_problem(line, f"an event without {missing}, expected {self._required}")
         elif not isinstance(kind, str) or kind not in _TYPES:
-            self._report_problem(
-                line, f"the type is {format_value(kind)}, expected {', '.join(_KINDS)}"
-            )
+            expected = ", ".join(_KINDS)
+            self._report_problem(line, f"the type is {format_value(kind)}, expected {expected}")
         elif canonical_operation(name) is None:
             if str(name) not in self._unknown_operations:
                 self._unknown_operations.add(str(name))
@@ -233,16 +226,10 @@ class _EventsToCallsConverter:
         return None, None
 
     def _record_invocation(
-        self,
-        position: int,
-        line: int,
-        process: Any,
-        caller_id: Any,
-        name: str,
-        record: Any,
-        at: float | None,
+        self, position: int, line: int, caller_id: Any, name: str, record: Any, at: float | None
     ) -> None:
         fields = self._fields
+        process = record.get(fields.process)
         pending = self._pending.get(caller_id)
         if pending is not None:
             subject = "a client" if process is None else f"process {process}"
@@ -309,10 +296,7 @@ class _EventsToCallsConverter:
             raise ConfigError([f"{self._place}: no client operations found, expected events"])
         self._notes += ignored_event_notes(self._nemesis, self._field_names)
         if untimed and self.clock.first_untimed_line is not None:
-            subject = (
-                f"line {self.clock.first_untimed_line} has"
-                if self.clock.has_timestamps
-                else "the events have"
-            )
+            line = self.clock.first_untimed_line
+            subject = f"line {line} has" if self.clock.has_timestamps else "the events have"
             self._notes.append(f"{subject} no timestamp, so events are ordered by line")
         return CallHistory(self._calls, self._notes)

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Callable, Iterator
+from itertools import count
 from typing import Any
 
 from replication.checker.formats.edn import Keyword, to_edn
@@ -30,12 +31,9 @@ def export(history: History, form: str) -> str:
     """
     siblings = [op for op in history.operations if len(op.live) > 1]
     if siblings:
-        raise ConfigError(
-            [
-                f"operation {siblings[0].index} and {len(siblings) - 1} more read several values "
-                "at once (siblings), which other checkers cannot represent"
-            ]
-        )
+        reads = f"operation {siblings[0].index} and {len(siblings) - 1} more"
+        problem = "read several values at once (siblings), which other checkers cannot represent"
+        raise ConfigError([f"{reads} {problem}"])
     return FORMATS[form](history)
 
 
@@ -53,15 +51,12 @@ def _jepsen_events(history: History) -> Iterator[dict[str, Any]]:
             events.append((op.complete_ns, 1, op.index, _TYPES[op.outcome], op))
     events.sort(key=lambda event: event[:3])
     values = _JepsenValueConverter(history)
-    count = 0
+    unused = count()
     process: dict[int, int] = {}
     idle: list[int] = []
     for index, (time_ns, _, _, kind, operation) in enumerate(events):
         if kind == "invoke":
-            if not idle:
-                idle.append(count)
-                count += 1
-            process[operation.index] = idle.pop()
+            process[operation.index] = idle.pop() if idle else next(unused)
         process_id = process[operation.index]
         if kind in ("ok", "fail"):
             idle.append(process_id)
@@ -90,9 +85,8 @@ class _JepsenValueConverter:
             return [operation.expected, operation.value]
         if operation.kind is OperationKind.GET:
             return self._read_value(operation) if kind == "ok" else None
-        return (
-            int(operation.value or 0) if operation.update == "count" else _written_value(operation)
-        )
+        is_count = operation.update == "count"
+        return int(operation.value or 0) if is_count else _written_value(operation)
 
     def _read_value(self, read: Operation) -> Any:
         text = None
@@ -122,10 +116,7 @@ def _export_json(history: History) -> str:
 
 
 def _export_porcupine(history: History) -> str:
-    """Return the history as a Porcupine key-value log, in which a missing key reads as "".
-
-    Raises ConfigError if the history has operations other than reads and plain writes.
-    """
+    """Return the history as a Porcupine key-value log, in which a missing key reads as ""."""
     lines = []
     for record in _jepsen_events(history):
         if record["f"] in ("cas", "add"):

@@ -74,10 +74,7 @@ def drop_nil_results(history: CallHistory | TransactionHistory) -> None:
 def check_object_history(
     history: CallHistory, model: str | None, initial: str | None, budget: Budget, level: str
 ) -> Finding:
-    """Check operations on single objects, starting from the state that ``initial`` selects.
-
-    ``initial`` is the text of the ``--initial`` option, or None if it was not given.
-    """
+    """Check operations on single objects from the state that the option ``initial`` selects."""
     model = choose_model(history.calls, model)
     by_key = group_by_key(history.calls)
     given = _given_value(initial)
@@ -153,8 +150,7 @@ def state_assumption(finding: Finding, values: Mapping[Hashable, Any]) -> Findin
         finding.summary += "; the initial values are assumed to be those that fit this order"
         return finding
     shown = [
-        ("a value that was never read" if value is UNSEEN_VALUE else _format_start(value))
-        + ("" if key is None else f" in {format_value(key)}")
+        _format_start(value) + ("" if key is None else f" in {format_value(key)}")
         for key, value in [*values.items()][:_VALUES_SHOWN_MAX]
     ]
     if len(values) > len(shown):
@@ -167,6 +163,8 @@ def state_assumption(finding: Finding, values: Mapping[Hashable, Any]) -> Findin
 
 
 def _format_start(value: Any) -> str:
+    if value is UNSEEN_VALUE:
+        return "a value that was never read"
     return "locked" if value is True else format_value(value)
 
 
@@ -260,10 +258,7 @@ def _format_option(state: Any) -> str:
 def check_transaction_history(
     history: TransactionHistory, initial: str | None, budget: Budget, level: Level
 ) -> Finding:
-    """Check transactions for isolation, starting from the state that ``initial`` selects.
-
-    ``initial`` is the text of the ``--initial`` option, or None if it was not given.
-    """
+    """Check transactions for isolation from the state that the option ``initial`` selects."""
     given = _parse_map(initial) or {}
     keys = {key_name(key): key for txn in history.all for _, key, _ in txn.actions} if given else {}
     starts = {

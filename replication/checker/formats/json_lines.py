@@ -88,11 +88,9 @@ class ColumnarHistory:
         self.columns.value = _renumber_hashes(self.columns.value)
 
     def _rows(self, lines: Iterable[bytes]) -> Iterator[tuple[int, int, bool, int, int]]:
-        """Parse the history file's ``lines``, and yield one array row for each read or write.
+        """Yield (key number, hash of the write ID, is_write, start_ns, end_ns) for each operation.
 
-        A row is (key number, hash of the write ID, is_write, start_ns, end_ns). For a read, the
-        write ID is that of the value it returned. Failed operations are skipped. A compare-and-set
-        or a read of several siblings is skipped too, and its key is added to ``complex_keys``.
+        For a read, the write ID is that of the value it returned.
         """
         decode, keys, tally = _LINE.decode, self.keys, self._tally
         for self._line, raw in enumerate(lines, 1):
@@ -129,7 +127,6 @@ class ColumnarHistory:
 
     @property
     def coverage(self) -> Coverage:
-        """Counts of the loaded operations and keys."""
         coverage = coverage_from_tally(self._tally, len(self.keys.keys() | self.complex_keys))
         coverage.by_outcome = {
             name: amount for name, amount in coverage.by_outcome.items() if amount
@@ -153,9 +150,8 @@ def check_json_lines(lines: Callable[[], Iterable[bytes]], place: str, budget: B
     """
     loaded = ColumnarHistory(lines(), place)
     violations = find_zone_violations(loaded.columns)
-    rows = {row for group in violations.rows for row in group} | set(
-        violations.duplicate_writes.tolist()
-    )
+    rows = {row for group in violations.rows for row in group}
+    rows.update(violations.duplicate_writes.tolist())
     names = list(loaded.keys)
     recheck = {names[loaded.columns.key[row]] for row in rows} | loaded.complex_keys
     view = View(_load_history(lines() if recheck else (), place, recheck))
@@ -179,10 +175,7 @@ def _load_history(lines: Iterable[bytes], place: str, keys: set[str]) -> History
 
 
 def _decode_error(where: str, error: Exception) -> ConfigError:
-    """Convert a decoding error into a ConfigError that names the position in the file.
-
-    msgspec's message contains either a byte offset or the path of a field with the wrong type.
-    """
+    """msgspec's message has either a byte offset or the path of a field with the wrong type."""
     message = str(error)
     before, byte, position = message.partition("(byte ")
     if byte:

@@ -5,7 +5,6 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import deepcopy
-from difflib import get_close_matches
 from functools import partial
 from pathlib import Path
 
@@ -37,7 +36,7 @@ from replication.checker.formats.initial_state import (
     check_transaction_history,
     drop_nil_results,
 )
-from replication.checker.formats.mapping import NameMapping
+from replication.checker.formats.mapping import NameMapping, suggest_name
 from replication.checker.formats.semantics import interpret_calls
 from replication.checker.formats.sources import HistorySource, find_source, is_etcd_report
 from replication.checker.formats.transactions import find_transactions
@@ -83,6 +82,7 @@ def parse_history(text: str, place: str, mapping: NameMapping | None = None) -> 
 
     Raises ConfigError with the line, the column and the expected input.
     """
+    mapping = mapping or NameMapping()
     first_line = re.search(r"\S.*", text)
     if first_line is None:
         raise _empty_file_error(place)
@@ -119,11 +119,10 @@ def parse_history(text: str, place: str, mapping: NameMapping | None = None) -> 
     raise ConfigError([f"{place}:1: column 1: found {first_line[0][:40]!r}, {EXPECTED_FORMATS}"])
 
 
-def _parse_edn(text: str, place: str, mapping: NameMapping | None) -> CallHistory:
+def _parse_edn(text: str, place: str, mapping: NameMapping) -> CallHistory:
     try:
-        return _parse_events(
-            lambda: event_lines.parse_event_lines(text, place), place, EDN, mapping
-        )
+        records = partial(event_lines.parse_event_lines, text, place)
+        return _parse_events(records, place, EDN, mapping)
     except event_lines.NeedsFullParserError:
         return _parse_events(lambda: EdnReader(text, place).records(), place, EDN, mapping)
 
@@ -142,7 +141,7 @@ def _unwrap_records(record: object) -> Sequence[object]:
 
 
 def _parse_events(
-    records: Records, place: str, fields: EventFields, mapping: NameMapping | None
+    records: Records, place: str, fields: EventFields, mapping: NameMapping
 ) -> CallHistory:
     return interpret_calls(pair_events(records, place, fields, mapping=mapping), place)
 
@@ -229,9 +228,13 @@ def check_file(
             transactions = session_logs.parse_session_log(text, source.place)
             isolation = None if level is None else _isolation_level(level)
             return session_logs.check_session_log(transactions, initial, budget, isolation)
-        return _check_text(
-            text, source.place, mapping, model, initial, budget, level, ignore_nil_reads
-        )
+        history = _parse_text(text, source.place, mapping, model)
+        try:
+            if ignore_nil_reads:
+                drop_nil_results(history)
+            return check_parsed_history(history, model, initial, budget, level)
+        except ConfigError as error:
+            raise ConfigError([f"{source.place}: {line}" for line in error.problems]) from None
 
 
 def _check_in_bulk(
@@ -268,10 +271,7 @@ def _reject_options(place: str, kind: str, options: Mapping[str, object]) -> Non
 
 @contextmanager
 def _gc_paused() -> Iterator[None]:
-    """Disable garbage collection inside the ``with`` block, to speed up checking a history.
-
-    The parsed data has no reference cycles, and collection would take a fifth of the time.
-    """
+    """The parsed data has no reference cycles, and collection would take a fifth of the time."""
     gc_enabled = gc.isenabled()
     gc.disable()
     try:
@@ -281,28 +281,16 @@ def _gc_paused() -> Iterator[None]:
             gc.enable()
 
 
-def _check_text(
-    text: str,
-    place: str,
-    mapping: NameMapping,
-    model: str | None,
-    initial: str | None,
-    budget: Budget,
-    level: str | None,
-    ignore_nil_reads: bool,
-) -> Finding:
+def _parse_text(
+    text: str, place: str, mapping: NameMapping, model: str | None
+) -> TransactionHistory | CallHistory:
     if model is None:
         parse = partial(parse_history, mapping=mapping)
         history = find_transactions(text, place, parse, has_own_names=bool(mapping))
     else:
         history = parse_history(text, place, mapping)
     history.notes += mapping.notes()
-    try:
-        if ignore_nil_reads:
-            drop_nil_results(history)
-        return check_parsed_history(history, model, initial, budget, level)
-    except ConfigError as error:
-        raise ConfigError([f"{place}: {problem}" for problem in error.problems]) from None
+    return history
 
 
 def check_parsed_history(
@@ -330,21 +318,14 @@ def _isolation_level(name: str | None) -> Level:
 def _validate_level(name: str | None, levels: Sequence[str]) -> str:
     if name is None or name not in levels:
         kind = "transactions" if levels is ISOLATION else "single operations"
-        raise ConfigError(
-            [f"--level {name} does not apply to {kind}, expected one of {', '.join(levels)}"]
-        )
+        expected = f"expected one of {', '.join(levels)}"
+        raise ConfigError([f"--level {name} does not apply to {kind}, {expected}"])
     return name
 
 
 def _resolve_model(name: str) -> str:
-    """Return the name of a data model in lower case, such as "register" or "set".
-
-    Raises ConfigError, suggesting a similar name, if the model is unknown.
-    """
-    if name.lower() in MODELS:
-        return name.lower()
-    close = _MODEL_ALIASES.get(name.lower()) or next(
-        iter(get_close_matches(name.lower(), MODELS, 1)), ""
-    )
-    hint = f"did you mean {close!r}?" if close else f"expected one of {', '.join(MODELS)}"
+    model = name.lower()
+    if model in MODELS:
+        return model
+    hint = suggest_name(_MODEL_ALIASES.get(model, model), MODELS)
     raise ConfigError([f"there is no model {name!r}; {hint}"])

@@ -11,14 +11,12 @@ _OPERATION = (
     r"(?P<process>:?[^\s:]+)\s+:(?P<type>invoke|ok|fail|info)\s+:(?P<f>[\w-]+)"
     r"(?:\s+(?P<value>.*))?$"
 )
-_LINE = re.compile(rf"^(?:.*?\bjepsen\.util(?:\s+-|:)?\s+)?{_OPERATION}")
-_ANY_LINE = re.compile(rf"^(?:.*?\bjepsen\.util(?:\s+-|:)?\s+)?{_OPERATION}", re.MULTILINE)
+_LINE = re.compile(rf"^(?:.*?\bjepsen\.util(?:\s+-|:)?\s+)?{_OPERATION}", re.MULTILINE)
 _PORCUPINE_PREFIX = re.compile(r"^\w+\s+jepsen\.util\s+-\s", re.MULTILINE)
 
 
 def is_jepsen_log(text: str) -> bool:
-    """Return whether ``text`` contains operations in the format of Jepsen's text logs."""
-    return ":invoke" in text and _ANY_LINE.search(text) is not None
+    return ":invoke" in text and _LINE.search(text) is not None
 
 
 def is_porcupine_log(text: str) -> bool:

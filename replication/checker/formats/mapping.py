@@ -1,12 +1,12 @@
 """The user's own names for operations, columns and outcomes, and what they stand for."""
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 from typing import Any
 
-from replication.checker.formats.columns import IGNORE, ROLES
+from replication.checker.formats.columns import IGNORE, ROLES, ColumnRoles, infer_column_roles
 from replication.checker.formats.names import NAMES, canonical_operation, normalize_name
 from replication.checker.formats.outcomes import Status
 from replication.checker.objects.values import format_value
@@ -48,7 +48,8 @@ class NameMapping:
                 alias = canonical_operation(given) if option == OPERATION else None
                 meaning = alias or normalize_name(given)
                 if meaning not in _MEANINGS[option]:
-                    problems.append(f"{option} {name}={given}: {_hint(meaning, _MEANINGS[option])}")
+                    hint = suggest_name(meaning, _MEANINGS[option])
+                    problems.append(f"{option} {name}={given}: {hint}")
                 mapping._entries[option, normalize_name(name)] = str(name), meaning
         if problems:
             raise ConfigError(problems)
@@ -82,6 +83,9 @@ class NameMapping:
                 raise ConfigError([f"{COLUMN} {message}"])
         return roles
 
+    def infer_columns(self, names: Sequence[str]) -> ColumnRoles:
+        return infer_column_roles(names, self.column_roles(names))
+
     def status(self, cell: Any) -> Status | None:
         """Return the status that the user has given to the word in ``cell``, if any."""
         meaning = self.lookup(OUTCOME, cell)
@@ -108,7 +112,6 @@ class NameMapping:
 
 
 def unknown_operation_message(name: Any, expected: Collection[str]) -> str:
-    """Return the error message for an operation whose ``name`` is not among ``expected``."""
     word = normalize_name(name)[:40] if isinstance(name, str | int) else "NAME"
     return (
         f"the operation is {format_value(name)}, expected one of {', '.join(expected)}; "
@@ -117,6 +120,6 @@ def unknown_operation_message(name: Any, expected: Collection[str]) -> str:
     )
 
 
-def _hint(meaning: str, known: Collection[str]) -> str:
-    close = get_close_matches(meaning, known, 1)
+def suggest_name(name: str, known: Collection[str]) -> str:
+    close = get_close_matches(name, known, 1)
     return f"did you mean {close[0]!r}?" if close else f"expected one of {', '.join(known)}"

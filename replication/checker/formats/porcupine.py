@@ -40,13 +40,10 @@ class FlatRecords:
         """Return the role, or IGNORE, of each response field. ``given`` roles take precedence."""
         roles = {name: given[name] for name in self.outputs if name in given}
         free = [name for name in self.outputs if name not in given]
+        default = "result" if len(self.outputs) == 1 else IGNORE
         for name in sorted(free, key=lambda name: normalize_name(self.outputs[name]) != "value"):
-            role = _response_role(self.outputs[name]) or (
-                "result" if len(self.outputs) == 1 else ""
-            )
-            roles[name] = (
-                role if role and role not in {*roles.values(), *given.values()} else IGNORE
-            )
+            role = _response_role(self.outputs[name]) or default
+            roles[name] = IGNORE if role in (*roles.values(), *given.values()) else role
         return roles
 
 

@@ -279,7 +279,7 @@ def _fit_times_into_64_bits(calls: Sequence[Call]) -> None:
     """Replace the times of all calls by their ranks if any time is fractional or too large."""
     times = [time for call in calls for time in (call.invoke_ns, call.complete_ns)]
     if any(type(time) is float or abs(time or 0) >= NEVER // 2 for time in times):
-        rank = timestamp_ranks([*times])
+        rank = timestamp_ranks(times)
         for call in calls:
             call.invoke_ns = rank[call.invoke_ns]
             call.complete_ns = None if call.complete_ns is None else rank[call.complete_ns]

@@ -15,23 +15,20 @@ from replication.wording.phrases import pluralize
 _WITHOUT_ARGUMENT = ("read", "dequeue", "drain", "acquire", "release")
 _READS = {"r": "r", "read": "r", "get": "r"}
 _WRITES = {"w": "w", "write": "w", "put": "w", "append": "append"}
-_MICRO_OPERATIONS = {
+MICRO_OPERATIONS = {
     text: name for word, name in (_READS | _WRITES).items() for text in (word, f":{word}")
 }
 _PROBLEMS_MAX = 10
 
 
 def is_transaction(value: Any) -> bool:
-    """Return whether ``value`` is a Jepsen transaction: a list of [function, key, value] steps.
-
-    A read step may omit its value.
-    """
+    """Return whether ``value`` is a list of [function, key, value]. A read may omit its value."""
     return isinstance(value, list | tuple) and all(
         isinstance(op, list | tuple)
         and len(op) in (2, 3)
         and isinstance(op[0], str)
-        and op[0] in _MICRO_OPERATIONS
-        and (len(op) == 3 or _MICRO_OPERATIONS[op[0]] == "r")
+        and op[0] in MICRO_OPERATIONS
+        and (len(op) == 3 or MICRO_OPERATIONS[op[0]] == "r")
         for op in value
     )
 
@@ -47,7 +44,7 @@ def request_key(name: str, value: Any) -> Hashable:
         (
             op[0],
             to_comparable(op[1]),
-            None if _MICRO_OPERATIONS[op[0]] == "r" else to_comparable(op[2]),
+            None if MICRO_OPERATIONS[op[0]] == "r" else to_comparable(op[2]),
         )
         for op in value or ()
     )
@@ -124,7 +121,6 @@ def _map_to_micro_operations(name: str, value: Any) -> Any:
 
 
 def _are_transactions(calls: Sequence[Call]) -> bool:
-    """Return whether every call's value is a list of reads and writes, that is, a transaction."""
     return all(
         call.name in ("read", "write", "txn")
         and call.key is None
@@ -135,10 +131,7 @@ def _are_transactions(calls: Sequence[Call]) -> bool:
 
 
 def _is_key_value_log(calls: Sequence[Call]) -> bool:
-    """Return whether the calls look like a Porcupine key-value log, with keys and string values.
-
-    In such a log, reading a key that was never written returns "".
-    """
+    """Detect a Porcupine key-value log, in which a key that was never written reads as ""."""
     return all(
         call.key is not None
         and call.name in ("read", "write", "append")
@@ -162,7 +155,6 @@ def _are_key_value_pairs(calls: Sequence[Call]) -> bool:
 
 
 def _result_fits_keyed_argument(call: Call) -> bool:
-    """Return whether the result repeats the key of a [key value] argument, or is a collection."""
     return _result_repeats_key(call) or (call.name == "read" and is_collection(call.result))
 
 
@@ -176,11 +168,7 @@ def _is_key_value_pair(name: str, value: Any) -> bool:
 
 
 def _split_key(call: Call, reads_omit_key: bool) -> None:
-    """Move the key from a call's [key value] argument to ``call.key``, leaving only the value.
-
-    The key is removed from the result too. With ``reads_omit_key``, the results of reads contain no
-    key and are left unchanged.
-    """
+    """Move the key from a [key value] argument to ``call.key``, and remove it from the result."""
     key, *rest = call.argument
     call.key = to_comparable(key)
     call.argument = rest if len(rest) == 2 else rest[0] if rest else None
@@ -189,7 +177,6 @@ def _split_key(call: Call, reads_omit_key: bool) -> None:
 
 
 def _is_valid_argument(name: str, value: Any) -> bool:
-    """Return whether ``value`` is a valid argument of the operation ``name``."""
     if name in _WITHOUT_ARGUMENT:
         return value is None
     if name == "txn":
@@ -272,17 +259,13 @@ def _expand_drains(calls: Sequence[Call]) -> Iterator[Call]:
 
 
 def _normalize_call(call: Call, refusals: bool) -> str | None:
-    """Convert a call's argument and result, in place, to the form that the checkers expect.
-
-    Returns an error message if the argument is invalid, and None on success.
-    """
+    """Convert a call's values in place for the checkers, or return why its argument is invalid."""
     argument, result = call.argument, call.result
     if not _is_valid_argument(call.name, argument) and call.name not in _WITHOUT_ARGUMENT:
         name = "txn" if call.name == "txn" else "cas"
         expected = "[from to]" if name == "cas" else "a list of [f key value]"
-        return (
-            f"the value of {name} is {format_value(to_comparable(argument))}, expected {expected}"
-        )
+        actual = format_value(to_comparable(argument))
+        return f"the value of {name} is {actual}, expected {expected}"
     succeeded = call.outcome is Outcome.OK
     if call.name == "delete":
         call.name, argument = "write", None
@@ -308,10 +291,10 @@ def _micro_operations(value: Any, known: bool) -> tuple[Any, ...]:
     """Return the steps as (function, key, value). Reads have NO_RESULT unless ``known``."""
     return tuple(
         (
-            _MICRO_OPERATIONS[name],
+            MICRO_OPERATIONS[name],
             to_comparable(key),
             to_comparable(given[0])
-            if given and (known or _MICRO_OPERATIONS[name] != "r")
+            if given and (known or MICRO_OPERATIONS[name] != "r")
             else NO_RESULT,
         )
         for name, key, *given in value or ()

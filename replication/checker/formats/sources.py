@@ -49,9 +49,8 @@ class HistorySource:
             with self.open_stream() as stream:
                 yield stream
         except (EOFError, zlib.error, gzip.BadGzipFile) as error:
-            raise ConfigError(
-                [f"{self.place}: the file is corrupt or truncated: {error}"]
-            ) from None
+            message = f"the file is corrupt or truncated: {error}"
+            raise ConfigError([f"{self.place}: {message}"]) from None
         except OSError as error:
             raise ConfigError([f"{self.place}: {error.strerror or error}"]) from None
 
@@ -64,17 +63,15 @@ class HistorySource:
             content = stream.read()
         for magic, description in _BINARY:
             if content.startswith(magic):
-                raise ConfigError(
-                    [f"{self.place} is {description}, expected a text file such as history.edn"]
-                )
+                expected = "expected a text file such as history.edn"
+                raise ConfigError([f"{self.place} is {description}, {expected}"])
         encoding = next((name for bom, name in _BOMS if content.startswith(bom)), "utf-8")
         try:
             return content.decode(encoding)
         except UnicodeDecodeError as error:
             line = content.count(b"\n", 0, error.start) + 1
-            message = (
-                f"byte {error.start} is not {encoding.removesuffix('-sig')}; save the file as UTF-8"
-            )
+            name = encoding.removesuffix("-sig")
+            message = f"byte {error.start} is not {name}; save the file as UTF-8"
             raise ConfigError([f"{self.place}:{line}: {message}"]) from None
 
 
@@ -98,7 +95,6 @@ def is_history_source(target: str) -> bool:
 
 
 def is_etcd_report(target: Path) -> bool:
-    """Return whether ``target`` is the directory of a report of etcd's robustness tests."""
     return target.is_dir() and any(target.glob(ETCD_OPERATIONS))
 
 
@@ -163,9 +159,8 @@ def _check_size(source: HistorySource, is_compressed: bool) -> None:
                 record_start = size + last_end + 1
             size += len(block)
             if is_compressed and size > UNPACKED_BYTES_MAX:
-                message = (
-                    f"it decompresses to more than the limit of {format_bytes(UNPACKED_BYTES_MAX)}"
-                )
+                limit = format_bytes(UNPACKED_BYTES_MAX)
+                message = f"it decompresses to more than the limit of {limit}"
                 raise ConfigError([f"{source.place}: {message}; decompress it first"])
 
 

@@ -10,9 +10,10 @@ from typing import Any
 from replication.checker.formats import phases, porcupine
 from replication.checker.formats.cells import CellReader, Rows
 from replication.checker.formats.columns import (
+    COLUMN_HINT,
+    EXPECTED_COLUMNS,
     ColumnRoles,
     describe_missing_columns,
-    header_error,
     infer_column_roles,
 )
 from replication.checker.formats.comments import CommentFilter
@@ -32,23 +33,19 @@ _NULL_WORDS = ("", "nil", "null", "none", "<nil>", "(nil)", "undefined")
 _BOOLEANS = ("True", "False", "TRUE", "FALSE")  # as Python and spreadsheets write them
 
 
-def find_header(text: str, mapping: NameMapping | None = None) -> tuple[int, str] | None:
+def find_header(text: str, mapping: NameMapping) -> tuple[int, str] | None:
     """Return (line number, separator character) of a CSV header, or None if none is found."""
     for number, line in enumerate(_first_lines(text), 1):
         for separator in _SEPARATORS:
             names = next(csv.reader([line], delimiter=separator), [])
-            columns = infer_column_roles(names, mapping.column_roles(names) if mapping else None)
+            columns = mapping.infer_columns(names)
             if len(columns.indexes) > 2 and ("operation" in columns or "start" in columns):
                 return number, separator
     return None
 
 
-def read_csv(text: str, place: str, mapping: NameMapping | None = None) -> CallHistory:
-    """Parse a CSV history, which must have a header row, into calls.
-
-    Raises ConfigError with the line and the expected input.
-    """
-    mapping = mapping or NameMapping()
+def read_csv(text: str, place: str, mapping: NameMapping) -> CallHistory:
+    """Parse a CSV history with a header row. Raises ConfigError with the line of an error."""
     detected = find_header(text, mapping)
     assert detected is not None, "the format was detected by its header"
     header, separator = detected
@@ -102,10 +99,9 @@ def _read_rows(text: str, place: str, header: int, separator: str, comments: Com
 
 
 def read_records(
-    records: Iterable[tuple[int, Any]], place: str, mapping: NameMapping | None = None
+    records: Iterable[tuple[int, Any]], place: str, mapping: NameMapping
 ) -> CallHistory:
     """Parse JSON objects into calls, treating their field names as the columns of a table."""
-    mapping = mapping or NameMapping()
     flat = porcupine.flatten_records(_require_objects(records, place))
     names = flat.names()
     table = _Table(names, place, flat.records[0][0] if flat.records else 1, mapping)
@@ -136,11 +132,10 @@ def _require_objects(
         yield line, record
 
 
-def is_operation_record(record: Any, mapping: NameMapping | None = None) -> bool:
+def is_operation_record(record: Any, mapping: NameMapping) -> bool:
     """Return whether a JSON record has a field that names an operation or gives a start time."""
     flat = porcupine.flatten_records([(1, record)] if isinstance(record, dict) else [])
-    names = flat.names()
-    columns = infer_column_roles(names, mapping.column_roles(names) if mapping else None)
+    columns = mapping.infer_columns(flat.names())
     return "start" in columns or "operation" in columns
 
 
@@ -177,7 +172,8 @@ class _Table:
         if phase is None:
             missing = describe_missing_columns(columns)
             if missing is not None:
-                raise header_error(self._place, self._header, missing)
+                message = f"{missing}, {EXPECTED_COLUMNS}; {COLUMN_HINT}"
+                raise ConfigError([f"{self._place}:{self._header}: {message}"])
             parser = RowParser(
                 cells, self._place, has_responses=self.has_responses, is_numbered=self.is_numbered
             )
@@ -188,7 +184,7 @@ class _Table:
             history = pair_events(lambda: events, self._place, JSON)
         ignored = [name for name in columns.unused if name not in self.understood]
         if ignored:
-            history.notes.insert(0, f"ignored columns: {join_names(ignored, len(ignored))}")
+            history.notes.insert(0, f"ignored columns: {join_names(ignored, None)}")
         return history
 
     def _infer_roles(self, phase: int | None) -> ColumnRoles:

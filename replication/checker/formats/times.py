@@ -1,6 +1,7 @@
 """Parsing of timestamps: numbers of any unit, dates, or times of day."""
 
 import re
+from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import Any, TypeAlias
 
@@ -135,8 +136,7 @@ class TimestampParser:
         return at
 
 
-def timestamp_ranks(times: list[Time | None]) -> dict[Time, int]:
+def timestamp_ranks(times: Iterable[Time | None]) -> dict[Time, int]:
     """Map each distinct timestamp to its position in sorted order, ignoring None."""
-    return {
-        time: rank for rank, time in enumerate(sorted({time for time in times if time is not None}))
-    }
+    distinct = sorted({time for time in times if time is not None})
+    return {time: rank for rank, time in enumerate(distinct)}

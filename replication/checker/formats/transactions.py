@@ -9,13 +9,12 @@ from typing import Any
 
 from replication.checker.formats.event_lines import NeedsFullParserError, parse_event_lines
 from replication.checker.formats.events import EDN, JSON, ignored_event_notes
+from replication.checker.formats.semantics import MICRO_OPERATIONS
 from replication.checker.linearizability.models import NO_RESULT
 from replication.checker.objects.calls import Call, CallHistory
 from replication.checker.transactions.bank import BankHistory, is_bank_workload
 from replication.checker.transactions.history import (
-    APPEND,
     READ,
-    WRITE,
     Action,
     Transaction,
     TransactionHistory,
@@ -23,11 +22,6 @@ from replication.checker.transactions.history import (
 from replication.checker.view import NEVER
 from replication.history import Outcome
 
-_NAMES = {
-    **dict.fromkeys((":r", ":read", ":get", "r", "read", "get"), READ),
-    **dict.fromkeys((":w", ":write", ":put", "w", "write", "put"), WRITE),
-    **dict.fromkeys((":append", "append"), APPEND),
-}
 _PLAIN_OPERATIONS = ("read", "write", "append")
 _OUTCOMES = {
     **dict.fromkeys((":ok", "ok"), Outcome.OK),
@@ -81,8 +75,8 @@ def calls_to_transactions(history: CallHistory) -> TransactionHistory | CallHist
 
 
 def _plain_actions(call: Call) -> Sequence[Action]:
-    """Return the one step of the transaction that is equivalent to a plain operation."""
-    return ((_NAMES[call.name], call.key, call.result if call.name == "read" else call.argument),)
+    value = call.result if call.name == "read" else call.argument
+    return ((MICRO_OPERATIONS[call.name], call.key, value),)
 
 
 def parse_simple_transactions(text: str, place: str) -> TransactionHistory | None:
@@ -148,9 +142,9 @@ class _TransactionEventParser:
         try:
             for name, key, given in value:
                 argument = given
-                if _NAMES[name] == READ:
+                if MICRO_OPERATIONS[name] == READ:
                     argument = self._intern_list(given) if known else NO_RESULT
-                actions.append((_NAMES[name], key, argument))
+                actions.append((MICRO_OPERATIONS[name], key, argument))
             hash(tuple(actions))
         except (KeyError, TypeError, ValueError):
             raise NeedsFullParserError from None

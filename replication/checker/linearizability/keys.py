@@ -107,17 +107,13 @@ def _check_keys(
     view: View, budget: Budget | None = None, skip: frozenset[int] = frozenset()
 ) -> _LinearizabilityResult:
     by_register = register_histories(view, skip=skip)
-    swapped = {
-        key: operations
-        for key, operations in by_register.operations.items()
-        if any(operation.kind is OperationKind.COMPARE_AND_SET for operation in operations)
-    }
-    plain = [
-        operation
-        for key, of_key in by_register.operations.items()
-        if key not in swapped
-        for operation in of_key
-    ]
+    swapped: dict[str, list[Operation]] = {}
+    plain: list[Operation] = []
+    for key, operations in by_register.operations.items():
+        if any(operation.kind is OperationKind.COMPARE_AND_SET for operation in operations):
+            swapped[key] = operations
+        else:
+            plain += operations
     orders = search_objects(
         swapped, lambda key: build_search_steps(view, swapped[key]), budget or Budget()
     )
@@ -173,15 +169,10 @@ def _zone_violations(view: View, operations: Sequence[Operation]) -> Iterator[_V
 def _search_violations(
     view: View, cas_operations: dict[str, list[Operation]], orders: dict[str, SearchResult]
 ) -> Iterator[_Violation]:
-    """Yield a violation for each key for which the search proved that no linearization exists."""
     for key, order in orders.items():
         if order.verdict is Verdict.VIOLATED:
             placed = frozenset(order.placed)
-            unplaced = (
-                operation
-                for index, operation in enumerate(cas_operations[key])
-                if index not in placed
-            )
+            unplaced = (op for index, op in enumerate(cas_operations[key]) if index not in placed)
             at_ns = min(operation.complete_ns or operation.invoke_ns for operation in unplaced)
             yield at_ns, key, partial(_search_failure_witness, view, cas_operations[key])
 
@@ -223,11 +214,7 @@ def _build_finding(covered: Coverage, result: _LinearizabilityResult) -> Finding
 
 
 def _earliest_witness_builders(violations: list[_Violation]) -> list[Callable[[], Witness]]:
-    """Choose the violations to report, and return the functions that build their witnesses.
-
-    The earliest violation of each key comes first, then the others in time order, up to
-    ``WITNESSES_MAX``.
-    """
+    """Select the earliest violation of each key first, and then the others in time order."""
     first: dict[str, Callable[[], Witness]] = {}
     further = []
     for _, key, make_witness in sorted(violations, key=lambda violation: violation[:2]):
@@ -265,25 +252,21 @@ def _was_acknowledged_before(one: Operation, other: Operation) -> bool:
 def _describe_read(view: View, read: Operation) -> str:
     """Describe a read, as in "c3 read c1:17 (put 'v17') of k1 from n1 at 12.413 s"."""
     write_id = returned_write_id(read)
-    what = (
-        "found nothing in"
-        if write_id is None
-        else f"read {phrases.describe_write(view, write_id)} of"
-    )
+    what = "found nothing in"
+    if write_id is not None:
+        what = f"read {phrases.describe_write(view, write_id)} of"
     begun, ended = (phrases.format_time(view, at_ns) for at_ns in (read.invoke_ns, end_ns(read)))
     when = f"at {ended}" if begun == ended else f"between {begun} and {ended}"
     return f"{read.client} {what} {read.key}{phrases.describe_serving_nodes(read)} {when}"
 
 
 def _future_read_witness(view: View, write: Operation, read: Operation) -> Witness:
-    began = (
-        f"before {write.client} began to write it at {phrases.format_time(view, write.invoke_ns)}"
-    )
+    at = phrases.format_time(view, write.invoke_ns)
+    began = f"before {write.client} began to write it at {at}"
     return phrases.build_witness(f"{_describe_read(view, read)}, {began}.", [read, write], read)
 
 
 def _search_failure_witness(view: View, ordered: Sequence[Operation]) -> Witness:
-    """Return a witness that explains why ``ordered``, one key's operations, is not linearizable."""
     failure = first_violation(*build_search_steps(view, ordered))
     culprit = ordered[failure.culprit]
     concurrent = [ordered[index] for index in failure.concurrent]
@@ -306,16 +289,10 @@ def _search_failure_witness(view: View, ordered: Sequence[Operation]) -> Witness
 def _describe_operation(view: View, operation: Operation) -> str:
     if operation.kind is OperationKind.GET:
         return _describe_read(view, operation)
-    at = (
-        f"{phrases.describe_serving_nodes(operation)} at {phrases.format_end_time(view, operation)}"
-    )
+    at = phrases.describe_completion(view, operation)
     if is_refused_cas(operation):
-        change = (
-            f"{phrases.quote_value(operation.expected)} to {phrases.quote_value(operation.value)}"
-        )
-        return (
-            f"{operation.client}'s compare-and-set of {operation.key} from {change} was refused{at}"
-        )
+        change = _describe_change(operation)
+        return f"{operation.client}'s compare-and-set of {operation.key} {change} was refused{at}"
     return f"{_describe_operation_briefly(view, operation)} was acknowledged{at}"
 
 
@@ -323,11 +300,12 @@ def _describe_operation_briefly(view: View, operation: Operation) -> str:
     if operation.kind is OperationKind.GET:
         return f"{operation.client}'s read of {returned_write_id(operation) or 'nothing'}"
     if operation.kind is OperationKind.COMPARE_AND_SET:
-        change = (
-            f"{phrases.quote_value(operation.expected)} to {phrases.quote_value(operation.value)}"
-        )
-        return f"{operation.write_id} (compare-and-set from {change})"
+        return f"{operation.write_id} (compare-and-set {_describe_change(operation)})"
     return phrases.describe_write(view, operation.write_id)
+
+
+def _describe_change(swap: Operation) -> str:
+    return f"from {phrases.quote_value(swap.expected)} to {phrases.quote_value(swap.value)}"
 
 
 CHECK = Check(

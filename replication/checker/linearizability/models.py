@@ -9,6 +9,7 @@ precondition. Values are compared without conversion: 1 is not "1".
 
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, TypeAlias
 
 from replication.checker import phrases
@@ -26,8 +27,7 @@ ANY_STATE = object()  # the initial state of several registers, if it is unknown
 class Register:
     """The model of a register that holds a single value.
 
-    Its actions are "read", "write", "cas" and "refused" (a compare-and-set whose comparison
-    failed).
+    Its actions are "read", "write", "cas" and "refused" (a "cas" whose comparison failed).
     """
 
     initial_value: Any = None
@@ -68,16 +68,11 @@ class Register:
 
 @dataclass(frozen=True, slots=True)
 class PartialUpdateModel:
-    """The model of an object whose operations update only part of its state, such as a set.
-
-    Unlike a register, it gives the search no pruning hints: ``required_value`` and
-    ``provided_values`` return nothing.
-    """
+    """An object whose updates are partial, such as a set. It gives the search no pruning hints."""
 
     initial: State
     apply: Callable[[State, Action], State | None]
     changes_state: Callable[[Action], bool] = lambda action: action.name != "read"
-    is_nullable: bool = True  # whether a read may return nothing
 
     def required_value(self, action: Action) -> Hashable | None:
         return None
@@ -94,11 +89,7 @@ def _apply_counter_action(state: State, action: Action) -> State | None:
 
 
 def _apply_list_action(state: State, action: Action) -> State | None:
-    """Return the state of a list after ``action``, or None if the action is impossible.
-
-    The state is the tuple of appended parts. A read that returned a string is compared with their
-    concatenation.
-    """
+    """The state is the appended parts. A read of a string is compared with their concatenation."""
     if action.name == "append":
         return (*state, action.argument)
     if action.name == "write":
@@ -112,10 +103,6 @@ def _apply_list_action(state: State, action: Action) -> State | None:
 
 
 def _apply_set_action(state: State, action: Action) -> State | None:
-    """Return the state of a set after ``action``, or None if the action is impossible.
-
-    The state is the tuple of elements, sorted by their string form.
-    """
     if action.name == "add":
         return state if action.argument in state else _sorted_elements((*state, action.argument))
     is_possible = action.result is NO_RESULT or state == _sorted_elements(action.result or ())
@@ -162,26 +149,6 @@ def _apply_mutex_action(state: State, action: Action) -> State | None:
     return (wanted,) if state[0] is not wanted else None
 
 
-def _apply_transaction(state: State, action: Action) -> State | None:
-    """Return the state of several registers after a transaction, or None if it is impossible.
-
-    The action's argument is a list of ``[operation, register, value]``. A register that is appended
-    to holds a list. The state is the sorted (register, value) pairs. The search also enforces
-    real-time order, so this model checks strict serializability.
-    """
-    stored = dict(state)
-    for name, register, value in action.argument:
-        if name in ("w", "write"):
-            stored[register] = value
-        elif name == "append":
-            stored[register] = _append(stored.get(register), value)
-        elif value is NO_RESULT:
-            continue
-        elif _empty_to_none(stored.get(register)) != _empty_to_none(value):
-            return None
-    return _sorted_items(stored)
-
-
 @dataclass(frozen=True, slots=True)
 class _Appended:
     """A list that was neither read nor written: unknown initial elements, then ``elements``."""
@@ -189,14 +156,16 @@ class _Appended:
     elements: tuple[Any, ...] = ()
 
 
-def _apply_transaction_to_any_state(state: State, action: Action) -> State | None:
-    """Apply a transaction to registers whose initial values are unknown.
+def _apply_transaction(state: State, action: Action, unset: Any = None) -> State | None:
+    """Apply ``[operation, register, value]`` steps to the sorted (register, value) pairs ``state``.
 
-    The first read of a register that was not overwritten determines its initial value.
+    The search also enforces real-time order, so this model checks strict serializability. ``unset``
+    is the value of a register that is not in ``state``. If that is ``_Appended()``, the first read
+    of a register that was not overwritten determines its initial value.
     """
     stored = dict(state)
     for name, register, value in action.argument:
-        current = stored.get(register, _Appended())
+        current = stored.get(register, unset)
         if name in ("w", "write"):
             stored[register] = value
         elif name == "append":
@@ -226,7 +195,8 @@ def _append(current: Any, element: Any) -> State:
 
 def _multi_register(start: Any) -> PartialUpdateModel:
     if start is ANY_STATE:
-        return PartialUpdateModel((), _apply_transaction_to_any_state, lambda action: True)
+        apply = partial(_apply_transaction, unset=_Appended())
+        return PartialUpdateModel((), apply, lambda action: True)
     return PartialUpdateModel(_sorted_items(start or ()), _apply_transaction, _has_writes)
 
 
@@ -243,47 +213,21 @@ def _has_writes(action: Action) -> bool:
     return any(name in ("w", "write", "append") for name, _, _ in action.argument)
 
 
-@dataclass(frozen=True, slots=True)
-class ModelType:
-    """A data type that ``--model`` can select: its operation names and a factory for its model."""
-
-    operations: tuple[str, ...]
-    # Takes the initial value, or None if none was given.
-    create: Callable[[Any], Register | PartialUpdateModel]
-
-
 def _initial_list_state(start: Any) -> State:
     return (start,) if isinstance(start, str) and start else tuple(start or ())
 
 
-MODELS: dict[str, ModelType] = {
-    "register": ModelType(("read", "write"), Register),
-    "cas-register": ModelType(("read", "write", "cas"), Register),
-    "counter": ModelType(
-        ("read", "add"),
-        lambda start: PartialUpdateModel((start or 0,), _apply_counter_action, is_nullable=False),
-    ),
-    "append": ModelType(
-        ("read", "append", "write"),
-        lambda start: PartialUpdateModel(_initial_list_state(start), _apply_list_action),
-    ),
-    "set": ModelType(
-        ("read", "add"),
-        lambda start: PartialUpdateModel(_sorted_elements(start or ()), _apply_set_action),
-    ),
-    "queue": ModelType(
-        ("enqueue", "dequeue"),
-        lambda start: PartialUpdateModel(_sorted_multiset(start or ()), _apply_queue_action),
-    ),
-    "fifo-queue": ModelType(
-        ("enqueue", "dequeue"),
-        lambda start: PartialUpdateModel(tuple(start or ()), _apply_fifo_queue_action),
-    ),
-    "mutex": ModelType(
-        ("acquire", "release"),
-        lambda start: PartialUpdateModel((bool(start),), _apply_mutex_action),
-    ),
-    "multi-register": ModelType(("txn", "read", "write"), _multi_register),
+# By the name that ``--model`` selects: creates the model from an initial value, or from None.
+MODELS: dict[str, Callable[[Any], Register | PartialUpdateModel]] = {
+    "register": Register,
+    "cas-register": Register,
+    "counter": lambda start: PartialUpdateModel((start or 0,), _apply_counter_action),
+    "append": lambda start: PartialUpdateModel(_initial_list_state(start), _apply_list_action),
+    "set": lambda start: PartialUpdateModel(_sorted_elements(start or ()), _apply_set_action),
+    "queue": lambda start: PartialUpdateModel(_sorted_multiset(start or ()), _apply_queue_action),
+    "fifo-queue": lambda start: PartialUpdateModel(tuple(start or ()), _apply_fifo_queue_action),
+    "mutex": lambda start: PartialUpdateModel((bool(start),), _apply_mutex_action),
+    "multi-register": _multi_register,
 }
 
 
@@ -385,7 +329,6 @@ class RegisterHistories:
     ambiguous_reads: int = 0  # reads of several tombstones only: the version read is ambiguous
 
     def record_impossible_read(self, read: Operation, version: SeenVersion | None) -> None:
-        """Record a read that is impossible regardless of the order of operations."""
         self.impossible_count += 1
         examples = self.impossible.setdefault(read.key, [])
         if len(examples) < IMPOSSIBLE_EXAMPLES_MAX:
@@ -419,10 +362,7 @@ def register_histories(view: View, *, skip: frozenset[int] = frozenset()) -> Reg
 
 
 def _cas_expected_values(operations: Sequence[Operation]) -> frozenset[str | None] | None:
-    """Return the values that the compare-and-sets among ``operations`` may have observed.
-
-    Returns None if they may have observed any value, which is the case if one was refused.
-    """
+    """Return the values that the compare-and-sets may have observed; None stands for any value."""
     swaps = [op for op in operations if op.kind is OperationKind.COMPARE_AND_SET]
     if any(is_refused_cas(swap) for swap in swaps):
         return None  # any other value explains a refusal
@@ -434,8 +374,6 @@ def _may_affect_order(view: View, write: Operation, compared: frozenset[str | No
 
     A write with an unknown outcome is left out if no read returned it and no compare-and-set can
     have observed its value. Any order that is valid with such a write is also valid without it.
-    ``compared`` holds the values that compare-and-sets may have observed; None stands for any
-    value.
     """
     if write.write_id is None or view.writes.get(write.write_id) is not write:
         return False  # its write id is missing or used twice: see View.problems
@@ -462,10 +400,7 @@ def is_refused_cas(write: Operation) -> bool:
 
 
 def _validate_register_read(view: View, histories: RegisterHistories, read: Operation) -> bool:
-    """Return whether ``read`` has a result that a register could have returned.
-
-    If not, the read is recorded in ``histories`` as impossible or as ambiguous.
-    """
+    """Return whether a register could have returned ``read``; if not, record the reason."""
     for version in read.seen:
         write = view.writes.get(version.write_id)
         known = write is not None and write.key == read.key and write.outcome is not Outcome.FAIL
@@ -495,8 +430,7 @@ def returned_write_id(read: Operation) -> str | None:
 
 
 def impossible_read_witness(view: View, read: Operation, version: SeenVersion | None) -> Witness:
-    """Return the witness for a read that no register could have returned."""
-    at = f"{phrases.describe_serving_nodes(read)} at {phrases.format_end_time(view, read)}"
+    at = phrases.describe_completion(view, read)
     if version is None:
         text = (
             f"{read.client} got {len(read.live)} values of {read.key} at once{at}: "

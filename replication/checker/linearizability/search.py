@@ -142,11 +142,8 @@ def search_objects(
         allowance_max = budget.steps // len(waiting)
         if allowance_max <= allowance:
             break
-        allowance = (
-            allowance_max
-            if len(waiting) == 1
-            else min(allowance_max, max(_OBJECT_BUDGET_MIN, allowance * _OBJECT_BUDGET_GROWTH))
-        )
+        grown = max(_OBJECT_BUDGET_MIN, allowance * _OBJECT_BUDGET_GROWTH)
+        allowance = allowance_max if len(waiting) == 1 else min(allowance_max, grown)
         undecided = []
         for key in waiting:
             object_budget = Budget(allowance, budget.memory_bytes)
@@ -208,9 +205,8 @@ class _LinearizationSearch:
         tried_bytes = 0
         initial = self._model.initial
         given = self._model.provided_values(None)
-        place = longest = _SearchNode(
-            -1, initial, given, self._next_candidates(initial, given), None, 0
-        )
+        choices = self._next_candidates(initial, given)
+        place = longest = _SearchNode(-1, initial, given, choices, None, 0)
         while self._required:
             if self._budget.steps <= 0 or tried_bytes > self._budget.memory_bytes:
                 return SearchResult(Verdict.UNKNOWN, _placed_steps(longest))
@@ -234,9 +230,8 @@ class _LinearizationSearch:
                 tried_bytes += _STATE_BYTES + 8 * len(state if isinstance(state, tuple) else ())
             self._place_step(index)
             given = self._provided[index] if self._changes[index] else place.provided
-            place = _SearchNode(
-                index, state, given, self._next_candidates(state, given), place, place.depth + 1
-            )
+            choices = self._next_candidates(state, given)
+            place = _SearchNode(index, state, given, choices, place, place.depth + 1)
             if place.depth > longest.depth:
                 longest = place
         return SearchResult(Verdict.VALID, _placed_steps(place))
@@ -322,18 +317,12 @@ class _LinearizationSearch:
         return inf if end_ns is None else end_ns
 
     def _is_only_step_needing_value(self, index: int, last: list[Hashable]) -> bool:
-        """Return whether step ``index`` is the only unplaced step that needs the current value.
-
-        ``last`` holds the current values that no remaining step can set again.
-        """
+        """``last`` holds the current values that no remaining step can set again."""
         need = self._needs[index]
         return all(need == value and self._needed[value] == 1 for value in last)
 
     def _enabling_steps(self, state: Any, waiting: list[int], optional: list[int]) -> list[int]:
-        """Return the ``optional`` steps whose effect another step needs in order to be legal.
-
-        An optional step is an operation with an unknown outcome, which may never have happened.
-        """
+        """Return the ``optional`` steps (of unknown outcome) that make another step legal."""
         apply = self._model.apply
         wanted = {self._needs[index] for index in (*waiting, *optional)}
         wanted.discard(None)

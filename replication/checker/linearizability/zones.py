@@ -87,10 +87,7 @@ def conflicting_zones(clusters: ValueClusters) -> Ints:
 
 @dataclass(slots=True)
 class RegisterColumns:
-    """Register operations as parallel arrays, with one row per operation.
-
-    Keys and values are replaced by numbers. The caller keeps their names.
-    """
+    """Register operations as parallel arrays. Keys and values are replaced by numbers."""
 
     key: Ints  # from 0
     value: Ints  # the value written or read; INITIAL_VALUE for reads only
@@ -123,7 +120,6 @@ class ZoneViolations:
 
 
 def find_zone_violations(columns: RegisterColumns) -> ZoneViolations:
-    """Return all linearizability violations among the register operations in ``columns``."""
     values = int(columns.value.max(initial=-1)) + 1
     write_rows = np.flatnonzero(columns.write)
     writer = np.full(values, -1, dtype=np.int64)  # the row that wrote each value
@@ -145,9 +141,8 @@ def find_zone_violations(columns: RegisterColumns) -> ZoneViolations:
     checked[repeated] = False
     rows = np.flatnonzero(checked)
     # The clusters: the values, then the initial value of each key.
-    number = np.where(
-        columns.value[rows] == INITIAL_VALUE, values + columns.key[rows], columns.value[rows]
-    )
+    value = columns.value[rows]
+    number = np.where(value == INITIAL_VALUE, values + columns.key[rows], value)
     used, cluster = np.unique(number, return_inverse=True)
     invoke, complete = columns.invoke[rows], columns.complete[rows]
     clusters = ValueClusters(
@@ -187,10 +182,8 @@ def _zone_boundary_rows(
     for number, start, end in zip(wanted.tolist(), *bounds.tolist(), strict=True):
         rows = order[start:end]
         last = int(rows[np.argmax(invoke[rows])])
-        first = (
-            last if clusters.first[number] == BEFORE_ALL else int(rows[np.argmin(complete[rows])])
-        )
-        ends[number] = first, last
+        first = int(rows[np.argmin(complete[rows])])
+        ends[number] = last if clusters.first[number] == BEFORE_ALL else first, last
     return ends
 
 

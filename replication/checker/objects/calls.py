@@ -60,6 +60,15 @@ class Call:
         return self.name == "read" and self.result is not NO_RESULT and self.complete_ns is not None
 
     @property
+    def reads_value(self) -> bool:
+        """Whether this is a completed read, or a successful compare-and-set, which reads too."""
+        return self.is_completed_read or (self.name == "cas" and self.outcome is Outcome.OK)
+
+    @property
+    def value_read(self) -> Any:
+        return self.argument[0] if self.name == "cas" else self.result
+
+    @property
     def has_sum(self) -> bool:
         """Whether this is an addition to a counter that returned the new sum."""
         return self.name == "add" and self.result is not NO_RESULT and self.result is not None
@@ -115,12 +124,8 @@ def group_by_key(calls: Iterable[Call]) -> dict[Hashable, list[Call]]:
 def build_witness(text: str, shown: Iterable[Call]) -> Witness:
     """Return a witness with the evidence ``shown``, whose first call exposes the violation."""
     first, *others = {id(call): call for call in shown}.values()
-    return Witness(
-        text,
-        None if first.key is None else str(first.key),
-        [call.line for call in (first, *others)],
-        first.invoke_ns,
-    )
+    key = None if first.key is None else str(first.key)
+    return Witness(text, key, [call.line for call in (first, *others)], first.invoke_ns)
 
 
 def lazy_witness(call: Call, clause: str, *evidence: Call) -> LazyWitness:
@@ -168,10 +173,8 @@ def describe_call(call: Call, *, past_perfect: bool = False, value_text: str | N
         if call.name == "write" and call.argument is None:
             action = f"deleted{key_phrase('', call) or ' the value'}"
     unknown = "" if call.complete_ns is not None else ", outcome unknown"
-    return (
-        f"{describe_process(call)} {'had ' if past_perfect else ''}{action} "
-        f"({format_line_numbers(call)}{unknown})"
-    )
+    had = "had " if past_perfect else ""
+    return f"{describe_process(call)} {had}{action} ({format_line_numbers(call)}{unknown})"
 
 
 def describe_process(call: Call) -> str:

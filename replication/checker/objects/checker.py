@@ -19,7 +19,7 @@ from replication.checker.objects.calls import (
     group_by_key,
 )
 from replication.checker.objects.convergence import check_final_reads
-from replication.checker.objects.initial_values import QUEUE_MODELS
+from replication.checker.objects.initial_values import QUEUE_MODELS, REGISTER_MODELS
 from replication.checker.objects.levels import (
     CONVERGENCE,
     EVENTUAL,
@@ -137,14 +137,9 @@ def _report_weaker_level(
 
 
 def _observes_state(call: Call) -> bool:
-    return (
-        call.is_completed_read
-        or call.has_sum
-        or (
-            call.name not in ("read", "write", "add", "append", "enqueue")
-            and call.outcome is not Outcome.UNKNOWN
-        )
-    )
+    if call.name in ("read", "write", "add", "append", "enqueue"):
+        return call.is_completed_read or call.has_sum
+    return call.outcome is not Outcome.UNKNOWN
 
 
 def _normalize(
@@ -174,7 +169,7 @@ def _check_objects(
     """Return the linearizability violation of each key that has one, and the undecided keys."""
     violations: dict[Hashable, LazyWitness] = {}
     to_search: dict[Hashable, list[Call]] = {}
-    if model in ("register", "cas-register"):
+    if model in REGISTER_MODELS:
         unique: dict[Hashable, list[Call]] = {}
         for key, calls in by_key.items():
             (unique if registers.has_unique_writes(calls, starts[key]) else to_search)[key] = calls
@@ -197,7 +192,7 @@ def _check_objects(
         for key, calls in to_search.items()
         if key not in violations
     }
-    models = {key: MODELS[model].create(starts[key]) for key in searched}
+    models = {key: MODELS[model](starts[key]) for key in searched}
     more, undecided = search.check_by_search(searched, models, budget)
     return violations | more, undecided
 
@@ -205,16 +200,12 @@ def _check_objects(
 def _check_without_search(
     calls: list[Call], model: str, start: Any
 ) -> tuple[bool, LazyWitness | None]:
-    """Check one object for linearizability with a linear-time algorithm, if its type has one.
-
-    Returns whether the check was conclusive, and the violation or None.
-    """
+    """Return whether a linear-time algorithm decides one object, and the violation or None."""
     if model == "counter":
-        return counters.check_counter(
-            [call for call in calls if call.outcome is not Outcome.FAIL], start
-        )
+        possible = [call for call in calls if call.outcome is not Outcome.FAIL]
+        return counters.check_counter(possible, start)
     if model == "set":
-        return sets.check_set(calls, start or ())
+        return True, sets.check_set(calls, start or ())
     if model in QUEUE_MODELS:
         return queues.check_queue(calls, start or (), in_order=model == "fifo-queue")
     is_string = isinstance(start, str) or any(isinstance(call.result, str) for call in calls)

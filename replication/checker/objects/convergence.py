@@ -50,7 +50,7 @@ class FinalState:
         writes = [call for call in calls if call.is_write and call.outcome is not Outcome.FAIL]
         self.acknowledged = [call for call in writes if call.complete_ns is not None]
         self.indeterminate = [call for call in writes if call.complete_ns is None]
-        last_write = max(self.acknowledged, key=lambda call: call.complete_ns or 0, default=None)
+        last_write = max(self.acknowledged, key=lambda call: call.end_ns, default=None)
         last_reads = {
             read.process: read
             for read in sorted(calls, key=by_invocation)
@@ -182,8 +182,7 @@ def _violation(read: Call, clause: str, *evidence: Call) -> LevelResult:
 
 def _worst(results: Sequence[LevelResult]) -> LevelResult:
     """Return the first violation, or else the first unknown result, or else the first result."""
-    ranks = {Verdict.VIOLATED: 0, Verdict.UNKNOWN: 1, Verdict.VALID: 2}
-    return min(results, key=lambda result: ranks[result.verdict])
+    return max(results, key=lambda result: list(Verdict).index(result.verdict))
 
 
 def check_final_reads(

@@ -50,10 +50,9 @@ def _find_out_of_bounds_read(
     """Return a violation if a read's result is too low or too high for any order of additions."""
     increments = _AdditionPrefixSums([addition for addition in additions if addition.argument > 0])
     decrements = _AdditionPrefixSums([addition for addition in additions if addition.argument < 0])
-    if not any(addition.argument < 0 for addition in additions):
-        violation = _find_decreasing_read(reads)
-        if violation is not None:
-            return violation
+    only_grows = all(addition.argument > 0 for addition in additions)
+    if only_grows and (violation := _find_decreasing_read(reads)):
+        return violation
     for read in reads:
         began, ended = read.invoke_ns, read.end_ns
         lower = start + increments.completed_before(began) + decrements.invoked_by(ended)
@@ -69,7 +68,7 @@ def _find_out_of_bounds_read(
 
 def _find_decreasing_read(reads: Sequence[Call]) -> LazyWitness | None:
     """Return a violation if a read returned less than a read that completed before it began."""
-    ended = deque(sorted(reads, key=lambda read: read.complete_ns or 0))
+    ended = deque(sorted(reads, key=lambda read: read.end_ns))
     highest: Call | None = None
     for read in sorted(reads, key=by_invocation):
         while ended and ended_before(ended[0], read):
@@ -94,11 +93,9 @@ class _AdditionPrefixSums:
         self._ended_sums = [0, *accumulate(amount for _, amount in self._ended)]
 
     def invoked_by(self, at_ns: int) -> float:
-        """Return the sum of the additions invoked at or before ``at_ns``."""
         return self._begun_sums[bisect_right(self._begun, at_ns, key=lambda entry: entry[0])]
 
     def completed_before(self, at_ns: int) -> float:
-        """Return the sum of the additions completed before ``at_ns``."""
         return self._ended_sums[bisect_left(self._ended, at_ns, key=lambda entry: entry[0])]
 
 
@@ -112,7 +109,7 @@ def _check_equal_increments(
         if call.complete_ns is not None
     ]
     events += [(call.invoke_ns, _BEGINS, -1 - number) for number, call in enumerate(reads)]
-    events += [(call.complete_ns or 0, _ENDS, -1 - number) for number, call in enumerate(reads)]
+    events += [(call.end_ns, _ENDS, -1 - number) for number, call in enumerate(reads)]
     # At equal completion times additions come first, since they take effect by then anyway.
     events.sort(key=lambda event: (event[0], event[1], event[2] < 0))
     pending: list[tuple[int, int]] = []  # heap of pending additions, by completion time
@@ -128,9 +125,8 @@ def _check_equal_increments(
         read = reads[-1 - number]
         wanted, remainder = divmod(read.result - start, amount)
         if remainder:
-            return lazy_witness(
-                read, f", although every addition had the amount {format_value(amount)}"
-            )
+            clause = f", although every addition had the amount {format_value(amount)}"
+            return lazy_witness(read, clause)
         if kind == _BEGINS and count > wanted:
             least = format_value(start + count * amount)
             clause = f", although earlier reads and completed additions require at least {least}"

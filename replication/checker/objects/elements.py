@@ -60,24 +60,18 @@ class ElementAdditionIndex:
 
 
 def _unexpected_element_witness(read: Call, element: Hashable, failed: Call | None) -> Witness:
+    subject = describe_element_read(read, element)
     if failed is None:
-        return build_witness(
-            f"{describe_element_read(read, element)}, which was never added.", [read]
-        )
+        return build_witness(f"{subject}, which was never added.", [read])
     verb = "appending" if failed.name == "append" else "adding"
-    text = (
-        f"{describe_element_read(read, element)}, although "
-        f"{verb} it had failed ({format_line_numbers(failed)})."
-    )
+    text = f"{subject}, although {verb} it had failed ({format_line_numbers(failed)})."
     return build_witness(text, [read, failed])
 
 
 def describe_element_read(read: Call, element: Hashable) -> str:
     """Describe a read of one element, as in 'process 3 read 5 in "x" (lines 17, 20)'."""
-    return (
-        f"{describe_process(read)} read "
-        f"{format_value(element)}{key_phrase(' in', read)} ({format_line_numbers(read)})"
-    )
+    value = f"{format_value(element)}{key_phrase(' in', read)}"
+    return f"{describe_process(read)} read {value} ({format_line_numbers(read)})"
 
 
 def real_time_witness(before: Call, after: Call, revealing_read: Call | None) -> Witness:
@@ -105,11 +99,8 @@ def real_time_witness(before: Call, after: Call, revealing_read: Call | None) ->
         return build_witness(text, [after, before])
     assert revealing_read is not None, "only a read reveals the order of additions"
     lacks = after.argument not in revealing_read.result
-    clause = (
-        f"without {format_value(after.argument)}"
-        if lacks
-        else f"and {format_value(after.argument)} after it"
-    )
+    element = format_value(after.argument)
+    clause = f"without {element}" if lacks else f"and {element} after it"
     text = (
         f"{describe_element_read(revealing_read, before.argument)} {clause}, although "
         f"{describe_call(after, past_perfect=True)} before "

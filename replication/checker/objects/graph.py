@@ -126,14 +126,10 @@ def build_causal_graph(
         raise UnknownCausalOrderError(
             "the reads of a string or an overwritten list do not show each append"
         )
-    if (
-        is_collection
-        and sum(len(call.result) for call in calls if call.is_completed_read) + proven.elements
-        > ELEMENTS_MAX
-    ):
-        raise UnknownCausalOrderError(
-            f"the reads return more than {ELEMENTS_MAX:,} elements in total"
-        )
+    sizes = (len(call.result) for call in calls if call.is_completed_read)
+    if is_collection and sum(sizes) + proven.elements > ELEMENTS_MAX:
+        reason = f"the reads return more than {ELEMENTS_MAX:,} elements in total"
+        raise UnknownCausalOrderError(reason)
     writers = _writes_by_value(calls)
     initial = {key: {*(start or ())} if is_collection else {start} for key, start in starts.items()}
     pending = [
@@ -202,10 +198,7 @@ def _require_initial_elements(read: Call, start: Sequence[Hashable], *, in_order
 
 
 def _writes_by_value(calls: Sequence[Call]) -> dict[tuple[Hashable, Hashable], Call]:
-    """Map each (key, value) pair to the call that wrote it.
-
-    Raises UnknownCausalOrderError if a value was written twice or a compare-and-set was refused.
-    """
+    """Map each (key, value) pair to the call that wrote it."""
     writers: dict[tuple[Hashable, Hashable], Call] = {}
     for call in calls:
         if call.name == "refused":
@@ -226,13 +219,9 @@ def _observed_writes(
     is_collection: bool,
 ) -> Iterator[Call]:
     """Yield the writes that an operation observed, given that it took effect."""
-    if call.name == "cas":
-        values: Any = (call.argument[0],)
-    elif call.is_completed_read:
-        values = call.result if is_collection else (call.result,)
-    else:
+    if call.name != "cas" and not call.is_completed_read:
         return
-    for value in values:
+    for value in call.result if is_collection else (call.value_read,):
         write = writers.get((call.key, value))
         if value in initial[call.key]:
             if write is not None:

@@ -32,10 +32,11 @@ def observed_initial_value(calls: Sequence[Call], model: str) -> Any:
     A successful compare-and-set reads the value that it expects. A failed write counts only if it
     tried to write the value that was read, so that an aborted read is still a violation.
     """
-    first = min(filter(_reads_value, calls), key=attrgetter("end_ns"), default=None)
+    reads = (call for call in calls if call.reads_value)
+    first = min(reads, key=attrgetter("end_ns"), default=None)
     if first is None or model not in (*REGISTER_MODELS, "counter", "set", "append"):
         return None
-    value = _value_read(first)
+    value = first.value_read
     for call in calls:
         if (
             call.invoke_ns <= first.end_ns
@@ -45,14 +46,6 @@ def observed_initial_value(calls: Sequence[Call], model: str) -> Any:
         ):
             return None
     return tuple(dict.fromkeys(value)) if model == "set" and value is not None else value
-
-
-def _reads_value(call: Call) -> bool:
-    return call.is_completed_read or (call.name == "cas" and call.outcome is Outcome.OK)
-
-
-def _value_read(call: Call) -> Any:
-    return call.argument[0] if call.name == "cas" else call.result
 
 
 def _may_explain(write: Call, value: Any) -> bool:
@@ -71,7 +64,7 @@ def unwritten_initial_value(calls: Sequence[Call], model: str) -> Any:
         dequeues = sorted((call for call in calls if call.is_completed_dequeue), key=by_invocation)
         known = {None, *(call.argument for call in calls if _may_enqueue(call))}
         return tuple(call.result for call in dequeues if call.result not in known) or None
-    results = [_value_read(call) for call in calls if _reads_value(call)]
+    results = [call.value_read for call in calls if call.reads_value]
     if model in REGISTER_MODELS:
         # A compare-and-set of unknown outcome may have found a value that no read returned.
         results += (call.argument[0] for call in calls if _is_unknown_cas(call))
@@ -111,21 +104,17 @@ def candidate_initial_values(calls: Sequence[Call], model: str) -> Candidates:
     if model == "set":
         return _set_candidates(calls)
     # An operation can see the initial value only if no read or overwrite completed before it.
-    deadline_ns = min(
-        (
-            call.end_ns
-            for call in calls
-            if _reads_value(call) or (call.name == "write" and call.outcome is Outcome.OK)
-        ),
-        default=NEVER,
+    settling = (
+        call
+        for call in calls
+        if call.reads_value or (call.name == "write" and call.outcome is Outcome.OK)
     )
+    deadline_ns = min((call.end_ns for call in settling), default=NEVER)
     early = [call for call in calls if call.invoke_ns <= deadline_ns]
     if model == "append":
         return _list_candidates(calls, [call for call in early if call.is_completed_read])
     written = {call.written_value for call in early if _may_take_effect(call)}
-    values = {
-        _value_read(call): None for call in early if _reads_value(call) or _is_unknown_cas(call)
-    }
+    values = {call.value_read: None for call in early if call.reads_value or _is_unknown_cas(call)}
     if any(call.name == "refused" for call in early):
         values[UNSEEN_VALUE] = None
     return Candidates(sorted(values, key=written.__contains__))
@@ -168,9 +157,8 @@ def _counter_candidates(calls: Sequence[Call]) -> Candidates:
     sums, is_exhaustive = subset_sums(map(_exact, optional), _SUMS_MAX)
     rest = _exact(first.result) - sum(map(_exact, certain))
     values = [rest - included for included in sorted(sums)]
-    return Candidates(
-        [int(value) if value == int(value) else float(value) for value in values], is_exhaustive
-    )
+    numbers = [int(value) if value == int(value) else float(value) for value in values]
+    return Candidates(numbers, is_exhaustive)
 
 
 def _exact(number: float) -> Any:

@@ -15,7 +15,7 @@ set read misses the elements that it lacks. Real time matters only for the two l
 ``convergence``, which linearizability implies but the other levels do not.
 """
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Hashable, Sequence
 from itertools import pairwise
 from typing import Any
 
@@ -104,18 +104,13 @@ def _check_causal_levels(levels: LevelVerdicts, graph: BitsetGraph, model: str) 
     if cycle is not None:
         levels.record_violation(SESSIONS, _cycle_witness(graph, cycle))
         return
-    misses = _missed_set_writes if model in COLLECTION_MODELS else _missed_register_writes
     for name, known in ((SESSIONS, _session_dependencies(graph)), (CAUSAL, graph.past)):
-        missing = next(_reads_missing_writes(graph, known, misses), None)
-        witness = None
-        if missing is not None:
-            witness = _missed_write_witness(graph, *missing)
-        elif model in REGISTER_MODELS:
-            witness = find_order_conflict(graph, register_orders(graph, known))
+        witness = _find_missed_write(graph, known, is_register=model in REGISTER_MODELS)
+        if model in REGISTER_MODELS:
+            witness = witness or find_order_conflict(graph, register_orders(graph, known))
         elif model == "append" and name == SESSIONS:
-            witness = _find_reordered_elements(graph) or find_order_conflict(
-                graph, list_orders(graph)
-            )
+            witness = witness or _find_reordered_elements(graph)
+            witness = witness or find_order_conflict(graph, list_orders(graph))
         if witness is not None:
             levels.record_violation(name, witness)
             return
@@ -152,36 +147,20 @@ def _session_dependencies(graph: BitsetGraph) -> list[int]:
     ]
 
 
-_MissedWrites = Callable[[BitsetGraph, int, int], int]
+def _find_missed_write(graph: BitsetGraph, known: list[int], is_register: bool) -> Witness | None:
+    """Return a witness for the first read that misses a write, as the module defines it.
 
-
-def _missed_set_writes(graph: BitsetGraph, node: int, known: int) -> int:
-    return known & graph.writes[graph.operations[node].key] & ~graph.seen[node]
-
-
-def _missed_register_writes(graph: BitsetGraph, node: int, known: int) -> int:
-    """Return the bitset of the writes in ``known`` that the register read ``node`` missed.
-
-    These are the writes to its key that causally follow the write that it observed. If it read the
-    initial value, it missed all known writes to its key.
-    """
-    newer = known & graph.writes[graph.operations[node].key]
-    source = graph.seen[node]
-    return newer & graph.future[source.bit_length() - 1] if source else newer
-
-
-def _reads_missing_writes(
-    graph: BitsetGraph, known: list[int], misses: _MissedWrites
-) -> Iterator[tuple[int, int]]:
-    """Yield the graph nodes (read, last missed write) for each read that misses a write.
-
-    ``known`` gives for each operation the bitset of writes that it is required to see.
+    ``known`` gives for each operation the bitset of writes that it is required to see. A register
+    read of the initial value misses all of them.
     """
     for node, call in enumerate(graph.operations):
         if call.is_completed_read or call.name == "cas":
-            missed = misses(graph, node, known[node])
+            missed, seen = known[node] & graph.writes[call.key], graph.seen[node]
+            if seen:
+                missed &= graph.future[seen.bit_length() - 1] if is_register else ~seen
             if missed:
-                yield node, missed.bit_length() - 1
+                return _missed_write_witness(graph, node, missed.bit_length() - 1)
+    return None
 
 
 def _missed_write_witness(graph: BitsetGraph, node: int, missed: int) -> Witness:
@@ -221,10 +200,7 @@ def _cycle_witness(graph: BitsetGraph, cycle: Sequence[int]) -> Witness:
 
 
 def _check_sequential(levels: LevelVerdicts, graph: BitsetGraph, model: str) -> None:
-    """Check sequential consistency and record the verdict in ``levels``.
-
-    Reads of lists and sets reveal the order directly. For registers, the order has to be inferred.
-    """
+    """Reads of lists and sets reveal the order directly. For registers, it is inferred."""
     if model in COLLECTION_MODELS:
         _add_collection_order_edges(graph, in_order=model == "append")
         cycle = graph.compute_closure()
@@ -262,16 +238,12 @@ def _add_collection_order_edges(graph: BitsetGraph, *, in_order: bool) -> None:
     adders = graph.nodes_by_element()
     for node, call in enumerate(graph.operations):
         if call.is_completed_read:
-            for write in graph.first_write_per_process(
-                call.key, graph.writes[call.key] & ~graph.seen[node]
-            ):
+            lacking = graph.writes[call.key] & ~graph.seen[node]
+            for write in graph.first_write_per_process(call.key, lacking):
                 graph.predecessors[write].append(node)
             if in_order:
-                observed = [
-                    adders[call.key, element]
-                    for element in call.result
-                    if (call.key, element) in adders
-                ]
+                elements = ((call.key, element) for element in call.result)
+                observed = [adders[element] for element in elements if element in adders]
                 for earlier, later in pairwise(observed):
                     graph.predecessors[later].append(earlier)
 

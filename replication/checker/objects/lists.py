@@ -67,10 +67,8 @@ def _check_real_time(
 
 def _duplicate_element_witness(read: Call) -> Witness:
     element = next(item for item, count in Counter(read.result).items() if count > 1)
-    text = (
-        f"{describe_element_read(read, element)} twice, although "
-        f"it was appended once: {format_value(read.result)}."
-    )
+    subject = describe_element_read(read, element)
+    text = f"{subject} twice, although it was appended once: {format_value(read.result)}."
     return build_witness(text, [read])
 
 

@@ -56,10 +56,13 @@ def matching_models(calls: Sequence[Call]) -> tuple[str, ...]:
     return matching
 
 
+def _non_nil_reads(calls: Iterable[Call]) -> Iterator[Call]:
+    return (call for call in calls if call.is_completed_read and call.result is not None)
+
+
 def _models_for_read_only_history(calls: Sequence[Call]) -> Iterator[str]:
-    """Yield the models that match a read-only history."""
     yield from ("register", "cas-register")
-    results = [call.result for call in calls if call.is_completed_read and call.result is not None]
+    results = [call.result for call in _non_nil_reads(calls)]
     if all(map(is_number, results)):
         yield "counter"
     if all(map(is_collection, results)):
@@ -67,9 +70,7 @@ def _models_for_read_only_history(calls: Sequence[Call]) -> Iterator[str]:
 
 
 def _infer_counter_or_set_model(calls: Sequence[Call]) -> tuple[str, ...]:
-    read = next(
-        (call for call in calls if call.is_completed_read and call.result is not None), None
-    )
+    read = next(_non_nil_reads(calls), None)
     numeric = all(is_number(call.argument) for call in calls if call.name == "add")
     if read is None:
         return ("counter", "set") if numeric else ("set",)
@@ -82,19 +83,18 @@ def _infer_counter_or_set_model(calls: Sequence[Call]) -> tuple[str, ...]:
         )
     if not numeric:
         other = next(call for call in calls if call.name == "add" and not is_number(call.argument))
-        raise ConfigError(
-            [
-                f"{describe_call(read)} and {describe_call(other)}: the object is neither a "
-                "counter (which adds only numbers) nor a set (which is read as a list)"
-            ]
+        problem = (
+            f"{describe_call(read)} and {describe_call(other)}: the object is neither a "
+            "counter (which adds only numbers) nor a set (which is read as a list)"
         )
+        raise ConfigError([problem])
     _require_read_type(calls, "counter", is_number)
     return ("counter",)
 
 
 def _require_read_type(calls: Iterable[Call], model: str, fits: Any) -> None:
-    for call in calls:
-        if call.is_completed_read and call.result is not None and not fits(call.result):
+    for call in _non_nil_reads(calls):
+        if not fits(call.result):
             expected = _EXPECTED_VALUES[model]
             problem = f"a read returned {format_value(call.result)}, expected {expected}"
             raise ConfigError([f"line {call.end_line or call.line}: {problem}"])

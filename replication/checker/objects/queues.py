@@ -93,12 +93,11 @@ def _indeterminate_dequeues(calls: Sequence[Call]) -> Iterator[Call | None]:
 def expand_drains(calls: Sequence[Call], start: Sequence[Hashable]) -> list[Call]:
     """Return the calls for the search, with each drain of unknown outcome once per element."""
     elements = len(start) + sum(call.name == "enqueue" for call in calls)
-    return [
-        repetition
-        for call in calls
-        for repetition in [call]
-        * (elements if call.argument == DRAIN and call.name == "dequeue" else 1)
-    ]
+    expanded = []
+    for call in calls:
+        is_drain = call.name == "dequeue" and call.argument == DRAIN
+        expanded += [call] * (elements if is_drain else 1)
+    return expanded
 
 
 _Pairs = Sequence[tuple[Call, Call | None]]  # the enqueue and dequeue of each element
@@ -153,11 +152,9 @@ def _unexpected_element_violation(call: Call, failed: Call | None) -> LazyWitnes
 
 
 def _fifo_violation_witness(put: Call, taken: Call, first: Call, later: Call | None) -> Witness:
-    then = (
-        "is still in the queue"
-        if later is None
-        else f"was dequeued later ({format_line_numbers(later)})"
-    )
+    then = "is still in the queue"
+    if later is not None:
+        then = f"was dequeued later ({format_line_numbers(later)})"
     text = (
         f"{describe_call(taken)}, although {describe_call(first, past_perfect=True)} before "
         f"{format_value(put.argument)} ({format_line_numbers(put)}), and the earlier element "

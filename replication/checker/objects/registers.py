@@ -51,19 +51,17 @@ def find_read_of_unwritten_value(calls: Sequence[Call], start: Hashable) -> Lazy
             else:
                 possible.add(call.written_value)
     for call in calls:
-        if call.is_completed_read or (call.name == "cas" and call.outcome is Outcome.OK):
-            value = call.result if call.is_completed_read else call.argument[0]
-            if value not in possible:
-                return _unwritten_read_violation(call, value, failed.get(value))
+        if call.reads_value and call.value_read not in possible:
+            return _unwritten_read_violation(call, failed.get(call.value_read))
     return None
 
 
-def _unwritten_read_violation(call: Call, value: Hashable, failed: Call | None) -> LazyWitness:
-    is_read, shown = call.name == "read", format_value(value)
+def _unwritten_read_violation(call: Call, failed: Call | None) -> LazyWitness:
+    is_read, shown = call.name == "read", format_value(call.value_read)
     if failed is not None:
         write = "whose write" if is_read else f"although writing {shown}"
         return lazy_witness(call, f", {write} had failed ({format_line_numbers(failed)})", failed)
-    if value is None:
+    if call.value_read is None:
         return lazy_witness(call, ", although the register was never empty")
     subject = "which" if is_read else f"although {shown}"
     return lazy_witness(call, f", {subject} was never written")
@@ -116,10 +114,7 @@ def _numbered_rows(
 
 
 def _observed_write(read: Call, rows: Sequence[Call]) -> Call | None:
-    """Return the write that a read observed, or None for the initial value.
-
-    If ``read`` is itself a write, it is returned.
-    """
+    """Return the write that ``read`` is or observed, or None for the initial value."""
     if read.name == "write":
         return read
     writes = (call for call in rows if call.name == "write" and call.key == read.key)

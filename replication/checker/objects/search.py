@@ -5,6 +5,7 @@ indeterminate operation is dropped if no read observed it, and otherwise complet
 read that did.
 """
 
+import operator
 from collections import Counter
 from collections.abc import Hashable, Iterator
 from functools import partial
@@ -100,7 +101,7 @@ def _search_steps(calls: list[Call], model: Model) -> list[Step]:
     """
     setters = Counter(call.written_value for call in calls if call.is_write)
     has_other_operations = any(call.name not in ("read", "write", "append") for call in calls)
-    shows = _equals_value if isinstance(model, Register) else _contains_value
+    shows = operator.eq if isinstance(model, Register) else _contains_value
 
     def alone(call: Call) -> bool:
         once = not has_other_operations and setters[call.written_value] == 1
@@ -123,14 +124,8 @@ def _search_steps(calls: list[Call], model: Model) -> list[Step]:
     return steps
 
 
-def _equals_value(result: Any, value: Hashable) -> bool:
-    return bool(result == value)
-
-
 def _contains_value(result: Any, value: Hashable) -> bool:
-    return (
-        value in result if isinstance(result, tuple | frozenset) else _equals_value(result, value)
-    )
+    return value in result if isinstance(result, tuple | frozenset) else bool(result == value)
 
 
 def _search_failure_witness(ordered: list[Call], model: Model) -> Witness:
@@ -160,20 +155,15 @@ def _describe_expected_state(
         last = next((earlier for earlier in reversed(done) if earlier.name == "acquire"), None)
         if call.name == "release" or last is None:
             return ", when it was not held" if call.name == "release" else ", when it was held", []
-        return (
-            f", although {describe_call(last, past_perfect=True)} and it had not been released",
-            [last],
-        )
+        proof = describe_call(last, past_perfect=True)
+        return f", although {proof} and it had not been released", [last]
     if isinstance(call.result, str) and call.name == "read":
         for part in state:
             if str(part) not in call.result:
                 added = next((earlier for earlier in done if earlier.argument == part), None)
                 if added is not None:
-                    return (
-                        f" without {format_value(part)}, although "
-                        f"{describe_call(added, past_perfect=True)}",
-                        [added],
-                    )
+                    proof = describe_call(added, past_perfect=True)
+                    return f" without {format_value(part)}, although {proof}", [added]
     changes = [earlier for earlier in done if earlier.name in ("write", "cas")]
     if changes and ended_before(changes[-1], call):
         last = changes[-1]

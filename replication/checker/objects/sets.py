@@ -18,35 +18,25 @@ from replication.checker.objects.real_time import Linearization
 from replication.checker.objects.values import format_value
 
 
-def check_set(calls: Sequence[Call], start: Iterable[Hashable]) -> tuple[bool, LazyWitness | None]:
-    """Check a grow-only set with the initial elements ``start`` for linearizability.
-
-    Returns whether the check was conclusive (always True for sets), and the violation or None.
-    """
+def check_set(calls: Sequence[Call], start: Iterable[Hashable]) -> LazyWitness | None:
+    """Return a violation if a set with the initial elements ``start`` is not linearizable."""
     added = ElementAdditionIndex(calls, "add", start)
-    violation = added.find_unexpected_element()
-    return True, violation or _check_real_time(added)
+    return added.find_unexpected_element() or _check_real_time(added)
 
 
 def _check_real_time(added: ElementAdditionIndex) -> LazyWitness | None:
     placing, elements, last_read = Linearization(), frozenset(added.start), None
-    for result, group in groupby(
-        sorted(added.reads, key=lambda read: len(set(read.result))),
-        key=lambda read: frozenset(read.result),
-    ):
+    by_size = sorted(added.reads, key=lambda read: len(set(read.result)))
+    for result, group in groupby(by_size, key=lambda read: frozenset(read.result)):
         reads = [*group]
         if not elements <= result:
             return partial(_incomparable_reads_witness, reads[0], last_read, elements - result)
         # If an element was added several times, only the first addition is placed; the others may
         # take effect at any later time.
         additions = [added.by_element[element] for element in result - elements]
-        for step, first in (
-            (
-                [call for calls in additions for call in calls],
-                [min(calls, key=by_invocation) for calls in additions],
-            ),
-            (reads, reads),
-        ):
+        all_additions = [call for calls in additions for call in calls]
+        first_additions = [min(calls, key=by_invocation) for calls in additions]
+        for step, first in ((all_additions, first_additions), (reads, reads)):
             conflict = placing.find_real_time_conflict(step)
             if conflict is not None:
                 return partial(real_time_witness, *conflict, reads[0])
@@ -59,10 +49,7 @@ def _check_real_time(added: ElementAdditionIndex) -> LazyWitness | None:
 def _incomparable_reads_witness(
     read: Call, other: Call | None, missing: frozenset[Hashable]
 ) -> Witness:
-    """Return a witness for two set reads that each contain an element that the other lacks.
-
-    If ``other`` is None, the witness is for a read that lacks an element of the initial set.
-    """
+    """Explain that ``read`` lacks elements of ``other``, or of the initial set if that is None."""
     lost = next(iter(missing))
     if other is None:
         text = f"{_describe_missing_element(read, lost)}, although it was in the initial set."

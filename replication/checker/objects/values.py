@@ -60,11 +60,8 @@ def _format_untruncated(value: Any) -> str:
     if value is None:
         return "nothing"
     if isinstance(value, str):
-        return (
-            value
-            if value[:1] == ":" and " " not in value
-            else json.dumps(value, ensure_ascii=False)
-        )
+        is_keyword = value[:1] == ":" and " " not in value
+        return value if is_keyword else json.dumps(value, ensure_ascii=False)
     if isinstance(value, StrictBool):
         return value.text
     if isinstance(value, tuple | list):

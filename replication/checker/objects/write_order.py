@@ -92,13 +92,10 @@ def _conflict_witness(
 ) -> Witness:
     nodes: set[int] = set()
     for later, before in pairwise([*cycle, cycle[0]]):
-        nodes.update(
-            [
-                read
-                for read, earlier, write in implied
-                if write == later and (graph.past[earlier] | 1 << earlier) >> before & 1
-            ][:1]
-        )
+        for read, earlier, write in implied:
+            if write == later and (graph.past[earlier] | 1 << earlier) >> before & 1:
+                nodes.add(read)
+                break
     reads = [graph.operations[node] for node in sorted(nodes)]
     text = (
         f"The reads of {describe_process(reads[0])} fit no single order of the writes: "

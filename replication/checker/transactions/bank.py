@@ -5,6 +5,7 @@ the other. So this tests snapshot isolation without unique written values, as in
 (Jepsen's bank workload, ``jepsen.tests.bank``).
 """
 
+from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Any
 
@@ -46,9 +47,7 @@ def _read_balances(call: Call) -> dict[Hashable, Any]:
 
 
 def check_transfers(
-    history: BankHistory,
-    promised: Level | None = None,
-    initial: Mapping[Hashable, Any] | None = None,
+    history: BankHistory, promised: Level, initial: Mapping[Hashable, Any] | None = None
 ) -> TransactionFinding:
     """Check that every read of all accounts finds the expected total and no negative balance.
 
@@ -66,22 +65,17 @@ def check_transfers(
             expected = total
         overdrawn = [account for account, balance in balances.items() if balance < 0]
         if total != expected:
-            violations.append(
-                _balance_witness(call, f"found a total balance of {total}, not {expected}")
-            )
+            problem = f"found a total balance of {total}, not {expected}"
         elif overdrawn:
             balance = format_value(balances[overdrawn[0]])
-            violations.append(
-                _balance_witness(call, f"found {balance} in account {format_value(overdrawn[0])}")
-            )
-    outcomes = [call.outcome.value for call in history.calls]
-    names = [call.name for call in history.calls]
-    coverage = Coverage(
-        len(reads),
-        {outcome: outcomes.count(outcome) for outcome in dict.fromkeys(outcomes)},
-        {name: names.count(name) for name in dict.fromkeys(names)},
-        notes=[*history.notes],
-    )
+            problem = f"found {balance} in account {format_value(overdrawn[0])}"
+        else:
+            continue
+        text = f"{describe_process(call)} {problem} ({format_line_numbers(call)})."
+        violations.append(Witness(text, None, [call.line], call.invoke_ns))
+    outcomes = Counter(call.outcome.value for call in history.calls)
+    names = Counter(call.name for call in history.calls)
+    coverage = Coverage(len(reads), dict(outcomes), dict(names), notes=[*history.notes])
     finding = TransactionFinding("transactions", "Transactions", Verdict.VALID, "", coverage)
     finding.summary = f"{pluralize(len(reads), 'read')} found a total balance of {expected}"
     if initial is None and reads:
@@ -96,16 +90,7 @@ def check_transfers(
             level.option: Verdict.VIOLATED if level >= broken else Verdict.UNKNOWN
             for level in LEVELS
         }
-        finding.verdict = finding.levels[(promised or Level.STRICT_SERIALIZABLE).option]
+        finding.verdict = finding.levels[promised.option]
         finding.witnesses, finding.violations = violations[:WITNESSES_MAX], len(violations)
     finalize_external_history_finding(finding, ())
     return finding
-
-
-def _balance_witness(call: Call, text: str) -> Witness:
-    return Witness(
-        f"{describe_process(call)} {text} ({format_line_numbers(call)}).",
-        None,
-        [call.line],
-        call.invoke_ns,
-    )

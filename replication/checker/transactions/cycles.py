@@ -6,7 +6,12 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from replication.checker.transactions.graph import Dependency, DependencyGraph, SerializationPoints
+from replication.checker.transactions.graph import (
+    Dependency,
+    DependencyGraph,
+    SerializationPoints,
+    group_rows,
+)
 
 _STEPS_MAX = 500_000  # per search: about half a second
 _LATE_EDGES_MAX = 20  # late edges for which a path is searched
@@ -14,29 +19,22 @@ _LATE_EDGES_MAX = 20  # late edges for which a path is searched
 
 @dataclass(frozen=True, slots=True)
 class CycleEdge:
-    """One edge of a dependency cycle between transactions.
-
-    A ``kind`` of None marks a real-time edge: the source ended before the target began.
-    """
+    """One edge of a dependency cycle between transactions."""
 
     source: int
     target: int
-    kind: Dependency | None
+    kind: Dependency | None  # None: a real-time edge; the source ended before the target began
     key: int = -1
 
 
 class _PathSearch:
-    """Breadth-first search for shortest paths between transactions in a dependency graph.
-
-    The graph's auxiliary nodes, which are not transactions, do not count towards a path's length.
-    """
+    """Breadth-first search in which auxiliary nodes do not count towards a path's length."""
 
     def __init__(self, graph: DependencyGraph) -> None:
         self._transactions, self._copies = graph.transactions, graph.copies
         self.steps = 0
-        order = np.argsort(graph.source, kind="stable")
+        order, self._first = group_rows(graph.source, graph.size)
         self._edges = np.stack([graph.target[order], graph.kind[order], graph.key[order]], axis=1)
-        self._first = np.searchsorted(graph.source[order], np.arange(graph.size + 1))
 
     def edges_from(self, node: int) -> list[list[int]]:
         """Return [target node, dependency kind, key] for each edge that leaves ``node``."""
@@ -58,8 +56,7 @@ class _PathSearch:
                 self.steps += 1
                 if target in parents:
                     continue
-                helper = target >= self._transactions
-                if helper:
+                if target >= self._transactions:  # an auxiliary node
                     parents[target] = node, kind, key
                     queue.appendleft((target, length))
                 elif length < limit:
@@ -77,9 +74,8 @@ class _PathSearch:
         while True:
             node, kind, key = parents[node]
             if node < self._transactions:  # a path through helpers is one step, of its first kind
-                steps.append(
-                    CycleEdge(node // self._copies, target // self._copies, Dependency(kind), key)
-                )
+                ends = node // self._copies, target // self._copies
+                steps.append(CycleEdge(*ends, Dependency(kind), key))
                 target = node
             if node == start:
                 return steps[::-1]
@@ -110,9 +106,8 @@ def real_time_cycle(graph: DependencyGraph, points: SerializationPoints) -> list
         edges = graph.select_edges(direct)
         row = np.lexsort((edges.begin[edges.source], -edges.kind))[0]
         ends = int(edges.source[row]), int(edges.target[row])
-        return _close_with_real_time_edge(
-            [CycleEdge(*ends, Dependency(edges.kind[row]), int(edges.key[row]))]
-        )
+        edge = CycleEdge(*ends, Dependency(edges.kind[row]), int(edges.key[row]))
+        return _close_with_real_time_edge([edge])
     best: list[CycleEdge] = []
     for row in late[:_LATE_EDGES_MAX].tolist():
         source, target = int(graph.source[row]), int(graph.target[row])
@@ -129,5 +124,4 @@ def real_time_cycle(graph: DependencyGraph, points: SerializationPoints) -> list
 
 
 def _close_with_real_time_edge(path: list[CycleEdge]) -> list[CycleEdge]:
-    """Turn ``path`` into a cycle by adding a real-time edge from its end to its start."""
     return [*path, CycleEdge(path[-1].target, path[0].source, None)]

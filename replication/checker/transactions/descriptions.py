@@ -1,6 +1,7 @@
 """Describes a transaction anomaly in a sentence or two."""
 
 from collections.abc import Hashable, Sequence
+from itertools import pairwise
 from typing import Any
 
 from replication.checker.findings import Witness, WitnessBar, WitnessDiagram
@@ -70,10 +71,7 @@ def anomaly_name(cycle: Cycle) -> str:
         return "circular reads" if Dependency.WR in kinds else "dirty write"
     if reads == 1:
         return "read skew"
-    in_a_row = any(
-        one == other == Dependency.RW
-        for one, other in zip(kinds, kinds[1:] + kinds[:1], strict=True)
-    )
+    in_a_row = (Dependency.RW, Dependency.RW) in pairwise([*kinds, kinds[0]])
     return "write skew" if in_a_row else "long fork"
 
 
@@ -114,19 +112,17 @@ class AnomalyDescriber:
         return self._cycle_headline(name, steps), witness
 
     def _cycle_headline(self, name: str, steps: Sequence[CycleEdge]) -> str:
-        """Return a one-line summary of the dependency cycle ``steps`` for the anomaly ``name``."""
         sources = sorted(step.source for step in steps)
         names = join_names([*map(_transaction_name, sources)])
         other = "the other" if len(steps) == 2 else "the next one"
         # The most informative step: the first anti-dependency, starting after any real-time edge.
         at = next((at for at, step in enumerate(steps) if step.kind is None), -1)
         after = [*steps[at + 1 :], *steps[: at + 1]]
-        main = next(
-            (step for step in after if step.kind in (Dependency.RW, Dependency.OVER)), after[0]
-        )
+        missing = (Dependency.RW, Dependency.OVER)
+        main = next((step for step in after if step.kind in missing), after[0])
         one, another = _transaction_name(main.source), _transaction_name(main.target)
         where = self._describe_key(self._keys[main.key])
-        missed = [step for step in steps if step.kind in (Dependency.RW, Dependency.OVER)]
+        missed = [step for step in steps if step.kind in missing]
         match name:
             case "write skew" if len(steps) == 2:
                 return f"{names} each missed what the other wrote (write skew)"
@@ -172,11 +168,7 @@ class AnomalyDescriber:
         )
 
     def _build_diagram(self, shown: Sequence[int]) -> WitnessDiagram:
-        """Return a timeline diagram with one bar for each transaction in ``shown``.
-
-        The time axis is the line number in the history file. Transactions that are not in the file
-        are omitted.
-        """
+        """Return a timeline by line number, without the transactions that are not in the file."""
         recorded = [number for number in shown if self._transactions[number].line]
         last = max(self._transactions[number].end_line or 0 for number in recorded) + 1
         bars = [self._transaction_bar(number, last) for number in recorded]
@@ -208,9 +200,8 @@ class AnomalyDescriber:
         if step.kind is Dependency.WR:
             seen = self._values_read(step.target, key)
             observed = [value for value in source_writes if value in seen] or source_writes
-            return (
-                f"{source} {wrote} {format_value(observed[-1])} to {where} before {target} read it."
-            )
+            value = format_value(observed[-1])
+            return f"{source} {wrote} {value} to {where} before {target} read it."
         if step.kind is Dependency.WW:
             later = f"{target} {wrote} {format_value(target_writes[-1])}"
             return f"{source} {wrote} {format_value(source_writes[-1])} to {where} before {later}."

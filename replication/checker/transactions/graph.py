@@ -43,7 +43,7 @@ class DependencyGraph:
     begin: Ints  # by node
     end: Ints
     transactions: int
-    copies: int = 1  # of each node, numbered consecutively; see ``snapshot_isolation_graph``
+    copies: int = 1  # of each node, numbered consecutively; see ``snapshot_isolation_cycles``
 
     def select_edges(self, rows: Any) -> "DependencyGraph":
         """Return a copy of the graph with only the edges in ``rows`` (a mask or indexes)."""
@@ -63,7 +63,6 @@ class DependencyGraph:
 def with_edges(
     graph: DependencyGraph, source: Ints, target: Ints, kind: Dependency, key: Ints
 ) -> DependencyGraph:
-    """Return the graph with additional edges."""
     return replace(
         graph,
         source=np.concatenate([graph.source, source]),
@@ -105,15 +104,13 @@ def serialization_points(graph: DependencyGraph) -> SerializationPoints:
 
 
 def _serialization_points_by_traversal(graph: DependencyGraph) -> SerializationPoints:
-    """Compute the same result as ``serialization_points`` with a graph traversal.
-
-    This is faster for long dependency chains. Nodes are visited in descending order of start time.
-    """
-    order = np.argsort(graph.source, kind="stable")
-    heads, first = _adjacency_lists(graph.size, graph.source, graph.target, order)
+    """Compute ``serialization_points`` in a way that is faster for long dependency chains."""
+    order, offsets = group_rows(graph.source, graph.size)
+    heads, first = graph.target[order].tolist(), offsets.tolist()
     place, end = graph.begin.tolist(), graph.end.tolist()
     settled = [False] * graph.size
     late: list[int] = []
+    # In descending order of start time, the first root to reach a node gives it its place.
     for root in np.argsort(-graph.begin, kind="stable").tolist():
         if settled[root]:
             continue
@@ -128,23 +125,18 @@ def _serialization_points_by_traversal(graph: DependencyGraph) -> SerializationP
                 elif not settled[head]:
                     settled[head], place[head] = True, at
                     stack.append(head)
-    result = SerializationPoints(
-        np.array(place, dtype=np.int64), np.zeros(len(order), dtype=np.bool_)
-    )
-    result.late[order[late]] = True
-    return result
+    is_late = np.zeros(len(order), dtype=np.bool_)
+    is_late[order[late]] = True
+    return SerializationPoints(np.array(place, dtype=np.int64), is_late)
 
 
-def _adjacency_lists(
-    size: int, source: Ints, target: Ints, order: Ints
-) -> tuple[list[int], list[int]]:
-    """Convert edge arrays to adjacency lists in compressed sparse row form.
+def group_rows(nodes: Ints, size: int) -> tuple[Ints, Ints]:
+    """Return the order that sorts rows by their ``nodes``, and where each node begins in it.
 
-    Returns the edge targets sorted by source, and the offset of each node's first edge in that
-    list. ``order`` is the permutation that sorts the edges by source.
+    This is the compressed sparse row form. The offsets end with the number of rows.
     """
-    first = np.searchsorted(source[order], np.arange(size + 1))
-    return target[order].tolist(), first.tolist()
+    order = np.argsort(nodes, kind="stable")
+    return order, np.searchsorted(nodes[order], np.arange(size + 1))
 
 
 def strict_serial_order(graph: DependencyGraph, points: SerializationPoints) -> Ints | None:
@@ -231,8 +223,9 @@ def label_strongly_connected_components(size: int, source: Ints, target: Ints) -
 
     An edge between two components always leads to the component with the lower number.
     """
-    heads, first = _adjacency_lists(size, source, target, np.argsort(source, kind="stable"))
-    next_edge = first[:-1].copy()
+    order, offsets = group_rows(source, size)
+    heads, first = target[order].tolist(), offsets.tolist()
+    next_edge = first[:-1]
     index, low, label = [0] * size, [0] * size, [-1] * size
     stack: list[int] = []
     visited = next_label = 0
@@ -265,8 +258,8 @@ def label_strongly_connected_components(size: int, source: Ints, target: Ints) -
     return np.array(label, dtype=np.int64)
 
 
-def snapshot_isolation_graph(graph: DependencyGraph) -> DependencyGraph:
-    """Transform ``graph`` so that only the cycles that snapshot isolation forbids remain.
+def snapshot_isolation_cycles(graph: DependencyGraph) -> DependencyGraph:
+    """Return the edges that lie on the cycles that snapshot isolation forbids.
 
     These are the cycles without two consecutive anti-dependency (``RW``) edges (Cerone and Gotsman
     2016, theorem 10). Node n gets two copies: 2n, and 2n + 1 for "reached by an ``RW`` edge", which
@@ -280,7 +273,7 @@ def snapshot_isolation_graph(graph: DependencyGraph) -> DependencyGraph:
         (rows[on], 1, 1),
         (rows[~on & ~reads], 1, 0),
     ]
-    return replace(
+    doubled = replace(
         graph.select_edges(np.concatenate([part for part, _, _ in parts])),
         source=np.concatenate([2 * graph.source[part] + copy for part, copy, _ in parts]),
         target=np.concatenate([2 * graph.target[part] + copy for part, _, copy in parts]),
@@ -289,3 +282,4 @@ def snapshot_isolation_graph(graph: DependencyGraph) -> DependencyGraph:
         transactions=2 * graph.transactions,
         copies=2,
     )
+    return strongly_connected_edges(doubled)

@@ -114,9 +114,8 @@ def _add_summary_and_witnesses(
     strongest, lowest = result.strongest, min(result.violations, default=None)
     if lowest is None:
         above = Level(strongest + 1).display_name
-        finding.summary = (
-            f"{strongest.display_name}; the check could not decide whether {above} holds"
-        )
+        undecided = f"the check could not decide whether {above} holds"
+        finding.summary = f"{strongest.display_name}; {undecided}"
         return
     violations = [result.violations[lowest]]
     # One witness per type of anomaly is enough.
@@ -129,8 +128,8 @@ def _add_summary_and_witnesses(
     late = result.violations.get(Level.SERIALIZABLE)
     if lowest < Level.SERIALIZABLE and isinstance(late, Cycle) and late.is_stale_read:
         violations.append(late)  # a real-time violation is reported separately
-    teller = AnomalyDescriber(history, result.keys)
-    explanations = [teller.describe(violation) for violation in violations]
+    describer = AnomalyDescriber(history, result.keys)
+    explanations = [describer.describe(violation) for violation in violations]
     above = Level(lowest + 1).display_name
     verdict = f"{strongest.display_name}, not {above}" if strongest else f"not even {above}"
     finding.summary = f"{verdict}: {explanations[0][0]}"

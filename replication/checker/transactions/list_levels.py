@@ -16,7 +16,7 @@ from replication.checker.transactions.graph import (
     Ints,
     cyclic_edges,
     serialization_points,
-    snapshot_isolation_graph,
+    snapshot_isolation_cycles,
     strict_serial_order,
     strongly_connected_edges,
     with_edges,
@@ -107,13 +107,12 @@ def _classify_cycles(
         cyclic.select_edges((cyclic.kind == Dependency.WW) | (cyclic.kind == Dependency.WR))
     )
     if len(flow.source):
-        writes = strongly_connected_edges(
-            _acknowledged_write_graph(history, facts.versions, cyclic)
-        )
+        acknowledged = _acknowledged_write_graph(history, facts.versions, cyclic)
+        writes = strongly_connected_edges(acknowledged)
         if len(writes.source):
             return Level.NONE, Cycle(shortest_cycle(writes))
         return Level.READ_UNCOMMITTED, Cycle(shortest_cycle(flow))
-    forbidden = strongly_connected_edges(snapshot_isolation_graph(cyclic))
+    forbidden = snapshot_isolation_cycles(cyclic)
     if len(forbidden.source):
         fractured = _find_fractured_read(facts, cyclic)
         if fractured is not None:
@@ -143,12 +142,10 @@ def _unobserved_append_cycle(versions: VersionOrder, cyclic: DependencyGraph) ->
     # Usually any order works, so try the order of invocation first.
     pairs = [(key, *pair) for key, writers in groups.items() for pair in pairwise(writers)]
     ordered = _with_write_order(cyclic, nodes, pairs)
-    if not len(strongly_connected_edges(snapshot_isolation_graph(ordered)).source):
+    if not len(snapshot_isolation_cycles(ordered).source):
         return Cycle([])
-    if (
-        len(nodes) > _NODES_MAX
-        or sum(len(writers) ** 2 for writers in groups.values()) > _PAIRS_MAX
-    ):
+    pair_count = sum(len(writers) ** 2 for writers in groups.values())
+    if len(nodes) > _NODES_MAX or pair_count > _PAIRS_MAX:
         return None
     ends = np.searchsorted(nodes, cyclic.source), np.searchsorted(nodes, cyclic.target)
     edges = zip(ends[0].tolist(), ends[1].tolist(), cyclic.kind.tolist(), strict=True)
@@ -158,18 +155,13 @@ def _unobserved_append_cycle(versions: VersionOrder, cyclic: DependencyGraph) ->
     if not solution.forced:
         return None
     known = _with_write_order(cyclic, nodes, solution.forced)
-    return Cycle(
-        shortest_cycle(strongly_connected_edges(snapshot_isolation_graph(known))), is_inferred=True
-    )
+    return Cycle(shortest_cycle(snapshot_isolation_cycles(known)), is_inferred=True)
 
 
 def _with_write_order(
     graph: DependencyGraph, nodes: Ints, pairs: Sequence[tuple[int, int, int]]
 ) -> DependencyGraph:
-    """Return the graph with a write-write edge added for each of ``pairs``.
-
-    Each pair is (key, earlier writer, later writer), where the writers are indexes into ``nodes``.
-    """
+    """Add an edge for each (key, earlier writer, later writer); writers index ``nodes``."""
     key, first, second = np.array(pairs, dtype=np.int64).reshape(-1, 3).T
     return with_edges(graph, nodes[first], nodes[second], Dependency.WW, key)
 
@@ -177,7 +169,6 @@ def _with_write_order(
 def _acknowledged_write_graph(
     history: TransactionHistory, versions: VersionOrder, graph: DependencyGraph
 ) -> DependencyGraph:
-    """Return the graph of write dependencies between acknowledged transactions only."""
     committed = np.array([txn.outcome is Outcome.OK for txn in history.all])
     of_key = np.repeat(np.arange(len(versions.count)), versions.count)[committed[versions.writer]]
     later = {
@@ -205,9 +196,8 @@ def _find_fractured_read(facts: InferredListVersions, cyclic: DependencyGraph) -
     inside = np.zeros(cyclic.size, dtype=np.bool_)
     inside[cyclic.source] = True
     for row in np.flatnonzero(inside[versions.reader]).tolist():
-        reads[int(versions.reader[row])].append(
-            (int(versions.read_key[row]), int(versions.seen[row]))
-        )
+        observation = int(versions.read_key[row]), int(versions.seen[row])
+        reads[int(versions.reader[row])].append(observation)
     for reader, observations in sorted(reads.items()):
         if len(observations) < 2:
             continue

@@ -95,13 +95,9 @@ class _ListAppendAnalyzer:
         if value not in writers:
             writers[value] = number
         elif not self._repeated:
-            lines = (
-                f"lines {self._transactions[writers[value]].line} "
-                f"and {self._transactions[number].line}"
-            )
-            self._repeated = (
-                f"{format_value(value)} was appended to {format_value(key)} twice ({lines})"
-            )
+            one, other = (self._transactions[writer].line for writer in (writers[value], number))
+            action = f"{format_value(value)} was appended to {format_value(key)}"
+            self._repeated = f"{action} twice (lines {one} and {other})"
 
     def _process_repeated_keys(self, number: int, actions: Sequence[Action]) -> None:
         """Record the reads and appends of a transaction that uses a key more than once.

@@ -34,16 +34,14 @@ def estimate_version_ranks(written: VersionsAndReads, begin: Ints, end: Ints) ->
     """
     key, writer, source, reader = written.key, written.writer, written.source, written.reader
     when = begin[writer]
-    # Replace times by their ranks.
     if not len(writer):
         return when
+    # Replace times by their ranks.
     begin, end = np.unique((begin, end), return_inverse=True)[1].reshape(2, -1)
     before, after = writer[source], reader
     for _ in range(_ROUNDS_MAX):
-        earliest, latest = (
-            _propagate_times(before, after, begin),
-            -_propagate_times(after, before, -end),
-        )
+        earliest = _propagate_times(before, after, begin)
+        latest = -_propagate_times(after, before, -end)
         live_from, live_to = latest[writer], earliest[writer]  # surely current, unless empty
         fresh = ~_stale_read_mask(written, earliest, latest)
         np.maximum.at(live_to, source[fresh], earliest[reader[fresh]])
@@ -114,11 +112,7 @@ def _pair_adjacent_versions(order: Ints, key: Ints, eligible: Mask) -> Ints:
 
 
 def _reads_of_versions(source: Ints, versions: Ints) -> tuple[Ints, Ints]:
-    """Find all reads of the given ``versions``, where ``source`` is the version of each read.
-
-    Returns two parallel arrays: the position of the version in ``versions``, and the index of the
-    read.
-    """
+    """Return for each read of ``versions`` the position of its version, and its own index."""
     order = np.argsort(source, kind="stable")
     first = np.searchsorted(source[order], versions)
     count = np.searchsorted(source[order], versions, side="right") - first

@@ -9,6 +9,7 @@ whole history.
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import pairwise
 
 import numpy as np
 
@@ -18,11 +19,11 @@ from replication.checker.transactions.graph import (
     DependencyGraph,
     Ints,
     cyclic_edges,
+    group_rows,
     real_time_violation_mask,
     serialization_points,
-    snapshot_isolation_graph,
+    snapshot_isolation_cycles,
     strict_serial_order,
-    strongly_connected_edges,
 )
 from replication.checker.transactions.isolation import Level
 from replication.checker.transactions.registers import INITIAL, RegisterVersions
@@ -53,11 +54,7 @@ class LevelDecision:
 
 @dataclass(slots=True)
 class _VersionOrderConflicts:
-    """The evidence that an estimated version order violates an isolation level.
-
-    It consists of a short dependency cycle, and all transactions that may be involved. The cycle is
-    empty if there is no violation.
-    """
+    """A short cycle that violates a level, or none, and all transactions that may be involved."""
 
     cycle: list[CycleEdge] = field(default_factory=list)
     nodes: Ints = field(default_factory=lambda: np.zeros(0, dtype=np.int64))
@@ -92,12 +89,10 @@ class VersionOrderSearch:
                 parts = parts[:_UNTIMED_SUBPROBLEMS_MAX]
             earlier_nodes |= cycle_nodes
             for part in [sorted(cycle_nodes), *parts]:
-                subproblem = _VersionOrderSubproblem(
-                    self._registers, self._with_observed_writers(part), self._writes, self._reads
-                )
-                solution = solve_version_order(
-                    subproblem.solver_input(level, self._begin, self._end)
-                )
+                nodes = self._with_observed_writers(part)
+                subproblem = _Subproblem(self._registers, nodes, self._writes, self._reads)
+                problem = subproblem.solver_input(level, self._begin, self._end)
+                solution = solve_version_order(problem)
                 if solution.order is not None:
                     subproblem.apply_order(solution.order)
                 elif solution.decided:
@@ -121,11 +116,9 @@ class VersionOrderSearch:
         near = near[np.array(self._registers.took_effect)[near]]
         if not len(near):
             return []
-        size = (
-            _SUBPROBLEM_SIZE * (2 + attempt) // 2
-            if len(near) < _FEW_CANDIDATES
-            else _SUBPROBLEM_SIZE
-        )
+        size = _SUBPROBLEM_SIZE
+        if len(near) < _FEW_CANDIDATES:
+            size = _SUBPROBLEM_SIZE * (2 + attempt) // 2
         quiet = self._begin[near[1:]] > np.maximum.accumulate(self._end[near])[:-1]
         return [
             part.tolist()
@@ -148,17 +141,15 @@ class _RowsByTransaction:
     """An index from a transaction's number to its rows in an array of reads or of writes."""
 
     def __init__(self, transactions: Ints, size: int) -> None:
-        self._order = np.argsort(transactions, kind="stable")
-        self._first = np.searchsorted(transactions[self._order], np.arange(size + 1))
+        self._order, self._first = group_rows(transactions, size)
 
     def rows_of(self, transaction: int) -> list[int]:
-        rows: list[int] = self._order[
-            self._first[transaction] : self._first[transaction + 1]
-        ].tolist()
+        begin, end = self._first[transaction], self._first[transaction + 1]
+        rows: list[int] = self._order[begin:end].tolist()
         return rows
 
 
-class _VersionOrderSubproblem:
+class _Subproblem:
     """A subset of transactions, renumbered from 0, as a subproblem for the solver."""
 
     def __init__(
@@ -187,9 +178,8 @@ class _VersionOrderSubproblem:
     def solver_input(self, level: Level, begin: Ints, end: Ints) -> SolverInput:
         readers: defaultdict[int, dict[int, list[int]]] = defaultdict(dict)
         first: defaultdict[int, list[int]] = defaultdict(list)
-        for key, writer in sorted(
-            self._row, key=lambda version: self._registers.rank[self._row[version]]
-        ):
+        rank = self._registers.rank
+        for key, writer in sorted(self._row, key=lambda version: rank[self._row[version]]):
             readers[key][writer] = []
         for (key, reader), writer in self._source.items():
             (first[key] if writer == INITIAL else readers[key][writer]).append(reader)
@@ -221,15 +211,10 @@ class _VersionOrderSubproblem:
     def cycle_edges(self, solution: SolverResult) -> list[CycleEdge]:
         """Convert the solver's cycle to edges that are labelled with dependency kind and key."""
         known = set(solution.forced)
-        return [
-            self._cycle_edge(one.node, other, known)
-            for one, other in zip(
-                solution.cycle, solution.cycle[1:] + solution.cycle[:1], strict=True
-            )
-        ]
+        steps = pairwise([*solution.cycle, *solution.cycle[:1]])
+        return [self._cycle_edge(one.node, other, known) for one, other in steps]
 
     def _cycle_edge(self, one: int, other: CycleNode, known: set[OrderedWriterPair]) -> CycleEdge:
-        """Return the dependency that orders ``one`` before ``other``."""
         ends = self._nodes[one], self._nodes[other.node]
         reasons = dict(self._dependencies_between(one, other.node, known))
         if other.via_anti_dependency:
@@ -242,10 +227,7 @@ class _VersionOrderSubproblem:
     def _dependencies_between(
         self, one: int, other: int, known: set[OrderedWriterPair]
     ) -> Iterator[tuple[Dependency, int]]:
-        """Yield (kind, key) for each dependency that orders ``one`` before ``other``.
-
-        The dependencies that best explain the order come first.
-        """
+        """Yield each (kind, key) that orders ``one`` before ``other``, the clearest first."""
         keys = sorted({key for key, _ in self._row})
         yield from ((Dependency.WR, key) for key in keys if self._source.get((key, other)) == one)
         for key in keys:
@@ -269,11 +251,10 @@ def _find_order_conflicts(graph: DependencyGraph, level: Level) -> _VersionOrder
         if order is not None:
             return _VersionOrderConflicts(order=order)
         cycle = real_time_cycle(graph, placement)
-        nodes = np.concatenate(
-            [nodes, np.flatnonzero(real_time_violation_mask(graph, placement, _LATE_EDGE_SPAN_MAX))]
-        )
+        is_involved = real_time_violation_mask(graph, placement, _LATE_EDGE_SPAN_MAX)
+        nodes = np.concatenate([nodes, np.flatnonzero(is_involved)])
     elif level is Level.SNAPSHOT_ISOLATION:
-        cyclic = strongly_connected_edges(snapshot_isolation_graph(cyclic))
+        cyclic = snapshot_isolation_cycles(cyclic)
     if not cycle and len(cyclic.source):
         cycle = shortest_cycle(cyclic)
     size = graph.transactions

@@ -83,10 +83,7 @@ def _decide_level(
 
 
 def _reads_from_graph(registers: RegisterVersions, begin: Ints, end: Ints) -> DependencyGraph:
-    """Return the graph with an edge from each writer to the transactions that read from it.
-
-    This graph is enough to check read committed.
-    """
+    """Return the edges from writers to their readers, which are enough to check read committed."""
     seen = np.flatnonzero(registers.source != INITIAL)
     writer = registers.writer[registers.source[seen]]
     kind = np.full(len(seen), Dependency.WR, dtype=np.int64)
@@ -105,12 +102,8 @@ def _find_fractured_read(registers: RegisterVersions, begin: Ints, end: Ints) ->
     """
     wrote = set(zip(registers.key.tolist(), registers.writer.tolist(), strict=True))
     reads: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
-    for reader, key, row in zip(
-        registers.reader.tolist(),
-        registers.read_key.tolist(),
-        registers.source.tolist(),
-        strict=True,
-    ):
+    columns = (registers.reader, registers.read_key, registers.source)
+    for reader, key, row in zip(*(column.tolist() for column in columns), strict=True):
         writer = INITIAL if row == INITIAL else int(registers.writer[row])
         reads[reader].append((key, writer))
     derived: list[tuple[int, int, Anomaly]] = []
@@ -126,11 +119,9 @@ def _find_fractured_read(registers: RegisterVersions, begin: Ints, end: Ints) ->
                 derived.append((other, writer, anomaly))
     if not derived:
         return None
-    before = np.array([(other, writer) for other, writer, _ in derived], dtype=np.int64).T
+    earlier, later = np.array([edge[:2] for edge in derived], dtype=np.int64).T
     numbers = np.arange(len(derived))  # in place of keys
-    graph = with_edges(
-        _reads_from_graph(registers, begin, end), before[0], before[1], Dependency.WW, numbers
-    )
-    cyclic = strongly_connected_edges(graph)
+    graph = _reads_from_graph(registers, begin, end)
+    cyclic = strongly_connected_edges(with_edges(graph, earlier, later, Dependency.WW, numbers))
     rows = cyclic.key[cyclic.kind == Dependency.WW]
     return derived[int(rows[0])][2] if len(rows) else None

@@ -68,11 +68,7 @@ class RegisterVersions:
         return list(self._numbers)
 
     def _record_writes(
-        self,
-        number: int,
-        actions: Sequence[Action],
-        written: list[tuple[int, int]],
-        failed: bool,
+        self, number: int, actions: Sequence[Action], written: list[tuple[int, int]], failed: bool
     ) -> None:
         own_writes: dict[Hashable, Any] = {}
         for name, key, value in actions:
@@ -100,11 +96,9 @@ class RegisterVersions:
         if value == self._initial.get(key):
             self.duplicate_write += ", although that is its initial value"
         else:
-            lines = [
-                self._transactions[writer].line
-                for writer in (written[self._rows[key][value]][1], number)
-            ]
-            self.duplicate_write += f" twice (lines {lines[0]} and {lines[1]})"
+            first = written[self._rows[key][value]][1]
+            one, other = (self._transactions[writer].line for writer in (first, number))
+            self.duplicate_write += f" twice (lines {one} and {other})"
 
     def _external_reads(self, number: int, actions: Sequence[Action]) -> Iterator[tuple[Any, Any]]:
         """Yield (key, value) for each read that its transaction's own operations don't explain."""

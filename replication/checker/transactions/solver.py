@@ -154,10 +154,7 @@ class _VersionOrderSolver:
         return SolverResult(None, known, nodes)
 
     def _contradicting_path(self, after: list[int], pair: OrderedWriterPair) -> list[int]:
-        """Return a shortest dependency path that contradicts the write order ``pair``.
-
-        The path leads from the second writer to the first writer or to one of its readers.
-        """
+        """Return a shortest path from the second writer to the first, or to one of its readers."""
         strict, loose = self._before[pair.key, pair.first]
         at, others = pair.second * self._copies, ~self._node_bits(pair.second)
         paths = [_shortest_path(after, at, strict & others)]
@@ -207,10 +204,7 @@ class _VersionOrderSolver:
     def _pair_on_cycle(
         self, cycle: list[int], after: list[int], pairs: list[OrderedWriterPair]
     ) -> OrderedWriterPair:
-        """Return a writer pair whose tentative order contributed an edge to ``cycle``.
-
-        Edges that are already in ``after``, the known successor bitsets, do not count.
-        """
+        """Return a pair whose tentative order gave ``cycle`` an edge that is not in ``after``."""
         before = {
             node // self._copies: last // self._copies
             for last, node in zip(cycle, cycle[1:] + cycle[:1], strict=True)

@@ -11,10 +11,7 @@ from replication.checker.view import NEVER
 
 @dataclass(slots=True)
 class VersionOrder:
-    """The order of each key's versions, with their writers and readers, as parallel arrays.
-
-    Keys and transactions are identified by numbers.
-    """
+    """The order of each key's versions, with their writers and readers, all by number."""
 
     count: Ints  # by key: the number of versions
     writer: Ints  # of each version, key by key, the oldest first
@@ -61,9 +58,7 @@ class _DependencyGraphBuilder:
         kind = np.where(wrote, Dependency.OVER, Dependency.RW)
         self._add_edges(reader, self._writer[at[replaced]], kind, key)
         self._add_unobserved_writes()
-        source, target, kinds, keys = (
-            np.concatenate([part[column] for part in self._parts]) for column in range(4)
-        )
+        source, target, kinds, keys = map(np.concatenate, zip(*self._parts, strict=True))
         helpers = np.ones(self._helpers, dtype=np.int64)
         begin = np.concatenate([self._begin, -helpers])
         end = np.concatenate([self._end, NEVER * helpers])
@@ -75,10 +70,7 @@ class _DependencyGraphBuilder:
         self._parts.append((source, target, kinds, key))
 
     def _add_unobserved_writes(self) -> None:
-        """Add edges for the writes that no read observed.
-
-        Such a write follows the last observed version of its key, and all readers of that version.
-        """
+        """Order each unobserved write after its key's last observed version and its readers."""
         last_readers: dict[int, list[int]] = {key: [] for key in self._later}
         unseen = np.zeros(len(self._count), dtype=np.bool_)
         unseen[list(self._later)] = True
@@ -91,8 +83,7 @@ class _DependencyGraphBuilder:
                 self._single_edges += [(last, writer, Dependency.WW, key) for writer in writers]
             self._order_readers_before_writers(last_readers[key], writers, key)
         if self._single_edges:
-            columns = np.array(self._single_edges, dtype=np.int64).T
-            self._parts.append((columns[0], columns[1], columns[2], columns[3]))
+            self._add_edges(*np.array(self._single_edges, dtype=np.int64).T)
 
     def _order_readers_before_writers(
         self, readers: Iterable[int], writers: list[int], key: int
@@ -119,10 +110,7 @@ class _DependencyGraphBuilder:
                 self._single_edges.append((reader, back[len(writers) - own], Dependency.OVER, key))
 
     def _add_helper_chain(self, writers: list[int], key: int) -> range:
-        """Add a chain of auxiliary nodes, one per writer, and return their node numbers.
-
-        Each auxiliary node has an edge to its writer and an edge to the next node of the chain.
-        """
+        """Add an auxiliary node per writer, with edges to it and to the next such node."""
         begin = self._nodes + self._helpers
         self._helpers += len(writers)
         helpers = range(begin, begin + len(writers))

@@ -130,6 +130,19 @@ def make_reads_plausible(rng: Random, history: History) -> None:
         read.seen = seen(newest.write_id or "") if newest else []
 
 
+OPERATIONS = {
+    "register": ("read", "write"),
+    "cas-register": ("read", "write", "cas"),
+    "counter": ("read", "add"),
+    "append": ("read", "append", "write"),
+    "set": ("read", "add"),
+    "queue": ("enqueue", "dequeue"),
+    "fifo-queue": ("enqueue", "dequeue"),
+    "mutex": ("acquire", "release"),
+    "multi-register": ("txn", "read", "write"),
+}
+
+
 @pytest.mark.parametrize("model", sorted(MODELS))
 def test_the_search_agrees_with_brute_force_for_every_model(model: str) -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
@@ -146,7 +159,7 @@ def test_the_search_agrees_with_brute_force_for_every_model(model: str) -> None:
 
 def some_order(calls: Sequence[Call], model: str) -> bool:
     """Try every subset that has all completed operations, in every order that time allows."""
-    specification = MODELS[model].create(None)
+    specification = MODELS[model](None)
     ended = [call for call in calls if call.complete_ns is not None]
     open_calls = [call for call in calls if call.complete_ns is None]
     for chosen in range(1 << len(open_calls)):
@@ -173,7 +186,7 @@ def random_calls(rng: Random, model: str, amount: int) -> list[Call]:
     for number in range(amount):
         start = rng.randrange(8)
         end = None if rng.random() < 0.2 else start + rng.randrange(5)
-        name = rng.choice(MODELS[model].operations)
+        name = rng.choice(OPERATIONS[model])
         if model == "multi-register":
             name = "txn"
         if model == "append" and name == "write":
@@ -274,7 +287,7 @@ def test_the_model_is_inferred_from_the_operations(
 
 
 def test_a_failed_search_returns_the_longest_valid_order() -> None:
-    model = MODELS["register"].create(0)
+    model = MODELS["register"](0)
     steps = [
         Step(call.invoke_ns, call.complete_ns, call.action)
         for call in (

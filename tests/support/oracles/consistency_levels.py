@@ -23,7 +23,7 @@ def precedes_in_session(one: Call, other: Call) -> bool:
 def has_valid_order(calls: Sequence[Call], model: str, before: Before) -> bool:
     """Return whether an order keeps ``before`` and explains every answer of all keys."""
     done = [op for op in calls if op.outcome is not Outcome.FAIL]
-    start = {op.key: MODELS[model].create(None).initial for op in done}
+    start = {op.key: MODELS[model](None).initial for op in done}
     return _search_orders(done, start, model, before)
 
 
@@ -35,7 +35,7 @@ def _search_orders(
     for call in remaining:
         if any(before(other, call) for other in remaining if other is not call):
             continue
-        state = MODELS[model].create(None).apply(states[call.key], call.action)
+        state = MODELS[model](None).apply(states[call.key], call.action)
         if state is not None:
             rest = [op for op in remaining if op is not call]
             if _search_orders(rest, {**states, call.key: state}, model, before):

@@ -152,11 +152,8 @@ def _parse_dates(cells: Spans) -> tuple[Ints, str]:
             time, kind = parse_timestamp(prefix + suffix)
         except ValueError as error:
             raise UnsupportedInputError(str(error)) from None
-        if (
-            not _SECONDS.fullmatch(prefix)
-            or suffix[:1] in (".", ",")
-            or not 0 <= time < PRODUCT_MAX
-        ):
+        is_plain = _SECONDS.fullmatch(prefix) and suffix[:1] not in (".", ",")
+        if not is_plain or not 0 <= time < PRODUCT_MAX:
             raise UnsupportedInputError("a date is unusual")
         times.append(time)
         kinds.add(kind)

@@ -166,9 +166,8 @@ def _gather(rows: Rows, sources: Sequence[_Source]) -> Ints:
         if source.element is None:
             np.copyto(codes, column, where=selected)
         else:
-            codes[selected] = values.elements[
-                values.list_offsets[column[selected]] + source.element
-            ]
+            offsets = values.list_offsets[column[selected]]
+            codes[selected] = values.elements[offsets + source.element]
     return codes
 
 
@@ -221,13 +220,9 @@ def build_calls(
     """
     decode = rows.values.decode
     columns = (rows.form, rows.key, rows.invoke, rows.complete, rows.table.lines)
-    for form, key, invoke, complete, line, kind, value, expected in zip(
-        *(
-            column[selected].tolist()
-            for column in (*columns, meanings.kind, meanings.value, meanings.expected)
-        ),
-        strict=True,
-    ):
+    meaning = (meanings.kind, meanings.value, meanings.expected)
+    cells = (column[selected].tolist() for column in (*columns, *meaning))
+    for form, key, invoke, complete, line, kind, value, expected in zip(*cells, strict=True):
         example = examples[form]
         argument, result = example.argument, example.result
         if kind == READ:

@@ -33,7 +33,6 @@ from replication.checker.formats.columnar.rows import Rows
 from replication.checker.formats.columnar.spans import UnsupportedInputError
 from replication.checker.formats.columnar.table import split_table
 from replication.checker.formats.columnar.values import IDENTIFIER, NIL
-from replication.checker.formats.columns import infer_column_roles
 from replication.checker.formats.initial_state import starting_values
 from replication.checker.formats.mapping import OUTCOME, NameMapping
 from replication.checker.formats.sources import HistorySource
@@ -61,9 +60,7 @@ def check_table_in_bulk(
     """
     try:
         table = split_table(source, mapping)
-        rows = Rows(
-            table, infer_column_roles(table.names, mapping.column_roles(table.names)), parse
-        )
+        rows = Rows(table, mapping.infer_columns(table.names), parse)
         results = rows.values.columns.get("result")
         if OUTCOME in mapping.options() and results and (results.form == IDENTIFIER).any():
             raise UnsupportedInputError("a result such as E42 may be one of the user's outcomes")
@@ -100,9 +97,8 @@ def _prove_keys(rows: Rows, model: str | None, initial: str | None) -> CallHisto
             raise UnsupportedInputError("no key was proven")
         excerpt.parse(np.flatnonzero(unproven[rows.key]))
         revised, _ = starting_values(excerpt.history, model, initial)
-        if any(
-            revised[rows.keys[key]] != starts[rows.keys[key]] for key in np.flatnonzero(~unproven)
-        ):
+        proven_keys = (rows.keys[key] for key in np.flatnonzero(~unproven))
+        if any(revised[key] != starts[key] for key in proven_keys):
             raise UnsupportedInputError("an initial value depends on other keys")
     proven = ~unproven
     return excerpt.finish(

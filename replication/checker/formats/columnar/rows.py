@@ -11,12 +11,7 @@ from itertools import combinations
 
 import numpy as np
 
-from replication.checker.bulk.arrays import (
-    PRODUCT_MAX,
-    Ints,
-    first_rows,
-    number_distinct,
-)
+from replication.checker.bulk.arrays import PRODUCT_MAX, Ints, first_rows, number_distinct
 from replication.checker.formats.columnar.intervals import parse_intervals, rank_times
 from replication.checker.formats.columnar.spans import UnsupportedInputError, number_texts
 from replication.checker.formats.columnar.table import Table
@@ -141,10 +136,8 @@ class Rows:
     def _parse_excerpt(self, rows: Ints) -> CallHistory:
         history = self._parse(self.table.excerpt(rows))
         first = self.table.header.count("\n") + 1
-        lines = range(first, first + len(rows))
-        if [(call.line, call.end_line) for call in history.calls] != [
-            *zip(lines, lines, strict=True)
-        ]:
+        expected = [(line, line) for line in range(first, first + len(rows))]
+        if [(call.line, call.end_line) for call in history.calls] != expected:
             raise UnsupportedInputError("the table does not have one row per operation")
         return history
 

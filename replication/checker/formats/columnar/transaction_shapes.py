@@ -141,8 +141,7 @@ class KeyNames(dict[tuple[str | None, bool], int]):
     """
 
     def __missing__(self, name: tuple[str | None, bool]) -> int:
-        self[name] = len(self)
-        return self[name]
+        return self.setdefault(name, len(self))
 
 
 class ShapeTokens(dict[bytes, bytes]):

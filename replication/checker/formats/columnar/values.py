@@ -118,13 +118,10 @@ class Values:
 
     def _merge_texts(self) -> None:
         """Give equal texts the same code, and decide the form of the cells with a text."""
-        numbers, distinct = number_texts(
-            Spans(
-                self._texts[0].buffer,
-                np.concatenate([texts.begin for texts in self._texts]),
-                np.concatenate([texts.end for texts in self._texts]),
-            )
-        )
+        begin = np.concatenate([texts.begin for texts in self._texts])
+        end = np.concatenate([texts.end for texts in self._texts])
+        numbers, distinct = number_texts(Spans(self._texts[0].buffer, begin, end))
+        del begin, end  # keeps the peak memory low
         self._texts = [distinct]
         is_text = self.elements >= _FIRST_TEXT
         self.elements[is_text] = numbers[self.elements[is_text] - _FIRST_TEXT] + _FIRST_TEXT
@@ -160,9 +157,8 @@ class Values:
         """
         codes: dict[Hashable, int] = {}
         for value in values:
-            if not (
-                value is None or type(value) is str or (type(value) is int and abs(value) < NIL)
-            ):
+            is_integer = type(value) is int and abs(value) < NIL
+            if not (value is None or type(value) is str or is_integer):
                 raise UnsupportedInputError("a value is not an integer or a string")
             codes[value] = NIL if value is None else value if type(value) is int else _ABSENT
         sizes = {len(text.encode(errors="replace")) for text in codes if isinstance(text, str)}

@@ -183,7 +183,7 @@ def test_large_file_takes_the_fast_path_also_when_compressed(
     assert general.verdict is Verdict.VALID
     assert general.coverage.by_outcome.keys() == {"ok", "fail", "unknown"}
     path.write_bytes(gzip.compress(path.read_bytes(), 1))
-    monkeypatch.delattr(loader, "_check_text")
+    monkeypatch.delattr(loader, "_parse_text")
     assert as_printed(check_file(path)) == as_printed(general)
     assert as_printed(check_file(path, level="read-committed")) == as_printed(general)
 

@@ -40,10 +40,8 @@ def check(
 ) -> Finding:
     """Check whether the history file at ``path``, recorded by any tool, is linearizable.
 
-    The returned finding holds the verdict. The other options are passed to ``check_file``.
-
-    ``timeout_s`` and ``all_objects`` have no effect: they are accepted for compatibility with the
-    first release.
+    The other options are passed to ``check_file``, except for ``timeout_s`` and ``all_objects``.
+    These have no effect, and are accepted for compatibility with the first release.
     """
     from replication.checker.formats.loader import check_file
 
@@ -145,9 +143,8 @@ def sweep(
     for each, findings in Batch(runs, workers).execute(planned):
         for family, side in findings.sides.items():
             if side.problems:
-                raise ReplicationError(
-                    f"the run failed: {side.problems[0]}; reproduce: {findings.again}"
-                )
+                problem = side.problems[0]
+                raise ReplicationError(f"the run failed: {problem}; reproduce: {findings.again}")
             rows[each.key, family] = metrics_row(side)
     return [
         {**variant.values, **rows[(number, seed), family]}

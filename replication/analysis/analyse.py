@@ -102,6 +102,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
     # Totals cover the whole run, and failed operations also cost the cluster something.
     sent = sum(op.attempts > 0 for op in view.operations)
     cpu_s = history.node_cpu_seconds.values()
+    has_write_ids = view.cached(versions_identify_writes)
     return SideFindings(
         family=history.family,
         backend=history.backend,
@@ -134,16 +135,12 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         member_changes=member_changes(view),
         consensus=measure_consensus(history),
         gossip=gossip_report(view),
-        conflicts=build_conflict_report(view)
-        if view.cached(versions_identify_writes)
-        else ConflictReport(),
+        conflicts=build_conflict_report(view) if has_write_ids else ConflictReport(),
         convergence=view.cached(convergence.convergence_report),
         faults=list(history.faults),
         roles=view.cached(role_periods),
         latency_points=points,
-        staleness=with_atomicity(view, staleness(view))
-        if view.cached(versions_identify_writes)
-        else Staleness(),
+        staleness=with_atomicity(view, staleness(view)) if has_write_ids else Staleness(),
         replication_lag=replication_lag(history.replication_lag),
         ladder=consistency_hierarchy(findings),
         pbs=analyse_pbs(view),
@@ -258,10 +255,7 @@ def analyse_run(
 
 
 def _is_data_correctness_expectation(expectation: Expectation) -> bool:
-    """Return whether an expectation is about data correctness rather than speed or cost.
-
-    That is the case if it names a check, or bounds a metric that counts anomalies.
-    """
+    """Return whether an expectation is about data correctness rather than speed or cost."""
     metric = find_metric(expectation.measure or "")
     return expectation.check is not None or (metric is not None and metric.counts_anomalies)
 
@@ -277,28 +271,18 @@ def known_checks() -> tuple[str, ...]:
 def judge(
     expectations: Sequence[Expectation], sides: Mapping[str, SideFindings]
 ) -> list[ExpectationResult]:
-    """Evaluate the scenario's expectations against the findings, and return one result each.
-
-    ``sides`` holds the findings of each system under test. An expectation about a system that did
-    not run is skipped.
-    """
+    """Return the result of each expectation, except for those about a side that did not run."""
     results = []
     for expectation in expectations:
         if expectation.side.value in sides:
-            evaluate = (
-                _evaluate_metric_expectation
-                if expectation.check is None
-                else _evaluate_check_expectation
-            )
+            evaluate = _evaluate_metric if expectation.check is None else _evaluate_check
             verdict, observed = evaluate(expectation, sides[expectation.side])
             label = expectation.place, expectation.side.value, describe_expectation(expectation)
             results.append(ExpectationResult(*label, verdict, observed, expectation.measure))
     return results
 
 
-def _evaluate_check_expectation(
-    expectation: Expectation, side: SideFindings
-) -> tuple[Verdict, str]:
+def _evaluate_check(expectation: Expectation, side: SideFindings) -> tuple[Verdict, str]:
     finding = side.findings.get(expectation.check or "")
     if finding is None:
         return Verdict.UNKNOWN, f"the check {expectation.check!r} is not applicable to this run"
@@ -322,26 +306,24 @@ def _is_within_bounds(expectation: Expectation, value: float) -> bool:
     )
 
 
-def _evaluate_metric_expectation(
-    expectation: Expectation, side: SideFindings
-) -> tuple[Verdict, str]:
-    value = metric_value(side, expectation.measure or "")
+def _evaluate_metric(expectation: Expectation, side: SideFindings) -> tuple[Verdict, str]:
+    name = expectation.measure or ""
+    value = metric_value(side, name)
     if value is None:
         return Verdict.UNKNOWN, "the metric was not measured in this run"
     met = _is_within_bounds(expectation, value)
-    observed = format_metric(expectation.measure or "", value)
-    metric = find_metric(expectation.measure or "")
+    observed = format_metric(name, value)
+    metric = find_metric(name)
     is_harm = value > 0 and metric is not None and metric.counts_anomalies
     if side.machine.too_busy and not is_harm:
         return Verdict.UNKNOWN, observed + _TOO_BUSY
-    if is_lower_bound(side, expectation.measure or ""):
+    if is_lower_bound(side, name):
         observed = f"at least {observed}"
         # A lower bound can refute an upper limit and confirm a lower one, nothing else.
         if met and (expectation.below, expectation.equals) != (None, None):
             return Verdict.UNKNOWN, f"{observed}: some writes never reached every replica"
     if not met:
-        is_met = partial(_is_within_bounds, expectation)
-        hint = earlier_meaning_hint(expectation.measure or "", side, is_met)
+        hint = earlier_meaning_hint(name, side, partial(_is_within_bounds, expectation))
         return Verdict.VIOLATED, observed + hint
     if side.unserved and not is_harm:
         return Verdict.UNKNOWN, f"{observed}, but {side.unserved}"

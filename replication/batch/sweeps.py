@@ -33,10 +33,7 @@ class Variant:
 
 
 def as_value_list(values: object) -> list[object]:
-    """Return the values to try for one setting as a list.
-
-    A string, a mapping or any non-iterable value becomes a list of one element.
-    """
+    """Return the values to try for one setting; a string or a mapping is a single value."""
     if isinstance(values, Iterable) and not isinstance(values, str | Mapping):
         return list(values)
     return [values]
@@ -50,9 +47,8 @@ def expand_variants(
 ) -> list[Variant]:
     """Return one variant of the scenario ``source`` for each combination of setting values.
 
-    ``values`` maps the path of each setting to the values to try.
-
-    Raises ConfigError for the first invalid combination.
+    ``values`` maps the path of each setting to the values to try. Raises ConfigError for the first
+    invalid combination.
     """
     result: list[Variant] = []
     for scenario, chosen in _load_combinations(source, overrides, values, families):
@@ -85,10 +81,8 @@ def _load_combinations(
         names = scenario.variants
         for name in names:
             variant = load_scenario(f"{source}:{name}", changes, families)
-            yield (
-                _rename_scenario(variant, label, has_several_variants=len(names) > 1),
-                {"variant": name, **chosen},
-            )
+            named = _rename_scenario(variant, label, has_several_variants=len(names) > 1)
+            yield named, {"variant": name, **chosen}
         if not names:
             yield _rename_scenario(scenario, label, has_several_variants=False), chosen
 
@@ -99,7 +93,6 @@ def _format_override(path: str, value: object) -> str:
 
 
 def _rename_scenario(scenario: Scenario, label: str, *, has_several_variants: bool) -> Scenario:
-    """Return the scenario with ``label``, which lists its swept values, added to its name."""
     if not label:
         return scenario
     base, _, variant = scenario.plan.name.partition(":")

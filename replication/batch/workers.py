@@ -256,17 +256,15 @@ def _open_dask_workers(address: str, code: dict[str, str]) -> Iterator[Workers]:
         try:
             by_worker = client.run(_require_same_code, code)
         except ImportError as error:
-            raise ConfigError(
-                [f"{address}: a Dask worker cannot import this project ({error})"]
-            ) from None
+            problem = f"{address}: a Dask worker cannot import this project ({error})"
+            raise ConfigError([problem]) from None
         if not by_worker:
             raise ConfigError([f"{address} has no workers; start one: dask worker {address}"])
         try:
             yield Workers(_DaskExecutor(client, code), lambda: sum(client.nthreads().values()))
         except (CancelledError, KilledWorker) as error:
-            raise ReplicationError(
-                f"{address}: the Dask cluster aborted a job: {error!r}"
-            ) from None
+            problem = f"{address}: the Dask cluster aborted a job: {error!r}"
+            raise ReplicationError(problem) from None
 
 
 class _DaskExecutor(Executor):

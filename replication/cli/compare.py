@@ -232,10 +232,8 @@ def plan_requested_runs(
 
 def _check_run_count(runs: int) -> None:
     if runs > RUNS_MAX:
-        more = "`replication fuzz` accepts any number of seeds"
-        raise ConfigError(
-            [f"these options request {runs:,} runs, expected at most {RUNS_MAX}; {more}"]
-        )
+        problem = f"these options request {runs:,} runs, expected at most {RUNS_MAX}"
+        raise ConfigError([f"{problem}; `replication fuzz` accepts any number of seeds"])
 
 
 def run_and_report(planned: Sequence[PlannedRun], options: dict[str, Any]) -> NoReturn:
@@ -265,11 +263,7 @@ def run_and_report(planned: Sequence[PlannedRun], options: dict[str, Any]) -> No
 
 @contextmanager
 def progress_line(console: Console, quiet: bool) -> Iterator[Callable[[Progress], None]]:
-    """Yield a callback that displays the progress of a run on ``console``.
-
-    In a terminal, the callback updates a single status line. Otherwise it prints a line for each
-    stage of the run. With ``quiet`` it prints nothing.
-    """
+    """Yield a callback that shows progress: in a terminal on one line, else on a line per stage."""
     if quiet:
         yield lambda _: None
     elif console.is_terminal:

@@ -45,10 +45,7 @@ _ASCII_REPLACEMENTS = {"✔": "+", "✘": "x", "○": "o", "…": "..."}
 
 
 def _replace_unencodable(error: UnicodeError) -> tuple[str, int]:
-    """Codec error handler that substitutes ASCII for characters the terminal cannot encode.
-
-    Returns the replacement text and the position at which encoding continues.
-    """
+    """Codec error handler that substitutes ASCII for characters the terminal cannot encode."""
     assert isinstance(error, UnicodeEncodeError), "this handler is only used for output"
     unencodable = error.object[error.start : error.end]
     return "".join(_ASCII_REPLACEMENTS.get(character, "?") for character in unencodable), error.end

@@ -22,6 +22,7 @@ from replication.cli.options import (
     format_option,
     quiet_option,
     runs_option,
+    side_option,
     workers_option,
 )
 from replication.errors import ConfigError
@@ -126,28 +127,20 @@ def _totals_by_side(campaign: "Campaign") -> Iterator[tuple[Family, dict[str, An
 def _table_lines(campaign: "Campaign", markdown: bool) -> Iterator[str]:
     rows: list[Sequence[str]] = [HEADINGS]
     for family, totals in _totals_by_side(campaign):
-        success_rate = totals["acknowledged"] / max(totals["operations"], 1)
-        rows.append(
-            (
-                family.value,
-                f"{totals['seeds']:,}",
-                f"{totals['failed']:,}",
-                f"{totals['operations']:,}",
-                f"{success_rate * 100:.1f} %",
-                f"{totals['effective_faults']:,}",
-                *(f"{len(items):,}" for items in totals["covered"].values()),
-                f"{totals['virtual_seconds']:,} s",
-            )
-        )
+        seeds, failed, operations = totals["seeds"], totals["failed"], totals["operations"]
+        success_rate = totals["acknowledged"] / max(operations, 1)
+        coverage = totals["effective_faults"], *map(len, totals["covered"].values())
+        row = [family.value, *(f"{count:,}" for count in (seeds, failed, operations))]
+        row += [f"{success_rate * 100:.1f} %", *(f"{count:,}" for count in coverage)]
+        rows.append([*row, f"{totals['virtual_seconds']:,} s"])
     if markdown:
         yield f"| {' | '.join(rows[0])} |"
         yield f"|---|{'---:|' * (len(HEADINGS) - 1)}"
         yield from (f"| {' | '.join(row)} |" for row in rows[1:])
         return
-    widths = [max(len(row[column]) for row in rows) for column in range(len(HEADINGS))]
-    for row in rows:
-        cells = [f"{cell:>{width}}" for cell, width in zip(row[1:], widths[1:], strict=True)]
-        yield "  ".join((f"{row[0]:{widths[0]}}", *cells))
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for side, *figures in rows:
+        yield "  ".join([side.ljust(widths[0]), *map(str.rjust, figures, widths[1:])])
 
 
 def _failure_lines(report: FailureReport) -> Iterator[str]:
@@ -200,11 +193,7 @@ def _failure_json(report: FailureReport) -> dict[str, Any]:
     metavar="PATH=VALUE",
     help="Change a setting, such as swarm.nodes=[7].",
 )
-@click.option(
-    "--side",
-    type=click.Choice([family.value for family in Family]),
-    help="Run only the leader-based or only the leaderless cluster.",
-)
+@side_option
 @click.option(
     "--seeds",
     type=SeedRangeType(),
@@ -260,15 +249,11 @@ def run_fuzzer(
     sides = scenario.plan.sides(families)
     campaign = Campaign(scenario.name, seeds, sides, options["keep_going"], options["vary"])
     interrupted = _run_campaign(campaign, scenario, options)
-    failures = [
-        FailureReport(
-            result,
-            format_reproduce_command(
-                "fuzz", scenario, (result.family,), str(result.seed), "--seeds"
-            ),
-        )
-        for result in campaign.failed
-    ]
+    failures = []
+    for result in campaign.failed:
+        seed = str(result.seed)
+        command = format_reproduce_command("fuzz", scenario, [result.family], seed, "--seeds")
+        failures.append(FailureReport(result, command))
     if options["shrink"] and not interrupted:
         interrupted = _shrink_distinct_failures(failures, scenario, options)
     elif campaign.size == 1 and failures:
@@ -313,21 +298,18 @@ def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: dict[str,
     plan = plan_for_seed(raw, name, campaign.seeds[0], campaign.families[0])
     backends = [plan.backends[family].path for family in campaign.families]
     console = Console(stderr=True, quiet=options["quiet"])
+    journal = _journal_path(campaign, raw, options["runs"])
     try:
         with (
-            open_journal(
-                _journal_path(campaign, raw, options["runs"]), campaign, code_digests(backends)
-            ) as written,
+            open_journal(journal, campaign, code_digests(backends)) as written,
             open_workers(options["workers"], campaign.size - campaign.done, backends) as workers,
             console.status("starting") as live,
         ):
             if written.resume_note:
                 console.print(written.resume_note)
-            for result in (
-                ()
-                if campaign.is_finished
-                else run_seeds(raw, name, campaign.remaining_tasks(), workers)
-            ):
+            if campaign.is_finished:
+                return False
+            for result in run_seeds(raw, name, campaign.remaining_tasks(), workers):
                 written.add(campaign.add(result))
                 failed = sum(totals.failed for totals in campaign.totals.values())
                 done = f"{campaign.done:,} of {campaign.size:,} simulations"

@@ -52,6 +52,11 @@ initial_option = click.option(
     "'{}' for an empty state, or unknown to allow any.",
 )
 full_option = click.option("--full", is_flag=True, help="Print all tables, not only the summary.")
+side_option = click.option(
+    "--side",
+    type=click.Choice(["leader", "leaderless"]),
+    help="Run only the leader-based or only the leaderless cluster.",
+)
 
 
 def _parse_pairs(
@@ -105,10 +110,7 @@ def reject_file_options(model: str | None, initial: str | None, **names: dict[st
 
 
 class WorkersType(click.ParamType[int | str]):
-    """Click type for ``--workers``: a number of processes, or the address of a Dask cluster.
-
-    With ``cluster=False``, only a number is accepted.
-    """
+    """Click type for ``--workers``: a number of processes or, with ``cluster``, a Dask address."""
 
     name = "workers"
 

@@ -15,7 +15,6 @@ def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:
     """
     unused = {path: reason for scenario in scenarios for path, reason in scenario.unused.items()}
     used = used_settings(scenario.plan for scenario in scenarios) if unused else set()
-    for warning in unused_setting_warnings(
-        {path: unused[path] for path in unused if path not in used}
-    ):
+    never_used = {path: reason for path, reason in unused.items() if path not in used}
+    for warning in unused_setting_warnings(never_used):
         click.echo(f"warning: {warning}", err=True)

@@ -128,9 +128,8 @@ def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None) -> N
             for run in with_history:
                 replace_findings(run, api.check_run(run))
         if unchanged := len(runs) - len(with_history):
-            note = (
-                f"{unchanged} of {len(runs)} runs kept no history, so their findings are unchanged"
-            )
+            note = f"{unchanged} of {len(runs)} runs kept no history"
+            note += ", so their findings are unchanged"
             click.echo(f"{note}; to repeat them: {results.command}", err=True)
         results = read_results(folder)
     if fresh or (results.digest and not (folder / PAGE).is_file()):

@@ -202,10 +202,8 @@ def new_command(
     elif path is None:
         raise click.UsageError("Missing argument 'PATH'.")
     elif database:
-        text, use = (
-            _create_adapter_folder(path),
-            f"run real-crash --side leader --leader {path}:backend",
-        )
+        text = _create_adapter_folder(path)
+        use = f"run real-crash --side leader --leader {path}:backend"
         path = path / "__init__.py"
     else:
         text, use = new_scenario(path), f"simulate {path}"
@@ -319,10 +317,7 @@ def settings_command(part: str | None, output: str) -> None:
 
 
 def _describe_model(backend: Backend) -> Iterator[str]:
-    """Yield lines that describe a product model such as ``like:rds``.
-
-    The lines give the model's sources, the product features that it omits, and its settings.
-    """
+    """Yield the sources, omitted features and settings of a product model such as ``like:rds``."""
     model = backend.model
     assert model is not None, "a like: backend has a model"
     yield f"{backend.title}."

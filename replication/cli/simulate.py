@@ -1,7 +1,4 @@
-"""The ``simulate`` command, which runs a scenario in the deterministic simulator.
-
-The scenario runs once for each combination of variant, ``--set`` value and seed.
-"""
+"""The ``simulate`` command, which runs a scenario in the deterministic simulator."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -15,7 +12,7 @@ from replication.cli.compare import (
     run_if_suite,
     run_options,
 )
-from replication.cli.options import WorkersType, combine_options, workers_option
+from replication.cli.options import WorkersType, combine_options, side_option, workers_option
 from replication.protocol import Family
 
 MANY_NODES = 500  # memory is quadratic: each node tracks every other
@@ -29,11 +26,7 @@ fuzz_options = combine_options(  # hidden options of ``fuzz``, accepted for comp
 
 @click.command("simulate")
 @run_options
-@click.option(
-    "--side",
-    type=click.Choice([family.value for family in Family]),
-    help="Run only the leader-based or only the leaderless cluster.",
-)
+@side_option
 @click.option(
     "--medians", is_flag=True, help="With --seeds: repeat the scenario instead of fuzzing it."
 )
@@ -66,20 +59,16 @@ def simulate_command(side: str | None, **options: Any) -> None:
         raise click.UsageError(f"{', '.join(misplaced)} needs --seeds A-B")
     repeats = [f"--{name}" for name in ("medians", "control") if options[name]]
     if misplaced and repeats:
-        raise click.UsageError(
-            f"{misplaced[0]} is for fuzzing and cannot be used with {repeats[0]}"
-        )
+        problem = f"{misplaced[0]} is for fuzzing and cannot be used with {repeats[0]}"
+        raise click.UsageError(problem)
     if not misplaced:
         run_if_suite("simulate", families, options)
     elif len(options["scenarios"]) != 1:
         raise click.UsageError(f"{misplaced[0]} is for fuzzing, which needs exactly one scenario")
     if options["medians"] and options["seeds"] is None:
         raise click.UsageError("--medians needs --seeds A-B")
-    if (
-        options["seeds"] is not None
-        and not repeats
-        and (misplaced or _is_fuzzing_requested(families, options))
-    ):
+    has_plain_seeds = options["seeds"] is not None and not repeats
+    if has_plain_seeds and (misplaced or _is_fuzzing_requested(families, options)):
         from replication.cli.fuzz import run_fuzzer
 
         click.echo(
@@ -89,7 +78,7 @@ def simulate_command(side: str | None, **options: Any) -> None:
         )
         run_fuzzer(options["seeds"], families, {**options, "scenario": options["scenarios"][0]})
 
-    if options["seeds"] is not None and not repeats and len(options["scenarios"]) == 1:
+    if has_plain_seeds and len(options["scenarios"]) == 1:
         # The first two releases started the fuzzer here, so a CI job may silently stop fuzzing.
         click.echo(
             "--seeds repeats the scenario unchanged; for random faults, use `replication fuzz`. "
@@ -117,7 +106,6 @@ def _is_fuzzing_requested(families: Sequence[Family], options: dict[str, Any]) -
     """Return whether ``--seeds`` asks for fuzzing rather than for repeats of the scenario."""
     if isinstance(options["seeds"][0], str) or len(options["seeds"]) > RUNS_MAX:
         return True  # a variation, or more runs than fit on one page
-    first, *_ = plan_requested_runs(
-        "simulate", families, {**options, "seeds": options["seeds"][:1]}
-    )
+    one_seed = {**options, "seeds": options["seeds"][:1]}
+    first, *_ = plan_requested_runs("simulate", families, one_seed)
     return "swarm" in first.scenario.plan.scenario

@@ -93,9 +93,8 @@ def _start(request: Request, options: dict[str, Any]) -> tuple[Path, Results, li
         for case in cases:
             if case.scenario is None and case.family in request.sides:
                 click.echo(f"warning: {case.id} is skipped: {case.unavailable}", err=True)
-        warn_of_unused_settings(
-            [case.scenario for case in cases if case.scenario and not case.fixed_system]
-        )
+        scenarios = [case.scenario for case in cases if case.scenario and not case.fixed_system]
+        warn_of_unused_settings(scenarios)
     run_directory.require_disk_space(options["runs"])
     first_seed = request.seeds[0] if request.seeds else 1
     name = path.stem if path else "scenarios"
@@ -212,7 +211,6 @@ def print_results(
 
 
 def _rows(results: Results) -> Iterator[dict[str, Any]]:
-    """Yield every run with all its metrics."""
     for case_id, series in results.series.items():
         experiment, _, variant = case_id.partition(".")
         for run in (*series.measured, *series.simulated, *series.controls):

@@ -33,9 +33,8 @@ def read_expectations(
         here = problems.at("expect", index)
         if not here.is_valid():
             continue
-        applies = _matches_when_condition(
-            table.when or WhenTable(), document, here.at("when"), backends
-        )
+        when = table.when or WhenTable()
+        applies = _matches_when_condition(when, document, here.at("when"), backends)
         bounds = dict(_parse_bounds(table, here))
         given = [name for name in _BOUND_KEYS if getattr(table, name) is not None]
         if (table.check is None) == (table.measure is None):
@@ -70,10 +69,7 @@ def read_expectations(
 
 
 def _parse_bounds(table: ExpectTable, here: Problems) -> Iterator[tuple[str, float]]:
-    """Yield (key, number) for each of the bounds ``below``, ``above`` and ``equals`` that is set.
-
-    Durations and percentages are converted to the unit of the metric.
-    """
+    """Yield each bound that is set, with its key, converted to the unit of the metric."""
     metric = table.measure or ""
     for name in _BOUND_KEYS:
         value: Bound | None = getattr(table, name)
@@ -91,16 +87,13 @@ def _parse_bounds(table: ExpectTable, here: Problems) -> Iterator[tuple[str, flo
 
 
 def _lacks_duration_unit(measure: str, value: float) -> bool:
-    """Return whether ``value`` is a bound on a duration metric that was written without a unit.
+    """Return whether a bound on a duration metric, given by name and not by path, needs a unit.
 
-    This applies only if ``measure`` is the name of a metric rather than its path. A bare number of
-    at least 1,000,000 (1 ms) is accepted as nanoseconds, the unit in which the metric is stored.
+    A bare number of at least 1,000,000 (1 ms) is accepted as nanoseconds, the unit in which the
+    metric is stored.
     """
-    return (
-        metric_path(measure) != measure
-        and unit_ns(measure) == 1
-        and value < NANOSECONDS_PER_UNIT["ms"]
-    )
+    is_named = metric_path(measure) != measure
+    return is_named and unit_ns(measure) == 1 and value < NANOSECONDS_PER_UNIT["ms"]
 
 
 def _matches_when_condition(

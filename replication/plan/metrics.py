@@ -420,21 +420,16 @@ def find_metric(name: str) -> Metric | None:
 
     A path may have a list index where the catalogue has ``*``.
     """
-    if (numbered := _NUMBERED_FAULT.fullmatch(name)) and (
-        of_all := _BY_NAME.get(f"fault-{numbered[2]}")
-    ):
+    numbered = _NUMBERED_FAULT.fullmatch(name)
+    if numbered and (of_all := _BY_NAME.get(f"fault-{numbered[2]}")):
         return replace(
             of_all,
             name=name,
             label=of_all.label_for(window=f"during fault {numbered[1]}"),
             path=of_all.path.replace(DURING_FAULTS, f"{DURING_FAULTS}_fault_{numbered[1]}"),
         )
-    window = _WINDOW.match(name)
-    if (
-        window
-        and name not in _BY_PATH
-        and (template := _BY_PATH.get(_WINDOW.sub(DURING_FAULTS, name)))
-    ):
+    window = None if name in _BY_PATH else _WINDOW.match(name)
+    if window and (template := _BY_PATH.get(_WINDOW.sub(DURING_FAULTS, name))):
         when = window[0].removeprefix("windows.").replace("_", " ")
         return replace(template, label=template.label_for(window=when), path=name)
     path = _POSITION.sub("*", name, count=1)
@@ -443,20 +438,13 @@ def find_metric(name: str) -> Metric | None:
 
 
 def metric_path(name: str) -> str:
-    """Return the dotted path at which the metric ``name`` is found in the analysis results.
-
-    If ``name`` is not the name of a metric, it is returned unchanged.
-    """
+    """Return the dotted path of the metric ``name`` in the findings; any other text unchanged."""
     metric = find_metric(name)
     return metric.path if metric is not None and metric.name == name else name
 
 
 def suggest_metric(name: str) -> str:
-    """Return a hint to append to the error message about an unknown metric.
-
-    The hint suggests a similar name if there is one, and otherwise the command that lists all
-    metrics.
-    """
+    """Return a hint to append to the error message about an unknown metric."""
     meant = closest_name(name, _BY_NAME)
     return f"; did you mean {meant!r}?" if meant else "; `replication settings measures` lists them"
 
@@ -477,10 +465,7 @@ def format_metric_list(measures: Sequence[Metric]) -> Iterator[str]:
 
 
 def unit_ns(path: str) -> float:
-    """Return the nanoseconds per unit of the metric at ``path``, such as 1e6 for milliseconds.
-
-    Returns 0 if the metric is not a duration.
-    """
+    """Return the nanoseconds per unit of a metric, such as 1e6; 0 if it is not a duration."""
     tokens = metric_path(path).rpartition(".")[2].split("_")
     return next((_UNITS_NS[token] for token in tokens if token in _UNITS_NS), 0)
 

@@ -71,7 +71,6 @@ def run_caveats(run: RunFindings) -> list[Caveat]:
 
 
 def _describe_cpu_contention(machine: MachineReport) -> str:
-    """Describe which processes waited for a CPU core, and the CPU use of other programs."""
     shares = {
         "The nodes": machine.nodes_waited_share,
         "The load driver": machine.driver_waited_share,
@@ -82,28 +81,19 @@ def _describe_cpu_contention(machine: MachineReport) -> str:
         for who, share in shares.items()
         if share is not None
     ]
-    others = (
-        []
-        if machine.others_share is None
-        else [f"Other programs used {format_percentage(machine.others_share)} of the CPU."]
-    )
-    return " ".join(
-        [
-            "This machine was too busy.",
-            *waited,
-            *others,
-            "This side's latencies, throughput and success rates are unreliable.",
-        ]
-    )
+    sentences = ["This machine was too busy.", *waited]
+    if (others := machine.others_share) is not None:
+        sentences.append(f"Other programs used {format_percentage(others)} of the CPU.")
+    sentences.append("This side's latencies, throughput and success rates are unreliable.")
+    return " ".join(sentences)
 
 
 def _side_caveats(name: str, side: SideFindings, answer: str) -> Iterable[Caveat]:
     if side.machine.too_busy:
         yield Caveat(name, _describe_cpu_contention(side.machine), True, about_load=True)
     if side.interrupted:
-        yield Caveat(
-            name, "Interrupted run: only the operations recorded so far were checked.", True
-        )
+        message = "Interrupted run: only the operations recorded so far were checked."
+        yield Caveat(name, message, True)
     for problem in (problem for problem in side.problems if problem not in answer):
         yield Caveat(name, f"Problem: {problem}", True)
     yield from _driver_caveats(name, side)
@@ -121,17 +111,14 @@ def _side_caveats(name: str, side: SideFindings, answer: str) -> Iterable[Caveat
             yield Caveat(name, f"{finding.title}: {note}", False)
     warmup_ns = side.measure_start_ns - side.load_start_ns
     if warmup_ns > 0:
-        message = (
-            f"The {format_exact_duration(warmup_ns)} warm-up is checked for "
-            "correctness, but excluded from metrics."
-        )
+        warmup = format_exact_duration(warmup_ns)
+        message = f"The {warmup} warm-up is checked for correctness, but excluded from metrics."
         yield Caveat(name, message, False)
     if side.thinned:
         yield Caveat(name, f"Latency plot: {side.thinned}", False)
 
 
 def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
-    """Yield caveats on how far the load driver fell behind, and its effect on the latencies."""
     driver = side.driver
     if side.generator_bound:
         busy = driver.cpu_share > CPU_SHARE_MAX
@@ -156,8 +143,7 @@ def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
     unsent = driver.planned - driver.sent
     if unsent > 0:
         message = (
-            f"{format_count(unsent)} of "
-            f"{pluralize(driver.planned, 'planned operation')} "
+            f"{format_count(unsent)} of {pluralize(driver.planned, 'planned operation')} "
             "were never started: their clients were still blocked when the workload ended."
         )
         yield Caveat(name, message, unsent > UNSENT_SHARE_MAX * driver.planned, about_load=True)
@@ -175,8 +161,7 @@ def _client_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
         needed = ceil(driver.clients * latency_ns / (CLIENT_SHARE_MAX * budget_ns))
         nearly = "nearly as long, " if latency_ns < budget_ns else ""
         message = (
-            f"{pluralize(driver.clients, 'client')} can sustain "
-            f"{format_rate(per_s)} only "
+            f"{pluralize(driver.clients, 'client')} can sustain {format_rate(per_s)} only "
             f"if a request takes less than {format_duration_ns(budget_ns)}; here it took "
             f"{nearly}{format_duration_ns(latency_ns)}. Too few clients may have caused "
             f"the unserved requests: set workload.clients to at least {needed}."

@@ -19,7 +19,6 @@ def client_remarks(runs: Sequence[RunFindings]) -> list[str]:
 
 
 def _transfer_clients(sides: Sequence[SideFindings]) -> Iterable[str]:
-    """Return one sentence for each transfer client that a system used."""
     return dict.fromkeys(
         f"Transfers with {side.title} use {client}."
         for side in sides
@@ -35,10 +34,8 @@ def _policy_differences(sides: Sequence[SideFindings]) -> Iterator[str]:
     values.pop(client_policy.TRANSFER_CLIENT, None)  # reported even if it is the same
     for subject, by_system in values.items():
         if len({frozenset(used) for used in by_system.values()}) > 1:
-            listed = "; ".join(
-                f"{' or '.join(used)} with {title}" for title, used in by_system.items()
-            )
-            yield f"{subject}: {listed}. {_HINTS_BY_POLICY.get(subject, '')}".rstrip()
+            uses = (f"{' or '.join(used)} with {title}" for title, used in by_system.items())
+            yield f"{subject}: {'; '.join(uses)}. {_HINTS_BY_POLICY.get(subject, '')}".rstrip()
 
 
 def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[str]:

@@ -196,10 +196,7 @@ def _conflict_tables(side: SideFindings) -> Iterable[Table]:
 
 
 def _pair_rows(pair: ConcurrentPair, origin_ns: int) -> Iterable[list[str]]:
-    """Yield two table rows for a pair of concurrent writes, one row for each write.
-
-    The key, the time gap and the resolution appear only in the first row.
-    """
+    """Yield a row for each write; only the first has the key, the gap and the resolution."""
     apart = "overlap" if pair.apart_ns is None else format_duration_ns(pair.apart_ns)
     shared = (pair.key, apart, pair.became)
     for write in (pair.first, pair.second):
@@ -216,10 +213,7 @@ def _pair_rows(pair: ConcurrentPair, origin_ns: int) -> Iterable[list[str]]:
 
 
 def _conflict_rows(conflict: Conflict, origin_ns: int) -> Iterable[list[str]]:
-    """Yield a table row for each concurrent version in a conflict.
-
-    The key, the time and the resolution appear only in the first row.
-    """
+    """Yield a row for each version; only the first has the key, the time and the resolution."""
     seen = formats.format_time(conflict.at_ns, origin_ns)
     if conflict.node:
         seen += f" on {conflict.node}"
@@ -247,7 +241,6 @@ def _text_or_dash(value: object) -> str:
 
 
 def _writer_label(name: str | None, outcome: str | None) -> str:
-    """Return the writer's name, with the outcome if the write was not acknowledged."""
     suffix = "" if outcome in (None, "ok") else f" ({outcome})"
     return _text_or_dash(name) + suffix
 
@@ -343,16 +336,9 @@ def _failover_sentences(failover: Failover) -> Iterable[str]:
         yield "The fault left no majority, so no leader could be elected until nodes recovered."
     if failover.handed_over:
         yield "The leader transferred leadership first, so no election timeout had to expire."
-    expected = failover.prediction
-    if expected is not None:
-        mean, low, high = (
-            format_duration_ns(delay_ns)
-            for delay_ns in (
-                expected.detected_ns,
-                expected.detected_low_ns,
-                expected.detected_high_ns,
-            )
-        )
+    if (expected := failover.prediction) is not None:
+        delays_ns = expected.detected_ns, expected.detected_low_ns, expected.detected_high_ns
+        mean, low, high = map(format_duration_ns, delays_ns)
         elected_ns = expected.elected_ns
         elected = "" if elected_ns is None else f"; elected after {format_duration_ns(elected_ns)}"
         yield (

@@ -102,9 +102,8 @@ def create(runs: Path, scenario: str, seed: int, started_unix_ns: int) -> Path:
             folder.rmdir()
             raise
         return folder
-    raise ConfigError(
-        [f"cannot create {runs / base}: {_SAME_SECOND_MAX - 1} runs already have this name"]
-    )
+    problem = f"{_SAME_SECOND_MAX - 1} runs already have this name"
+    raise ConfigError([f"cannot create {runs / base}: {problem}"])
 
 
 def link_latest(folder: Path) -> None:
@@ -237,9 +236,8 @@ def find_run(runs: Path, name: str) -> Path:
     if len(prefixed) == 1:
         return runs / prefixed[0]
     if prefixed:
-        raise ConfigError(
-            [f"{name!r} is ambiguous; it matches the runs {join_names(prefixed, _SUGGESTIONS_MAX)}"]
-        )
+        matches = join_names(prefixed, _SUGGESTIONS_MAX)
+        raise ConfigError([f"{name!r} is ambiguous; it matches the runs {matches}"])
     of_scenario = [path for path, match in folders if match[2] == name]
     if of_scenario:
         return of_scenario[0]
@@ -300,9 +298,8 @@ def write_pages(folder: Path, run: RunFindings) -> Path:
 
 def write_trace(folder: Path, trace: Trace) -> None:
     """Save a failure trace in a run's directory, to be shown at the top of its HTML report."""
-    write_atomically(
-        folder / TRACE, msgspec.json.format(msgspec.json.encode(trace), indent=1).decode()
-    )
+    text = msgspec.json.format(msgspec.json.encode(trace), indent=1).decode()
+    write_atomically(folder / TRACE, text)
 
 
 def read_trace(folder: Path) -> Trace | None:
@@ -316,23 +313,18 @@ def read_trace(folder: Path) -> Trace | None:
 def write_comparison(runs: Path, compared_runs: Sequence[RunFindings]) -> Path:
     """Write an HTML report that compares several runs into a new directory; return its path.
 
-    The ``latest`` link then points to the new directory.
-
     Its findings.json lists the directories of those runs, for ``read_all_findings``.
     """
     from replication.report.documents.html import to_html
     from replication.report.sweep_report import sweep_report
     from replication.report.variants import split_controls
 
-    scenario, _, _ = compared_runs[0].name.partition(":")
-    folder = create(
-        runs, f"{scenario}-compared", compared_runs[0].seed, compared_runs[0].started_unix_ns
-    )
+    first = compared_runs[0]
+    scenario, _, _ = first.name.partition(":")
+    folder = create(runs, f"{scenario}-compared", first.seed, first.started_unix_ns)
     names = [Path(run.folder).name for run in compared_runs if run.folder]
-    record = {
-        "verdict": str(worst_verdict(run.verdict for run in split_controls(compared_runs)[0])),
-        RUNS: names,
-    }
+    verdict = worst_verdict(run.verdict for run in split_controls(compared_runs)[0])
+    record = {"verdict": str(verdict), RUNS: names}
     write_atomically(folder / FINDINGS, json.dumps(record, indent=2) + "\n")
     return write_page(folder, to_html(sweep_report(compared_runs)))
 
@@ -345,9 +337,8 @@ def write_page(folder: Path, text: str) -> Path:
 
 def read_all_findings(folder: Path) -> list[RunFindings]:
     """Return the findings of the run in ``folder``, or of all its runs if it is a comparison."""
-    return [read_findings(folder.parent / name) for name in compared_run_names(folder)] or [
-        read_findings(folder)
-    ]
+    folders = [folder.parent / name for name in compared_run_names(folder)] or [folder]
+    return [read_findings(run) for run in folders]
 
 
 def compared_run_names(folder: Path) -> list[str]:
@@ -356,19 +347,12 @@ def compared_run_names(folder: Path) -> list[str]:
 
 
 def find_single_run(runs: Path, name: str) -> Path:
-    """Return the run directory that ``name`` refers to, which must hold a single run.
-
-    ``name`` is resolved by ``find_run``. If it refers to a comparison of several runs, raise a
-    ConfigError that lists them.
-    """
+    """Like ``find_run``, but raise ConfigError for a suite or a comparison of several runs."""
     folder = find_run(runs, name)
     if (folder / SUITE_FILE).is_file():
         raise ConfigError([f"{name!r} is a suite; choose one of its runs in {folder / RUNS}"])
-    several = compared_run_names(folder)
-    if several:
-        raise ConfigError(
-            [f"{name!r} is a comparison of several runs; choose one of {', '.join(several)}"]
-        )
+    if several := ", ".join(compared_run_names(folder)):
+        raise ConfigError([f"{name!r} is a comparison of several runs; choose one of {several}"])
     return folder
 
 

@@ -27,9 +27,7 @@ VERSIONS_MAX = 6  # in one label
 
 def version_letters(picture: SpaceTimeDiagram) -> dict[str, str]:
     """Map each write id in the diagram to a short name (A, B, ...), in order of appearance."""
-    write_ids = dict.fromkeys(
-        write_id for event in _events_in_order(picture) for write_id in event.versions
-    )
+    write_ids = dict.fromkeys(v for event in _events_in_order(picture) for v in event.versions)
     turns = (divmod(number, len(ascii_uppercase)) for number in range(len(write_ids)))
     names = [ascii_uppercase[letter] + str(turn or "") for turn, letter in turns]
     return dict(zip(write_ids, names, strict=True))
@@ -105,10 +103,7 @@ def space_time_diagram(side: SideFindings) -> Chart | None:
 
 
 class _DiagramLayout:
-    """Lays out and draws a space-time diagram, with client rows above node rows.
-
-    Events are evenly spaced from left to right in time order, so the axis is not to scale.
-    """
+    """Lays out and draws a space-time diagram, with client rows above node rows."""
 
     def __init__(self, side: SideFindings, picture: SpaceTimeDiagram) -> None:
         self.side, self.picture, self.short = side, picture, version_letters(picture)
@@ -148,7 +143,6 @@ class _DiagramLayout:
         yield from self._draw_version_labels()
 
     def _draw_fault_bands(self) -> Iterable[str]:
-        """Yield a shaded SVG band for each fault, covering the events that occurred during it."""
         for fault in self.side.faults:
             if fault.injected_ns is None:
                 continue
@@ -189,7 +183,6 @@ class _DiagramLayout:
         yield lanes.operation_bar(operation, start, end, y, self.side.load_start_ns)
 
     def _draw_version_labels(self) -> Iterable[str]:
-        """Yield the version labels of the operations and node marks, where they fit."""
         for name, y in self.clients.items():
             operations = [op for op in self.picture.operations if op.client == name]
             yield from self._place_labels(operations, y + 4)

@@ -67,11 +67,11 @@ def rect(
 
 
 def line(x1: float, y1: float, x2: float, y2: float, class_: str) -> str:
-    return element(
-        "path",
-        d=f"{move_to(x1, y1)}L{format_coordinate(x2)} {format_coordinate(y2)}",
-        class_=class_,
-    )
+    return element("path", d=move_to(x1, y1) + line_to(x2, y2), class_=class_)
+
+
+def line_to(x: float, y: float) -> str:
+    return f"L{format_coordinate(x)} {format_coordinate(y)}"
 
 
 def move_to(x: float, y: float) -> str:

@@ -1,9 +1,8 @@
 """Draws the trace of a violation as a sequence diagram, with a column per node and client.
 
-Each row is one step of the trace.
-
-A replica's line has the colour of the version that it stores. The diagram comes in several widths.
-The narrowest, for phones, omits the message labels and relies on the list of steps below it.
+Each row is one step of the trace. A replica's line has the colour of the version that it stores.
+The diagram comes in several widths. The narrowest, for phones, omits the message labels and relies
+on the list of steps below it.
 """
 
 import re
@@ -12,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from html import escape
-from itertools import count
+from math import dist
 from string import ascii_uppercase
 
 from markupsafe import Markup
@@ -106,23 +105,16 @@ class _TraceDiagram:
         return TOP + self.row * (row + 0.7)
 
     def render(self) -> Markup:
-        """Return the complete SVG diagram of the trace for one screen width."""
         trace = self.trace
         arrows = [*self._draw_message_arrows()]
         parts = [
             *self._draw_quorum_groups(),
-            *(
-                svg.element(
-                    "rect", x=0, y=self.y(row - 0.5), width=self.width, height=self.row,
-                    class_="band", data_step=row,
-                )
-                for row in range(len(trace.rows))
-            ),
+            *self._draw_step_bands(),
             *self._draw_lifelines(),
             *arrows,
             *self._draw_step_dots(),
             *self._draw_labels(),
-        ]  # fmt: skip
+        ]
         height = max([self.bottom + 10, *(bottom + 4 for _, _, _, bottom in self.occupied_boxes)])
         label = self._plain_text(f"{trace.headline}. The steps below describe the same trace.")
         width = max([self.width, *(right + 4 for _, _, right, _ in self.occupied_boxes)])
@@ -131,13 +123,16 @@ class _TraceDiagram:
             style=f"width:{width:.0f}px;max-width:100%",
         )  # fmt: skip
 
+    def _draw_step_bands(self) -> Iterator[str]:
+        for row in range(len(self.trace.rows)):
+            box = {"x": 0, "y": self.y(row - 0.5), "width": self.width, "height": self.row}
+            yield svg.element("rect", "", **box, class_="band", data_step=row)
+
     def _draw_quorum_groups(self) -> Iterator[str]:
         for label, kind, nodes in self.trace.groups:
             places = [self.x[node] for node in nodes]
-            left, right = (
-                min(places) - self.size.pitch / 2 + 3,
-                max(places) + self.size.pitch / 2 - 3,
-            )
+            left = min(places) - self.size.pitch / 2 + 3
+            right = max(places) + self.size.pitch / 2 - 3
             yield svg.rect(left, 26, right - left, self.bottom - 26, f"group {kind}", rx=8)
             if self.size.labels:
                 yield self._text(label, (left + right) / 2, 18, f"group-name middle {kind}")
@@ -161,10 +156,9 @@ class _TraceDiagram:
             ends = [*(at for at, _ in segments[1:]), self.bottom]
             for (start, versions), end in zip(segments, ends, strict=True):
                 for started, stopped in self._uptime_ranges(name):
-                    if min(end, stopped) > max(start, started):
-                        yield from self._draw_stored_versions(
-                            x, max(start, started), min(end, stopped), versions
-                        )
+                    top, bottom = max(start, started), min(end, stopped)
+                    if bottom > top:
+                        yield from self._draw_stored_versions(x, top, bottom, versions)
 
     def _uptime_ranges(self, name: str) -> list[tuple[float, float]]:
         """Return the y ranges during which a node was up."""
@@ -197,17 +191,14 @@ class _TraceDiagram:
             self.lines.append((start, end))
             step = arrow.until if arrow.until is not None else arrow.since
             (x1, y1), (x2, y2) = start, end
-            length = max(((x2 - x1) ** 2 + (y2 - y1) ** 2) ** 0.5, 1)
+            length = max(dist(start, end), 1)
             gap = 0 if arrow.receiver in self.trace.clients or arrow.kind == "lost" else 7
             x2, y2 = x2 - (x2 - x1) * gap / length, y2 - (y2 - y1) * gap / length
             shaft = svg.line(x1, y1, x2, y2, "shaft")
-            title = svg.tooltip(
-                f"{arrow.sender} to {arrow.receiver}: {self._plain_text(arrow.words)}"
-            )
-            yield svg.group(
-                [title, shaft, self._arrowhead((x1, y1), (x2, y2), arrow.kind)],
-                f"arrow {arrow.kind}".strip(), data_step=step or 0,
-            )  # fmt: skip
+            text = self._plain_text(arrow.words)
+            title = svg.tooltip(f"{arrow.sender} to {arrow.receiver}: {text}")
+            parts = [title, shaft, self._arrowhead(start, (x2, y2), arrow.kind)]
+            yield svg.group(parts, f"arrow {arrow.kind}".strip(), data_step=step or 0)
 
     def _arrow_endpoints(self, arrow: Arrow) -> tuple[Point, Point]:
         x1, x2 = self.x[arrow.sender], self.x[arrow.receiver]
@@ -228,23 +219,20 @@ class _TraceDiagram:
         (x1, y1), (x2, y2) = start, end
         if kind == "lost":
             return svg.path([f"{svg.move_to(x2 - 4, y2 - 4)}l8 8m0 -8l-8 8"], "lost-cross")
-        length = max(((x2 - x1) ** 2 + (y2 - y1) ** 2) ** 0.5, 1)
+        length = max(dist(start, end), 1)
         along, size = ((x2 - x1) / length, (y2 - y1) / length), 12 if kind == "wrong" else 8
         back = x2 - along[0] * size, y2 - along[1] * size
         side = -along[1] * size * 0.4, along[0] * size * 0.4
         corners = ((back[0] + side[0], back[1] + side[1]), (back[0] - side[0], back[1] - side[1]))
-        points = "L".join(
-            f"{svg.format_coordinate(x)} {svg.format_coordinate(y)}" for x, y in corners
-        )
-        return svg.path([f"{svg.move_to(x2, y2)}L{points}z"], "head")
+        points = "".join(svg.line_to(x, y) for x, y in corners)
+        return svg.path([f"{svg.move_to(x2, y2)}{points}z"], "head")
 
     def _draw_step_dots(self) -> Iterator[str]:
         last = len(self.trace.rows) - 1 if self.trace.breaks else None
         for place, row in enumerate(self.trace.rows):
             kind = "happened wrong" if place == last else "happened"
-            yield svg.element(
-                "circle", cx=self.x[row.node], cy=self.y(place), r=5.5, class_=kind, data_step=place
-            )
+            x, y = self.x[row.node], self.y(place)
+            yield svg.element("circle", cx=x, cy=y, r=5.5, class_=kind, data_step=place)
 
     def _draw_labels(self) -> Iterator[str]:
         """Yield the times and the message labels, each placed where the fewest lines cross it."""
@@ -254,9 +242,8 @@ class _TraceDiagram:
             if at != before and self.size.labels:
                 yield svg.text(at, self.size.gutter - 8, self.y(place) + 4, "tick end")
             before = at
-            self.occupied_boxes.append(
-                (self.x[row.node] - 7, self.y(place) - 7, self.x[row.node] + 7, self.y(place) + 7)
-            )
+            x, y = self.x[row.node], self.y(place)
+            self.occupied_boxes.append((x - 7, y - 7, x + 7, y + 7))
         for x in self.x.values():
             self.lines.append(((x, TOP), (x, self.bottom)))
         has_wrong_arrow = any(arrow.kind == "wrong" for arrow in self.trace.arrows)
@@ -264,9 +251,8 @@ class _TraceDiagram:
         for place, row in enumerate(self.trace.rows):
             if row.label and self.size.labels:
                 kind = "wrong" if place == last else "news"
-                yield self._place_label(
-                    row.label, (self.x[row.node], self.y(place)), kind, place, 1
-                )
+                dot = self.x[row.node], self.y(place)
+                yield self._place_label(row.label, dot, kind, place, 1)
         below: Counter[str] = Counter()  # height of the labels under each column
         for arrow in self.trace.arrows:
             if arrow.receiver not in self.x or arrow.sender not in self.x or not arrow.words:
@@ -298,19 +284,15 @@ class _TraceDiagram:
             for way in (side, -side)
             for down in (-6, 4, 15, -16, 25)
         ]
-        _, _, left, base = min(
-            (self._placement_cost((px, py - 10, px + width, py + 3)), order, px, py)
-            for order, (px, py) in zip(count(), places)
-        )
+        left, base = min(places, key=lambda place: self._placement_cost(place, width))
         self.occupied_boxes.append((left, base - 10, left + width, base + 3))
         return self._text(text, left, base, f"label {kind}".strip(), step)
 
-    def _placement_cost(self, box: Box) -> int:
-        """Return a penalty for placing a label at ``box``; lower is better.
-
-        It grows with each line crossed and each label covered, and if the box leaves the diagram.
-        """
-        left, top, right, bottom = box
+    def _placement_cost(self, place: Point, width: float) -> int:
+        """Return the penalty of a label's position: for what it covers, and for sticking out."""
+        left, base = place
+        top, right, bottom = base - 10, left + width, base + 3
+        box = left, top, right, bottom
         crossed = sum(_line_crosses_box(box, *line) for line in self.lines)
         covered = sum(
             left < other[2] and other[0] < right and top < other[3] and other[1] < bottom

@@ -164,7 +164,6 @@ def _plan_case(
 
 
 def _designs(promises: Promises) -> list[Design]:
-    """Return the designs that a system with these guarantees belongs to."""
     belongs: dict[Design, bool] = {
         "single-leader": promises.has_leader,
         "consensus": promises.one_order and promises.durable,

@@ -102,9 +102,8 @@ def conclusion_lines(results: Results) -> Iterator[Line]:
     """Yield each conclusion whose conditions hold in every run, or else its neutral wording."""
     for conclusion in results.suite.conclusion:
         outcomes = results.evaluate(conclusion.when)
-        line = (
-            fill_text(conclusion.text, results) if outcomes is not None and all(outcomes) else None
-        )
+        is_true = outcomes is not None and all(outcomes)
+        line = fill_text(conclusion.text, results) if is_true else None
         if line := line or fill_text(conclusion.otherwise, results, is_neutral=True):
             yield [Span(conclusion.topic, "strong"), Span(": " if conclusion.topic else ""), *line]
 
@@ -116,7 +115,6 @@ def overview_table(results: Results) -> Table:
 
 
 def _side_columns(results: Results) -> list[str]:
-    """Return the headings of a table that has a column for each side."""
     kinds = {"leader": "Leader-based", "leaderless": "Leaderless"}
     cases = [results.main_case(side) for side in SIDES]
     return ["", *(column_head(f"{kinds[c.family]}: {c.system}", c.redundancy) for c in cases)]
@@ -128,17 +126,13 @@ def overview_row(section: SectionTable, results: Results) -> list[Cell]:
     shown = [result for result in section.result if result.overview]
     tested = claims_about_the_systems(section.claim, results)
     for side in SIDES:
-        claims = [line for c in tested if c.side == side for line in _claim_lines(c, results)]
-        lines = [
-            [
-                Span(f"{_result_label(result, series, results)}: "),
-                *value_line(series, result.metric),
-            ]
-            for result in shown
-            for series in results.select(result.of)
-            if series.family == side
-        ]
-        row.append([*claims, *lines])
+        lines = [line for c in tested if c.side == side for line in _claim_lines(c, results)]
+        for result in shown:
+            for series in results.select(result.of):
+                if series.family == side:
+                    label = Span(f"{_result_label(result, series, results)}: ")
+                    lines.append([label, *value_line(series, result.metric)])
+        row.append(lines)
     return row
 
 
@@ -237,21 +231,16 @@ def _chart(chart: ChartTable, all_series: Sequence[Series]) -> Chart | Table | N
 
 def _results_table(wanted: Sequence[ResultTable], results: Results) -> Table:
     """Return a row for each result and a column for each side, with the control runs' values."""
-    rows = []
+
+    def line(series: Series, metric: str) -> Line:
+        name = _qualifier(series, results)
+        return [Span(f"{name}: " if name else ""), *value_line(series, metric, with_control=True)]
+
+    rows: list[list[Cell]] = []
     for result in wanted:
-        row: list[Cell] = [result.label or metric_label(result.metric)]
-        for side in SIDES:
-            row.append(
-                [
-                    [
-                        Span(f"{name}: " if (name := _qualifier(series, results)) else ""),
-                        *value_line(series, result.metric, with_control=True),
-                    ]
-                    for series in results.select(result.of)
-                    if series.family == side
-                ]
-            )
-        rows.append(row)
+        selected = results.select(result.of)
+        cells = ([line(s, result.metric) for s in selected if s.family == side] for side in SIDES)
+        rows.append([result.label or metric_label(result.metric), *cells])
     return Table(_side_columns(results), rows)
 
 

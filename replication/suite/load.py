@@ -93,24 +93,20 @@ def _with_paths(experiment: ExperimentTable, folder: Path) -> ExperimentTable:
     """Resolve the names of scenario files that lie next to the suite file."""
 
     def resolve(source: str) -> str:
-        file = source.partition(".toml")
-        return (
-            str(folder / source) if file[1] and (folder / f"{file[0]}.toml").is_file() else source
-        )
+        stem, suffix, _ = source.partition(".toml")
+        return str(folder / source) if suffix and (folder / f"{stem}.toml").is_file() else source
 
     variants = [v.model_copy(update={"scenario": resolve(v.scenario)}) for v in experiment.variant]
-    return experiment.model_copy(
-        update={"scenario": resolve(experiment.scenario), "variant": variants}
-    )
+    resolved = {"scenario": resolve(experiment.scenario), "variant": variants}
+    return experiment.model_copy(update=resolved)
 
 
 def _check_experiments(suite: Suite, problems: Problems) -> None:
     if not suite.experiment:
         problems.add("experiment", "the suite has none, expected at least one [[experiment]]")
     if (count := sum(len(e.variants) for e in suite.experiment)) > VARIANTS_MAX:
-        problems.add(
-            "experiment", f"the suite has {count} variants, expected at most {VARIANTS_MAX}"
-        )
+        problem = f"the suite has {count} variants, expected at most {VARIANTS_MAX}"
+        problems.add("experiment", problem)
         return
     checked: set[str] = set()
     for index, experiment in enumerate(suite.experiment):

@@ -182,13 +182,10 @@ class Results:
         if not all(self.figure(r) and self.series[r.case_id].runs for r in references):
             return None
         involved = [self.series[reference.case_id] for reference in references]
-        rounds = [
-            (measured, index)
-            for measured in ((False,) if self.needs_simulated_runs(references) else (True, False))
-            for index in range(
-                max((len(s.measured if measured else s.simulated) for s in involved), default=0)
-            )
-        ]
+        rounds: list[tuple[bool, int]] = []
+        for measured in (False,) if self.needs_simulated_runs(references) else (True, False):
+            counts = (len(s.measured if measured else s.simulated) for s in involved)
+            rounds += ((measured, index) for index in range(max(counts, default=0)))
 
         def value(operand: Reference | Quantity, measured: bool, index: int) -> Quantity | None:
             if isinstance(operand, Quantity):

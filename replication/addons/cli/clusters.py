@@ -38,10 +38,8 @@ def find_cluster(runs: Path, name: str | None) -> "ClusterState":
     clusters = find_clusters(runs, name)
     if len(clusters) > 1:
         if len({state.folder.parent for state in clusters}) > 1:
-            choices = ", ".join(
-                f"{state.name} --out {state.folder.parents[1]}" for state in clusters
-            )
-            raise ConfigError([f"several clusters are up; specify one: {choices}"])
+            choices = (f"{state.name} --out {state.folder.parents[1]}" for state in clusters)
+            raise ConfigError([f"several clusters are up; specify one: {', '.join(choices)}"])
         names = ", ".join(state.name for state in clusters)
         raise ConfigError([f"several clusters are up: {names}; specify one by name"])
     return clusters[0]
@@ -51,9 +49,8 @@ def find_clusters(runs: Path, name: str | None) -> "list[ClusterState]":
     """Return the cluster called ``name``, or all for None; raise ConfigError if none is up."""
     alive = visible_clusters(runs, name)
     if not alive:
-        raise ConfigError(
-            [f"no cluster is up in {runs / UP_FOLDER}; start one: replication up raft"]
-        )
+        folder = runs / UP_FOLDER
+        raise ConfigError([f"no cluster is up in {folder}; start one: replication up raft"])
     matching = [state for state in alive if name in (None, state.name)]
     if not matching:
         names = ", ".join(state.name for state in alive)
@@ -150,41 +147,35 @@ def up_command(
     definition = load_backend(backend)
     name = name or definition.name.replace(":", "-")
     if definition.system is not None:
-        raise ConfigError(
-            [f"up: {definition.title} is a program, expected a built-in protocol or a database"]
-        )
+        expected = "a built-in protocol or a database"
+        raise ConfigError([f"up: {definition.title} is a program, expected {expected}"])
     if not re.fullmatch(NAME_PATTERN, name):  # it becomes the name of a folder
-        raise ConfigError(
-            [f'up: --name: "{name}" is not a valid name, expected {NAME_PATTERN_DESCRIPTION}']
-        )
+        problem = f'"{name}" is not a valid name, expected {NAME_PATTERN_DESCRIPTION}'
+        raise ConfigError([f"up: --name: {problem}"])
     folder = runs / UP_FOLDER / name
     if definition.engine is not None:
         if sync != "always":
             raise ConfigError(["up: --sync applies only to built-in protocols"])
-        _up_database(
-            definition, name, nodes or DEFAULT_DATABASE_NODES, overrides, folder, load, output
-        )
+        nodes = nodes or DEFAULT_DATABASE_NODES
+        _up_database(definition, name, nodes, overrides, folder, load, output)
         return
     if load is not None:
         raise ConfigError(["up: --load applies only to real databases"])
-    nodes, settings = _resolve_nodes_and_settings(
-        definition, backend_path(backend), folder, nodes, overrides
-    )
+    path = backend_path(backend)
+    nodes, settings = _resolve_nodes_and_settings(definition, path, folder, nodes, overrides)
     promises = definition.promises(settings, nodes)
     if promises.election and folder.exists() and promises.election.failover_ns > SLOW_FAILOVER_NS:
         seconds = promises.election.failover_ns / 1e9
         note = f"{name} has existing data: electing a leader may take up to {seconds:g} s."
         click.echo(note, err=output == "json")
-    state = start_protocol_cluster(
-        name,
-        ClusterSpec(
-            nodes=tuple(f"n{number}" for number in range(1, nodes + 1)),
-            backend=BackendChoice(backend, backend_path(backend), settings),
-            family=definition.family,
-            folder=folder,
-            sync=sync,
-        ),
+    spec = ClusterSpec(
+        nodes=tuple(f"n{number}" for number in range(1, nodes + 1)),
+        backend=BackendChoice(backend, path, settings),
+        family=definition.family,
+        folder=folder,
+        sync=sync,
     )
+    state = start_protocol_cluster(name, spec)
     overview = query_overview(state)
     running = f"{len(state.pids)} of " if len(state.pids) < nodes else ""
     lines = [f"{name} is up: {running}{nodes} nodes. {promises.sentence}"]
@@ -324,8 +315,7 @@ def renew_command(name: str | None, load: Path | None, keep_data: bool, runs: Pa
         raise ConfigError(["renew: --load replaces all data; do not combine it with --keep-data"])
     state = find_cluster(runs, name)
     if not state.is_database and not keep_data:
-        raise ConfigError(
-            [f"renew: {state.name} is a built-in protocol, which keeps its data; add --keep-data"]
-        )
+        problem = f"{state.name} is a built-in protocol, which keeps its data"
+        raise ConfigError([f"renew: {problem}; add --keep-data"])
     request(state, "reset", script=read_script(load), keep_data=keep_data)
     click.echo(f"{state.name} is ready")

@@ -4,6 +4,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -30,12 +31,7 @@ PROGRESS_INTERVAL_S = 5  # between progress lines of one stage, if they go to a 
 @workers_option
 @runs_option
 def decide_command(
-    needs: Path | None,
-    example: bool,
-    real: bool,
-    seed: int,
-    workers: int | str | None,
-    runs: Path,
+    needs: Path | None, example: bool, real: bool, seed: int, workers: int | str | None, runs: Path
 ) -> None:
     """Recommend leader-based or leaderless replication.
 
@@ -114,14 +110,11 @@ def _prompt_for_requirements(answers_path: Path) -> Path:
     from replication.plan.reference import ReferenceKey
     from replication.plan.units import to_toml
 
-    def make_parser(key: ReferenceKey) -> Callable[[str], Any]:
-        def parse_answer(text: str) -> Any:
-            try:
-                return parse_typed_answer(key, text)
-            except ValueError as error:
-                raise click.UsageError(str(error)) from None
-
-        return parse_answer
+    def parse_answer(key: ReferenceKey, text: str) -> Any:
+        try:
+            return parse_typed_answer(key, text)
+        except ValueError as error:
+            raise click.UsageError(str(error)) from None
 
     answers = read_toml(answers_path) if answers_path.exists() else {}
     answers_path.parent.mkdir(parents=True, exist_ok=True)
@@ -132,15 +125,14 @@ def _prompt_for_requirements(answers_path: Path) -> Path:
                 key.description,
                 default=before,
                 show_default=bool(before),
-                value_proc=make_parser(key),
+                value_proc=partial(parse_answer, key),
             )
         except click.Abort:
             # Piped answers written for an earlier release end before the last question.
             if key is not QUESTIONS[-1] or is_terminal(sys.stdin):
                 raise
-        answers_path.write_text(
-            to_toml(answers, "The answers to replication decide"), encoding="utf-8"
-        )
+        text = to_toml(answers, "The answers to replication decide")
+        answers_path.write_text(text, encoding="utf-8")
     click.echo(f"Answers saved. To reuse them: replication decide {answers_path}", err=True)
     return answers_path
 

@@ -118,9 +118,8 @@ def get_command(key: str, **options: Any) -> None:
         for version in live:
             click.echo(version.value)
     if len(live) > 1:
-        click.echo(
-            f"{len(live)} siblings: concurrent writes that have not been reconciled", err=True
-        )
+        note = f"{len(live)} siblings: concurrent writes that have not been reconciled"
+        click.echo(note, err=True)
     if not live:
         click.echo(f"{key} does not exist", err=True)
         raise SystemExit(1)
@@ -237,9 +236,8 @@ def _run_transaction(
         kind = OperationKind.GET if value is None else OperationKind.PUT
         if key in expected:
             kind = OperationKind.COMPARE_AND_SET
-        parts.append(
-            PlannedOperation(client, number, None, kind, key, value, expected.pop(key, None))
-        )
+        condition = expected.pop(key, None)
+        parts.append(PlannedOperation(client, number, None, kind, key, value, condition))
     for key, value in expected.items():
         check = PlannedOperation(client, 0, None, OperationKind.GET, key, expected=value)
         parts.append(replace(check, expects_last=True))
@@ -299,9 +297,8 @@ def _run_operation(
     replicas, context = options.get("replicas"), options.get("context", b"")
     problems = []
     if options["node"] not in (None, *state.endpoints):
-        problems.append(
-            f"unknown node {options['node']!r}; the nodes are {', '.join(state.endpoints)}"
-        )
+        nodes = ", ".join(state.endpoints)
+        problems.append(f"unknown node {options['node']!r}; the nodes are {nodes}")
     if replicas is not None and state.family is Family.LEADER:
         problems.append(f"--replicas applies only to leaderless clusters, not to {state.backend}")
     if problems:
@@ -353,7 +350,6 @@ async def _send_operations(
 
 
 def _exit_with_failure(operation: Operation) -> NoReturn:
-    """Exit with an error that distinguishes a definite failure from an unknown outcome."""
     definite = operation.outcome is Outcome.FAIL
     outcome = "failed" if definite else "outcome unknown (it may have taken effect, or may still)"
     click.echo(f"{outcome}: {operation.error}: {operation.message}", err=True)

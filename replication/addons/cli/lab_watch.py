@@ -53,10 +53,7 @@ def watch_command(
 def _first_failed_part(
     lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int | None
 ) -> "PartResult":
-    """Check the simulated parts of a lab in order; return the result of the first that fails.
-
-    If ``part`` is given, only that part is checked. Raises ConfigError if no part fails.
-    """
+    """Return the result of the first simulated part that fails; raise ConfigError if none does."""
     from replication.lab.checker import check_lab
 
     parts = dict(enumerate(task.parts(lab), 1))
@@ -72,16 +69,12 @@ def _first_failed_part(
         if result.failure is not None:
             return result
     which = f"part {part}" if part else "every simulated part"
-    raise ConfigError(
-        [f"{which} passes, so there is nothing to watch; `replication lab check` runs all parts"]
-    )
+    problem = f"{which} passes, so there is nothing to watch"
+    raise ConfigError([f"{problem}; `replication lab check` runs all parts"])
 
 
 def _load_failure(lab: "Lab", result: "PartResult", folder: Path) -> "Failure":
-    """Load the student's protocol, and return the data needed to replay its failed run.
-
-    Raises ConfigError if the part failed without a run that could be replayed.
-    """
+    """Load the student's protocol and its failed run; raise ConfigError if there is no run."""
     from replication.addons.live.failure_replay import Failure
     from replication.lab.checker import read_source
     from replication.lab.explanation import explain_failure

@@ -89,9 +89,8 @@ def _select(option: str, text: str | None, known: Sequence[str]) -> Sequence[str
     """Return the names that an option lists, or all ``known`` names if it is not given."""
     names = parse_system_names(text) if text else known
     if unknown := [name for name in names if name not in known]:
-        raise ConfigError(
-            [f"{option}: {unknown[0]} has no fault tests; choose from: {', '.join(known)}"]
-        )
+        choices = ", ".join(known)
+        raise ConfigError([f"{option}: {unknown[0]} has no fault tests; choose from: {choices}"])
     return names
 
 

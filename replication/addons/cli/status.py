@@ -117,7 +117,6 @@ def _notes(cluster: Json) -> list[str]:
 
 
 def _show_live_status(runs: Path, name: str | None) -> None:
-    """Show the status tables of the running clusters, and refresh them until Ctrl-C."""
     from rich.console import Group
     from rich.live import Live
     from rich.text import Text

@@ -80,13 +80,12 @@ def _print_systems(console: "Console") -> None:
                 continue
             if backend.name in LIBRARIES:
                 table.add_row(backend.name, backend.title, _installation_status(backend.name))
-                continue
-            if backend.engine is None:
+            elif backend.engine is None:
                 table.add_row(backend.name, backend.title, "built in")
-                continue
-            real = f"{backend.title} (real database)"
-            memory = f"{backend.engine.package.memory_mb} MB"
-            table.add_row(backend.name, real, _installation_status(backend.name), memory)
+            else:
+                real = f"{backend.title} (real database)"
+                memory = f"{backend.engine.package.memory_mb} MB"
+                table.add_row(backend.name, real, _installation_status(backend.name), memory)
         console.print(table)
         table = Table(box=None)
         leads = family is Family.LEADER

@@ -8,7 +8,6 @@
     trials        the scenarios that measure them, and metrics with their range over the seeds
     partition     the results of the trial that isolates a region
     products      products that work like a candidate, with their relevant settings
-    measured      the worst figures of each product in the database results
     figures       every known outage and data loss, with its provenance
     requirements  which designs and products meet each requirement, by their worst figure
     recommend     the best candidate, the runner-up, and the advice under other requirements

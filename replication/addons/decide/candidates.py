@@ -7,6 +7,7 @@ from typing import Any
 from replication.addons.decide.needs import Needs
 from replication.backends.models import load_models
 from replication.compat import with_callable_module
+from replication.plan.units import parse_duration_ns
 from replication.protocol import MILLISECOND_NS
 
 
@@ -38,24 +39,11 @@ def candidates(needs: Needs) -> tuple[Candidate, ...]:
     The order matters: if two designs are equally good, the earlier one is recommended.
     """
     majority = len(node_names(needs)) // 2 + 1
-    quorum = {
-        "n": needs.n,
-        "w": write_quorum(needs),
-        "r": read_quorum(needs),
-        **_CASSANDRA_SETTINGS,
-    }
     copies = write_quorum(needs)
+    quorum = {"n": needs.n, "w": copies, "r": read_quorum(needs), **_CASSANDRA_SETTINGS}
     elections = _election_settings(needs)
-    standbys = {
-        **_PATRONI_SETTINGS,
-        **_read_settings(needs, "primary"),
-        "priority": _leader_priority(needs),
-    }
-    raft = {
-        **elections,
-        **_read_settings(needs, "linearizable"),
-        "priority": _leader_priority(needs),
-    }
+    standbys = {**_PATRONI_SETTINGS, **_leader_settings(needs, "primary")}
+    raft = {**elections, **_leader_settings(needs, "linearizable")}
     return (
         Candidate("consensus", "Single-leader with consensus", "raft", majority, raft,
                   _parse_milliseconds(elections["election_timeout_max"])),
@@ -75,18 +63,12 @@ def candidates(needs: Needs) -> tuple[Candidate, ...]:
 
 
 def write_quorum(needs: Needs) -> int:
-    """Return the write quorum W that the user chose, or derive it from the requirements.
-
-    The derived W is 1 if writes may be lost, and a majority of N otherwise.
-    """
+    """Return the user's W; by default 1 if writes may be lost, and else a majority of N."""
     return needs.w or (1 if needs.may_lose_writes else min(needs.n, needs.n // 2 + 1))
 
 
 def read_quorum(needs: Needs) -> int:
-    """Return the read quorum R that the user chose, or derive it from the requirements.
-
-    The derived R is 1 if stale reads are allowed, and N - W + 1 otherwise.
-    """
+    """Return the user's R; by default 1 if reads may be stale, and else N - W + 1."""
     return needs.r or (1 if needs.may_read_stale else needs.n - write_quorum(needs) + 1)
 
 
@@ -99,8 +81,6 @@ _CASSANDRA_SETTINGS = {"read_fanout": "digest", "hedge_percentile": 99}
 
 
 def _parse_milliseconds(text: str) -> int:
-    from replication.plan.units import parse_duration_ns
-
     return parse_duration_ns(text) // MILLISECOND_NS
 
 
@@ -126,9 +106,9 @@ def _election_settings(needs: Needs) -> dict[str, str]:
     }
 
 
-def _read_settings(needs: Needs, strict: str) -> dict[str, str]:
-    """Return the ``default_read`` setting: "local" if stale reads are allowed, else ``strict``."""
-    return {"default_read": "local" if needs.may_read_stale else strict}
+def _leader_settings(needs: Needs, strict_read: str) -> dict[str, str]:
+    read = "local" if needs.may_read_stale else strict_read
+    return {"default_read": read, "priority": ", ".join(rank_leaders(needs))}
 
 
 def node_names(needs: Needs) -> Sequence[str]:
@@ -167,10 +147,6 @@ def rank_leaders(needs: Needs) -> Sequence[str]:
 def leader_region(needs: Needs) -> str:
     """Return the best region for a leader, or "" if there are no regions."""
     return region_of(needs, rank_leaders(needs)[0])
-
-
-def _leader_priority(needs: Needs) -> str:
-    return ", ".join(rank_leaders(needs))
 
 
 def _round_trip_ns(needs: Needs, one: str, other: str) -> int:

@@ -93,7 +93,7 @@ def cautions(advice: Advice) -> Iterator[str]:
     needed = len(nodes) // 2 + 1 if best.has_leader else best.copies
     if len(work.regions) > 1 and outside < needed < len(nodes):
         yield (
-            f"{len(nodes) - outside} of the {len(nodes)} machines are in {_isolated_region(work)}. "
+            f"{len(nodes) - outside} of the {len(nodes)} machines are in {isolated_region(work)}. "
             "If that whole region fails, writes stop, and writes that only it had stored are "
             "lost. Surviving the loss of any region takes a third region."
         )
@@ -199,7 +199,7 @@ def _describe_partition(advice: Advice) -> Iterator[str]:
     }
     if advice.advised not in summaries:
         return
-    summary, region = summaries[advice.advised], _isolated_region(work)
+    summary, region = summaries[advice.advised], isolated_region(work)
     yield (
         f"In runs of the design, {region} was isolated for "
         f"{format_exact_ms(partition_ms(work))}. Its clients: "
@@ -270,10 +270,8 @@ def _describe_outcome(alternative: Alternative) -> str:
     advice, design = alternative.advice, alternative.candidate
     choice = _describe_choice(advice, design)
     if advice.missed:
-        return (
-            f"no design meets everything. The closest, {choice}, "
-            f"{_describe_misses(advice, design)}."
-        )
+        misses = _describe_misses(advice, design)
+        return f"no design meets everything. The closest, {choice}, {misses}."
     location = _leader_location(advice, design)
     where = f", with the leader in {location}" if location else ""
     return f"{choice}. {_describe_latencies(advice, design)}{where}."
@@ -314,10 +312,8 @@ def _describe_cost(advice: Advice) -> Iterator[str]:
         yield f"Memory per empty node: {', '.join(idle_memory)}."
     for product in products:
         if product.synced is not None:
-            yield (
-                f"If all machines lose power at once, with {product.name}: "
-                f"{product.synced.description}"
-            )
+            synced = product.synced.description
+            yield f"If all machines lose power at once, with {product.name}: {synced}"
     if advice.traffic is not None and advice.traffic.value is not None:
         per_month = advice.traffic.value * work.rate * MONTH_S / 1e9
         yield (
@@ -381,22 +377,19 @@ def _describe_choice(advice: Advice, candidate: Candidate) -> str:
 
 def _product_names(advice: Advice, candidate: Candidate) -> str:
     """List the products that implement a design, as in "etcd, CockroachDB or MongoDB"."""
-    return join_names(
-        [product.name for product in recommended_products(advice, candidate)], None, "or"
-    )
+    names = [product.name for product in recommended_products(advice, candidate)]
+    return join_names(names, None, "or")
 
 
 def _leader_location(advice: Advice, candidate: Candidate) -> str:
-    """Return the name of the best region for a design's leader.
-
-    Returns "" if the design has no single leader, or if there are fewer than two regions.
-    """
+    """Return the best region for a design's single leader; "" if there is no such choice."""
     if not candidate.has_leader or len(advice.work.regions) < 2:
         return ""
     return region_display_name(leader_region(advice.work))
 
 
-def _isolated_region(needs: Needs) -> str:
+def isolated_region(needs: Needs) -> str:
+    """Return the name of the region that the partition trial isolates."""
     return region_display_name(leader_region(needs))
 
 

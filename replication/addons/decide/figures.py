@@ -125,8 +125,7 @@ def trial_outages(needs: Needs, candidate: Candidate, trials: Sequence[Trial]) -
         outage_ns = outage_or_infinity(crash.worst, fault_ms(needs, candidate))
         yield _outage(outage_ns, provenance, f"worst of {runs} of the design with a crash")
     if partition := summarize_partition(needs, trials):
-        basis = f"worst of {pluralize(partition.runs, 'run')} of the design with a partition"
-        yield _outage(partition.outage_ns, provenance, basis)
+        yield _outage(partition.outage_ns, provenance, _partition_basis(partition.runs))
 
 
 def design_losses(needs: Needs, candidate: Candidate, trials: Sequence[Trial]) -> Iterator[Figure]:
@@ -142,12 +141,12 @@ def design_losses(needs: Needs, candidate: Candidate, trials: Sequence[Trial]) -
         basis = f"a write is on {candidate.copies} machines before it is acknowledged"
         yield _loss(False, Provenance.DERIVED, basis)
     if (partition := summarize_partition(needs, trials)) and partition.lost_writes:
-        yield Figure(
-            partition.lost_writes,
-            pluralize(partition.lost_writes, "write"),
-            _trial_provenance(trials),
-            f"worst of {pluralize(partition.runs, 'run')} of the design with a partition",
-        )
+        text, basis = pluralize(partition.lost_writes, "write"), _partition_basis(partition.runs)
+        yield Figure(partition.lost_writes, text, _trial_provenance(trials), basis)
+
+
+def _partition_basis(runs: int) -> str:
+    return f"worst of {pluralize(runs, 'run')} of the design with a partition"
 
 
 def _trial_provenance(trials: Sequence[Trial]) -> Provenance:

@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from replication.addons.decide.candidates import Candidate, candidates
@@ -62,17 +63,12 @@ def decide(
             pool = stack.enter_context(open_workers(workers, jobs, backends))
         folder = run_directory.create(runs, "decide", seed, time.time_ns())
         runner = _TrialRunner(folder, on_progress, pool, seed)
-        advice = advise(
-            needs,
-            runner.run_trials("comparing the designs", needs, designs, names),
-            lambda changed, wanted: runner.run_trials(
-                "trying other requirements", changed, wanted, names
-            ),
-        )
+        compared = runner.run_trials("comparing the designs", needs, designs, names)
+        run_alternatives = partial(runner.run_trials, "trying other requirements", names=names)
+        advice = advise(needs, compared, run_alternatives)
         if len(needs.regions) > 1:
-            [trials] = runner.run_trials(
-                "measuring the traffic between regions", needs, [advice.advised], [TRAFFIC]
-            ).values()
+            stage = "measuring the traffic between regions"
+            [trials] = runner.run_trials(stage, needs, [advice.advised], [TRAFFIC]).values()
             advice = replace(advice, traffic=summarize_metric(trials, TRAFFIC, "region-bytes"))
     runner.save_reports(list(linked_trials(advice)))
     write_json(folder / run_directory.FINDINGS, {"verdict": "valid"})

@@ -28,10 +28,7 @@ ROUND_TRIP_MS_MAX = 2_000  # the duration of every trial grows with the longest 
 
 @dataclass(frozen=True, slots=True)
 class Needs:
-    """The user's workload and requirements, as entered in ``replication decide``.
-
-    Every field has a default that suits a typical application.
-    """
+    """The user's workload and requirements. The defaults suit a typical application."""
 
     regions: tuple[str, ...] = setting(
         (),
@@ -97,9 +94,8 @@ class Needs:
 def _distances_ns(
     own: tuple[tuple[str, tuple[tuple[str, str], ...]], ...],
 ) -> Mapping[tuple[str, str], int]:
-    return merge_round_trips(
-        {one: {other: parse_duration_ns(text) for other, text in row} for one, row in own}
-    )
+    parsed = {one: {other: parse_duration_ns(text) for other, text in row} for one, row in own}
+    return merge_round_trips(parsed)
 
 
 def read_needs(path: Path) -> Needs:
@@ -112,10 +108,8 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
     problems = Problems(source)
     own = tables.get("round_trips")
     named = own if isinstance(own, Mapping) else {}
-    known = {
-        *named,
-        *(region for row in named.values() if isinstance(row, Mapping) for region in row),
-    }
+    rows = [row for row in named.values() if isinstance(row, Mapping)]
+    known = {*named, *(region for row in rows for region in row)}
     parsed = dict(tables)
     for key in QUESTIONS:
         value = tables.get(key.name)
@@ -123,9 +117,8 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
             if isinstance(value, str):
                 parsed[key.name] = parse_typed_answer(key, value, known)
             elif key.name == "regions" and isinstance(value, list):
-                parsed[key.name] = list(
-                    dict.fromkeys(_canonical_region(str(region), known) for region in value)
-                )
+                regions = (_canonical_region(str(region), known) for region in value)
+                parsed[key.name] = list(dict.fromkeys(regions))
         except ValueError as error:
             problems.add(key.name, str(error))
             del parsed[key.name]
@@ -141,9 +134,8 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
                 problems.add(("round_trips", one, other), str(error))
     problems.raise_if_any()
     for one, other in region_pairs_without_round_trip(needs.regions, needs.distances_ns):
-        problems.add(
-            "round_trips", f'no round-trip time between {one} and {other}; add one such as "80ms"'
-        )
+        problem = f'no round-trip time between {one} and {other}; add one such as "80ms"'
+        problems.add("round_trips", problem)
     problems.raise_if_any()
     return needs
 
@@ -151,9 +143,8 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
 def needs_toml() -> str:
     """Return the text of an example requirements file, with every key at its default value."""
     lines = ReferenceTable("", "", setting_keys(Needs)).lines()
-    return "\n".join(
-        ["# Enter your requirements, then run: replication decide needs.toml", "", *lines, ""]
-    )
+    hint = "# Enter your requirements, then run: replication decide needs.toml"
+    return "\n".join([hint, "", *lines, ""])
 
 
 # The questions asked interactively; the other keys can only be set in a file.
@@ -200,9 +191,8 @@ def _parse_number(text: str) -> int:
 def _parse_size(text: str) -> int:
     match = _BYTES.fullmatch(text)
     assert match is not None, "the pattern matches any text"
-    return _parse_number(match[1]) * {"k": 1024, "m": 1024 * 1024}.get(
-        (match[2] or "").casefold(), 1
-    )
+    multiple = {"k": 1024, "m": 1024 * 1024}.get((match[2] or "").casefold(), 1)
+    return _parse_number(match[1]) * multiple
 
 
 def _parse_duration(text: str) -> str:
@@ -211,10 +201,8 @@ def _parse_duration(text: str) -> str:
         if re.fullmatch(r"[\d.]+", text):
             raise ValueError(f'"{text}" has no unit, expected "{text} s" or "{text} minutes"')
         raise ValueError(f'"{text}" is not a duration such as "10 s" or "1 minute"')
-    unit = next(
-        (unit for unit, spellings in _TIME_UNITS.items() if match[2].casefold() in spellings), None
-    )
-    if unit is None:
+    units = (unit for unit, spellings in _TIME_UNITS.items() if match[2].casefold() in spellings)
+    if (unit := next(units, None)) is None:
         raise ValueError(f'"{match[2]}" is not a time unit, expected ms, s, minutes or hours')
     written = f"{1 if match[1][0].isalpha() else match[1]}{unit}"
     parse_duration_ns(written)  # raises ValueError if it is invalid

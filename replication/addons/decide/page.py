@@ -1,10 +1,10 @@
 """The report of ``replication decide``: the recommendation, then the evidence for it."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from replication.addons.decide.candidates import Candidate, leader_region
+from replication.addons.decide.candidates import Candidate
 from replication.addons.decide.explain import (
     cautions,
     describe_side,
@@ -12,8 +12,8 @@ from replication.addons.decide.explain import (
     explain_advice,
     format_with_range,
     headline,
+    isolated_region,
     recommended_products,
-    region_display_name,
 )
 from replication.addons.decide.figures import Figure
 from replication.addons.decide.partition import summarize_partition
@@ -135,7 +135,7 @@ def _results(advice: Advice, candidate: Candidate) -> Iterator[tuple[str, Span, 
         value = Span(format_metric(name, metric.value), tooltip=format_with_range(metric))
         yield label, value, metric.trial
     if partition := summarize_partition(advice.work, trials):
-        region = region_display_name(leader_region(advice.work))
+        region = isolated_region(advice.work)
         for label, text in (
             ("its clients (median)", describe_side(partition.isolated)),
             ("other clients (median)", describe_side(partition.others)),
@@ -145,14 +145,9 @@ def _results(advice: Advice, candidate: Candidate) -> Iterator[tuple[str, Span, 
 
 
 def _figures_table(advice: Advice) -> Table:
-    def cell(figures: Sequence[Figure], used: Figure) -> Cell:
-        return [
-            [
-                Span(f.text, "strong" if f is used else ""),
-                Span(f" ({f.provenance}: {f.basis})", "note"),
-            ]
-            for f in figures
-        ]
+    def line(figure: Figure, used: Figure) -> list[Span]:
+        note = Span(f" ({figure.provenance}: {figure.basis})", "note")
+        return [Span(figure.text, "strong" if figure is used else ""), note]
 
     rows: list[list[Cell]] = []
     for design, options in advice.options.items():
@@ -164,8 +159,9 @@ def _figures_table(advice: Advice) -> Table:
                 notes.append(f"Power loss on all machines: {product.synced.description}")
             if advice.work.together and product.transactions:
                 notes.append(f"Transactions: {product.transactions}.")
-            figures = cell(option.outages, option.outage), cell(option.losses, option.loss)
-            rows.append([[product.name, Span(design.name, "note")], *figures, notes])
+            outages = [line(figure, option.outage) for figure in option.outages]
+            losses = [line(figure, option.loss) for figure in option.losses]
+            rows.append([[product.name, Span(design.name, "note")], outages, losses, notes])
     note = "The requirements were judged by the figures in bold."
     return Table(["Product", "Write outage", "Lost writes", "Notes"], rows, note=note)
 

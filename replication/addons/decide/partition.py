@@ -60,7 +60,6 @@ def _count(run: Trial, metric: str) -> int:
 
 
 def _side_availability(needs: Needs, run: Trial, *, isolated: bool) -> SideAvailability:
-    """Return the availability for writes on one side of the partition in one run."""
     # The groups are in the order of the fault's sides.
     groups = [group for name, group in run.side.availability.items() if "writes of " in name]
     sides = [side for fault in run.side.faults for side in fault.sides]

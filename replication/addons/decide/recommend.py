@@ -189,9 +189,8 @@ def _with_alternatives(advice: Advice, source: TrialSource) -> Advice:
         result = _try_changes(advice.work, changes, source)
         if result is None:
             return None
-        differs = result.advised.key != advice.advised.key or (
-            bool(result.missed) != bool(advice.missed)
-        )
+        is_other_design = result.advised.key != advice.advised.key
+        differs = is_other_design or bool(result.missed) != bool(advice.missed)
         if differs:
             others.append(Alternative(changes, result))
         return differs
@@ -214,9 +213,8 @@ def _with_alternatives(advice: Advice, source: TrialSource) -> Advice:
 def _answer_changes(needs: Needs) -> Iterator[Change]:
     for field, lax, lax_condition, strict_condition in _ANSWERS:
         value = not getattr(needs, field)
-        yield Change(
-            field, value, lax_condition if value == lax else strict_condition, value == lax
-        )
+        relaxes = value == lax
+        yield Change(field, value, lax_condition if relaxes else strict_condition, relaxes)
 
 
 def _longer_outages(advice: Advice) -> Iterator[Change]:

@@ -63,18 +63,11 @@ def rank_options(needs: Needs, candidate: Candidate, trials: Sequence[Trial]) ->
     outages = list(design_outages(needs, candidate))
     tried = list(trial_outages(needs, candidate, trials))
     losses = list(design_losses(needs, candidate, trials))
-    options = [
-        Option(
-            product,
-            [
-                *product_outages(needs, candidate, product),
-                *outages,
-                *(tried if product.fails_over_like_design else ()),
-            ],
-            [*product_losses(candidate, product), *losses],
-        )
-        for product in matching_products(needs, candidate)
-    ]
+    options = []
+    for product in matching_products(needs, candidate):
+        known = [*product_outages(needs, candidate, product), *outages]
+        known += tried if product.fails_over_like_design else ()
+        options.append(Option(product, known, [*product_losses(candidate, product), *losses]))
     options.sort(key=lambda option: option.shortfall(needs))
     return options or [Option(None, [*outages, *tried], losses)]
 

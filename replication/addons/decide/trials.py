@@ -231,13 +231,14 @@ def fault_ms(needs: Needs, candidate: Candidate) -> int:
 
 
 def _fault_free_trial(needs: Needs, _: Candidate, rate: int) -> dict[str, Any]:
-    """Return, as TOML tables, a scenario that runs the user's workload without faults.
+    """Return the tables of the user's workload without faults, at ``rate`` operations per second.
 
-    ``needs`` describes that workload, and ``rate`` is in operations per second. The tables omit the
-    number of clients, so the run uses enough clients for the rate. The scenario is the same for
-    every candidate design.
+    They omit the number of clients, so the run uses enough clients for the rate.
     """
     warmup_ms = _warmup_ms(needs)
+    # Poisson arrivals model independent users. Across regions the spacing is constant: with two
+    # arrivals close together at one client, the second would have to queue.
+    arrivals = _constant_arrivals if longest_round_trip_ms(needs) else _poisson_arrivals
     return {
         "run": {
             "duration": f"{warmup_ms + measured_ms(needs, rate)}ms",
@@ -247,11 +248,7 @@ def _fault_free_trial(needs: Needs, _: Candidate, rate: int) -> dict[str, Any]:
         "workload": {
             "mix": _operation_mix(needs),
             "keys": {"count": trial_keys(needs)},
-            # Poisson arrivals model independent users. Across regions the spacing is constant:
-            # with two arrivals close together at one client, the second would have to queue.
-            "arrival": _constant_arrivals(rate)
-            if longest_round_trip_ms(needs)
-            else _poisson_arrivals(rate),
+            "arrival": arrivals(rate),
         },
     }
 
@@ -283,13 +280,12 @@ def _crash_trial(needs: Needs, candidate: Candidate, _: int) -> dict[str, Any]:
     dead_ms = fault_ms(needs, candidate)
     start_ms = 1_000 + 4 * longest_round_trip_ms(needs)
     duration_ms = start_ms + dead_ms + 200
+    kill = {"kind": "kill", "at": f"{start_ms}ms", "for": f"{dead_ms}ms", "target": "leader"}
     return {
         "run": {"duration": f"{duration_ms}ms", "warmup": f"{start_ms // 2}ms"},
         "settings": _without_priority(candidate),
         "workload": _write_workload(CRASH_WRITES, duration_ms),
-        "fault": [
-            {"kind": "kill", "at": f"{start_ms}ms", "for": f"{dead_ms}ms", "target": "leader"}
-        ],
+        "fault": [kill],
     }
 
 

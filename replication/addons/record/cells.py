@@ -108,9 +108,8 @@ class Results:
     def cell(self, row: Row, column: Column) -> Cell:
         """Return the cell at ``row`` and ``column``."""
         runs = self.runs(row, column.experiment)
-        return Cell(
-            row, column, [run for run in runs if run.figures.get(column.metric) is not None]
-        )
+        measured = [run for run in runs if run.figures.get(column.metric) is not None]
+        return Cell(row, column, measured)
 
     def control(self, cell: Cell) -> Cell | None:
         """Return a cell in which every run found ``cell``'s anomaly; prefer its database."""

@@ -89,7 +89,6 @@ def _describe_downtime(row: Row, results: Results) -> str:
 
 
 def _describe_cell(cell: Cell, results: Results) -> Iterator[str]:
-    """Yield the sentences that state and explain the result in ``cell``."""
     column, name = cell.column, cell.column.anomaly.capitalize()
     per_run = ", ".join(f"{value:,}" for value in cell.values)
     attempts = f"{cell.attempts:,} {column.attempts_noun}"

@@ -59,9 +59,8 @@ class Column:
 
 
 def _lost_writes(name: str, heading: str, experiment: Experiment) -> Column:
-    return Column(
-        name, heading, experiment, LOST, "lost writes", ACKNOWLEDGED, "acknowledged writes"
-    )
+    noun = "acknowledged writes"
+    return Column(name, heading, experiment, LOST, "lost writes", ACKNOWLEDGED, noun)
 
 
 def _stale_reads(name: str, heading: str, experiment: Experiment) -> Column:
@@ -69,17 +68,8 @@ def _stale_reads(name: str, heading: str, experiment: Experiment) -> Column:
 
 
 def _total(name: str, heading: str, experiment: Experiment, control: Column | None) -> Column:
-    return Column(
-        name,
-        heading,
-        experiment,
-        TOTAL,
-        "lost updates",
-        TRANSFERS,
-        "transfers",
-        TOTAL_BALANCE,
-        control,
-    )
+    anomaly, attempts = (TOTAL, "lost updates"), (TRANSFERS, "transfers")
+    return Column(name, heading, experiment, *anomaly, *attempts, TOTAL_BALANCE, control)
 
 
 def _wrong_sums(name: str, heading: str, experiment: Experiment, control: Column | None) -> Column:

@@ -115,7 +115,6 @@ def _result(job: Job, plan: Plan, findings: RunFindings) -> Run:
 
 
 def _inconclusive_reason(side: SideFindings) -> str:
-    """Return why a run is inconclusive, or "" if it is conclusive."""
     ineffective = [
         f"fault {fault.number} had no effect" for fault in side.faults if not fault.effective
     ]

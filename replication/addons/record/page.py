@@ -90,6 +90,7 @@ def published_blocks(findings: Sequence[str]) -> list[Block]:
 
 def summary_page(results: Results) -> Document:
     failover = {"Detection timeout": _detection_timeout, "Write downtime": results.downtime}
+    client = {"Recommended client": _transfer_client}
     published = [f"**{_link(d)}.** {d.published[0]}" for d in results.databases if d.published]
     versions: list[list[Cell]] = [
         [prose(_link(d)), *describe_release(d, results)] for d in results.databases
@@ -107,12 +108,7 @@ def summary_page(results: Results) -> Document:
         Heading("Stale reads"),
         _table(results, {}, experiments.STALE_COLUMNS, STALE_READS),
         Heading("Lost updates in concurrent transfers"),
-        _table(
-            results,
-            {"Recommended client": _transfer_client},
-            experiments.TRANSFER_COLUMNS,
-            TRANSFERS,
-        ),
+        _table(results, client, experiments.TRANSFER_COLUMNS, TRANSFERS),
         *published_blocks(published),
         Heading("Versions"),
         Table(["", "version", "tested", "support"], versions),
@@ -122,7 +118,6 @@ def summary_page(results: Results) -> Document:
 
 
 def _describe_load(results: Results) -> str:
-    """Say how many runs had an overloaded machine, or return "" if none had."""
     runs = [run for database in results.databases for run in results.database_runs(database)]
     if not (busy := sum(run.busy for run in runs)):
         return ""

@@ -86,9 +86,8 @@ def read_runs(folder: Path) -> list[Run]:
     except FileNotFoundError:
         return []
     except (ValueError, KeyError, TypeError, msgspec.ValidationError) as error:
-        raise ConfigError(
-            [f"{path}: not a valid database results file ({error}); move or delete it"]
-        ) from None
+        problem = f"{path}: not a valid database results file ({error}); move or delete it"
+        raise ConfigError([problem]) from None
 
 
 def write_runs(folder: Path, runs: Iterable[Run]) -> None:

@@ -6,6 +6,7 @@ The manual is Markdown with links that work in the repository; Sphinx turns it i
 import re
 import shutil
 from collections.abc import Iterator, Sequence
+from io import StringIO
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -67,9 +68,8 @@ def require_site_prerequisites(root: Path) -> None:
     try:
         import sphinx.application  # noqa: F401
     except ModuleNotFoundError:
-        raise ConfigError(
-            [f"building the site needs Sphinx; run: {install_command('site')}"]
-        ) from None
+        install = install_command("site")
+        raise ConfigError([f"building the site needs Sphinx; run: {install}"]) from None
 
 
 def build_site(
@@ -84,22 +84,11 @@ def build_site(
     from sphinx.application import Sphinx
 
     with TemporaryDirectory() as temporary:
-        source = Path(temporary) / "source"
+        source, trees = Path(temporary) / "source", Path(temporary) / "trees"
         _collect_sources(root, source, reports, live=bool(pyodide))
-        warnings = Path(temporary) / "warnings"
-        with warnings.open("w+") as log:
-            Sphinx(
-                source,
-                None,
-                folder,
-                Path(temporary) / "trees",
-                "html",
-                SETTINGS,
-                status=None,
-                warning=log,
-            ).build()
-            log.seek(0)
-            problems = [line.replace(f"{source}/", "") for line in log.read().splitlines()]
+        log = StringIO()
+        Sphinx(source, None, folder, trees, "html", SETTINGS, status=None, warning=log).build()
+    problems = log.getvalue().replace(f"{source}/", "").splitlines()
     for report in reports:
         report.write(folder / REPORTS / report.name)
     if pyodide:

@@ -58,9 +58,8 @@ def read_reports(folders: Sequence[Path]) -> list[SuiteReport]:
     names: list[str] = []
     for given in folders:
         if not (given / SUITE_FILE).is_file():
-            raise ConfigError(
-                [f"{given} has no {SUITE_FILE}, expected the folder of a finished suite"]
-            )
+            problem = f"{given} has no {SUITE_FILE}, expected the folder of a finished suite"
+            raise ConfigError([problem])
         folder = given.resolve()
         results = read_results(folder)
         match = _FOLDER_NAME.fullmatch(folder.name)

@@ -95,10 +95,7 @@ def _did_you_mean_suffix(part: str, known: Sequence[str]) -> str:
 
 
 def _field_name(part: str, known: Mapping[str, Any]) -> str | None:
-    """Return the name in ``known`` that the path segment ``part`` refers to, or None if none.
-
-    A segment ``x_ms`` also matches a field ``x_ns``.
-    """
+    """Return the name in ``known`` that a path segment refers to; ``x_ms`` matches ``x_ns`` too."""
     if part in known:
         return part
     in_ns = f"{part.removesuffix('_ms')}_ns"
@@ -177,21 +174,11 @@ def _select_child(parent: Any, part: str) -> Any:
         if part == COUNT:
             return len(parent)
         if not part.lstrip("-").isdigit():
-            return next(
-                (
-                    item
-                    for item in parent
-                    if path_segment(getattr(item, "name", "")) == path_segment(part)
-                ),
-                None,
-            )
+            return _find_named(((getattr(item, "name", ""), item) for item in parent), part)
         position = int(part)
         return parent[position] if -len(parent) <= position < len(parent) else None
     if isinstance(parent, Mapping):
-        wanted = path_segment(part)
-        return next(
-            (value for name, value in parent.items() if path_segment(str(name)) == wanted), None
-        )
+        return _find_named(parent.items(), part)
     if not is_dataclass(parent):
         return None
     name = _field_name(part, {field.name: None for field in fields(parent)})
@@ -199,6 +186,11 @@ def _select_child(parent: Any, part: str) -> Any:
         return None
     value = getattr(parent, name)
     return value / 1e6 if name != part and value is not None else value
+
+
+def _find_named(children: Iterable[tuple[object, Any]], part: str) -> Any:
+    wanted = path_segment(part)
+    return next((child for name, child in children if path_segment(str(name)) == wanted), None)
 
 
 def path_segment(name: str) -> str:

@@ -36,10 +36,7 @@ CHUNK_BYTES: Final = 64 * 1024
 
 @dataclass(slots=True)
 class _KeysToRecheck:
-    """Keys that differed from a peer's copy at the first comparison and will be rechecked.
-
-    Each key maps to this node's digest and the peer's digest at that time.
-    """
+    """Keys that differed at the first comparison, with this node's digest and the peer's then."""
 
     due_ns: int
     keys: dict[str, tuple[Digest, Digest]]
@@ -47,8 +44,6 @@ class _KeysToRecheck:
 
 @dataclass(slots=True)
 class _ExchangeStats:
-    """Statistics of the last anti-entropy exchange with a peer."""
-
     number: int
     partitions: int  # number of partitions that both hold
     bytes_sent: int = 0
@@ -64,7 +59,7 @@ class AntiEntropy:
     def __init__(self, node: Node, forest: MerkleForest, due_ns: int) -> None:
         self._node = node
         self._forest = forest
-        self._next_exchange_ns = due_ns  # of the next exchange
+        self._next_exchange_ns = due_ns
         self._next_peer_index = 0
         self._exchanges: dict[NodeId, _ExchangeStats] = {}
         self._suspect_keys: dict[NodeId, _KeysToRecheck] = {}
@@ -75,7 +70,6 @@ class AntiEntropy:
     # Time.
 
     def wake(self, now: Instant) -> None:
-        """Start the next exchange if due, recheck differing keys, and send queued messages."""
         now_ns = now.monotonic_ns
         interval_ns = self._node.settings.anti_entropy_ns
         if now_ns >= self._next_exchange_ns:
@@ -83,9 +77,8 @@ class AntiEntropy:
             self._next_exchange_ns = now_ns + (interval_ns if has_capacity else POSTPONED_RETRY_NS)
             if has_capacity:
                 self._start_exchange(now_ns)
-        for peer in [
-            peer for peer, doubts in self._suspect_keys.items() if doubts.due_ns <= now_ns
-        ]:
+        due = [peer for peer, doubts in self._suspect_keys.items() if doubts.due_ns <= now_ns]
+        for peer in due:
             self._recheck_suspect_keys(now_ns, peer, self._suspect_keys.pop(peer))
         self._drain_backlog(now_ns)
 
@@ -262,24 +255,21 @@ class AntiEntropy:
 
     def _enqueue_message(self, peer: NodeId, message: dynamo_pb2.AntiEntropy) -> None:
         size = message.ByteSize()
-        if size == 0 or len(self._backlog) >= BACKLOG_MAX:
-            return
-        self._backlog.append((peer, message, size))
+        if size and len(self._backlog) < BACKLOG_MAX:
+            self._backlog.append((peer, message, size))
 
     def _drain_backlog(self, now_ns: int) -> None:
         rate = self._node.settings.anti_entropy_bytes_per_s
         while self._backlog and self._next_send_ns <= now_ns:
             peer, message, size = self._backlog.popleft()
-            self._next_send_ns = (
-                max(self._next_send_ns, now_ns - SECOND_NS // 10) + size * SECOND_NS // rate
-            )
+            begin_ns = max(self._next_send_ns, now_ns - SECOND_NS // 10)
+            self._next_send_ns = begin_ns + size * SECOND_NS // rate
             self._node.counters["merkle_bytes_sent"] += size
             if peer in self._exchanges:
                 self._exchanges[peer].bytes_sent += size
             self._node.outbox.send(peer, dynamo_pb2.DynamoMessage(anti_entropy=message))
 
     def _emit_exchange_event(self, peer: NodeId) -> None:
-        """Emit an event for the last exchange with ``peer``, if it found differences."""
         exchange = self._exchanges.pop(peer, None)
         if exchange is None or not exchange.differing_partitions:
             return
@@ -319,6 +309,5 @@ class _ReplyBuilder:
 
     def add_key_sync(self, key: str, siblings: bytes, *, reply: bool) -> None:
         """Add a key's versions. With ``reply``, the peer is asked to send its own back."""
-        self.message_with_room_for(len(key) + len(siblings)).syncs.add(
-            key=key, siblings=siblings, reply=reply
-        )
+        part = self.message_with_room_for(len(key) + len(siblings))
+        part.syncs.add(key=key, siblings=siblings, reply=reply)

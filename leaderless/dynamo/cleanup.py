@@ -43,10 +43,6 @@ class UnownedKeyCleanup:
         node.cleanup_queue |= dict.fromkeys(node.fallback_store.keys())
 
     def on_ring_changed(self) -> None:
-        """Queue the keys that this node no longer owns for cleanup.
-
-        If tombstone purging is enabled, such keys are dropped at once unless they have hints.
-        """
         node = self._node
         if self._purges_tombstones and not self._retains_leftovers:
             for key in list(node.replica.keys()):
@@ -69,11 +65,6 @@ class UnownedKeyCleanup:
         return 0 if may_check else None
 
     def wake(self, now: Instant) -> None:
-        """Process the queued keys that this node does not own.
-
-        Each key is first compared with its owners' copies. If tombstone purging is enabled, it is
-        dropped without that comparison.
-        """
         node, unwritten = self._node, []
         while node.cleanup_queue and self._checks_in_flight < CHECKS_IN_FLIGHT_MAX:
             key, _ = node.cleanup_queue.popitem()
@@ -106,22 +97,15 @@ class UnownedKeyCleanup:
         deadline_ns = now.monotonic_ns + node.settings.read_timeout_ns
         number = node.pending.add(item, deadline_ns, self.drop_key_or_hint_owners)
         for owner in owners:
-            node.outbox.request_batch(owner, len(key)).loads.add(
-                number=number, key=key, digest=True
-            )
+            node.outbox.request_load(owner, number, key, digest=True)
 
     def on_load_reply(
         self, now: Instant, owner: NodeId, loaded: dynamo_pb2.Loaded, item: PendingUnownedKeyCheck
     ) -> None:
-        """Record whether ``owner`` has this node's copy of a key that is being cleaned up.
-
-        If the owner's digest differs, its full versions are requested and compared.
-        """
+        """Record whether ``owner`` has this node's copy of a key that is being cleaned up."""
         node = self._node
         if loaded.digest and loaded.digest != versions_digest(item.encoded):
-            node.outbox.request_batch(owner, len(item.key)).loads.add(
-                number=loaded.number, key=item.key
-            )
+            node.outbox.request_load(owner, loaded.number, item.key)
             return
         theirs = decode(loaded.siblings)
         if loaded.digest or node.versioning.merge(theirs, decode(item.encoded)) is theirs:
@@ -132,7 +116,6 @@ class UnownedKeyCleanup:
             self.drop_key_or_hint_owners(now, item)
 
     def drop_key_or_hint_owners(self, now: Instant, item: PendingUnownedKeyCheck) -> None:
-        """Drop the local copy if all owners have it; otherwise store hints for the others."""
         node, key = self._node, item.key
         self._checks_in_flight -= 1
         if not self._can_drop_key(key) or node.ring.owners(key) != item.owners:

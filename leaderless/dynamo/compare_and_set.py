@@ -36,6 +36,7 @@ from leaderless.dynamo.quorum import (
     OperationResult,
     Origin,
     QuorumRequirement,
+    operation_timeout_ns,
     required_quorum,
 )
 from leaderless.dynamo.reads import merge_replica_versions
@@ -99,24 +100,19 @@ class PaxosProposer:
         self._rng = rng
         self._rounds: dict[int, _ProposerState] = {}  # by the number of the attempt
         self._waiting: list[_ProposerState] = []
-        self._reported_mixed_keys: set[str] = set()  # keys already reported
+        self._reported_mixed_keys: set[str] = set()
 
     def start_operation(
         self, now: Instant, origin: Origin, body: ConditionalBody, deadline_ns: int
     ) -> None:
         """Start a compare-and-set or linearizable read. This node must be a replica of the key."""
-        timeout_ns = now.monotonic_ns + self._timeout_ns(body)
+        timeout_ns = now.monotonic_ns + operation_timeout_ns(body, self._node.settings)
         self._start_prepare_phase(now, _ProposerState(origin, body, min(deadline_ns, timeout_ns)))
 
     def on_ring_changed(self, now: Instant) -> None:
         """Restart all running Paxos attempts, since the new ring may have changed the acceptors."""
         for round_ in list(self._rounds.values()):
             self._schedule_next_attempt(round_, now.monotonic_ns)
-
-    def _timeout_ns(self, body: ConditionalBody) -> int:
-        settings = self._node.settings
-        is_read = isinstance(body, storage_pb2.GetRequest)
-        return settings.read_timeout_ns if is_read else settings.write_timeout_ns
 
     def on_plain_write(self, key: str) -> None:
         """Emit a warning event if ``key``, written without a condition, also uses Paxos."""
@@ -131,7 +127,6 @@ class PaxosProposer:
     # Time.
 
     def wake(self, now: Instant) -> None:
-        """Start the Paxos attempts that are due, resend requests, and time out late operations."""
         now_ns = now.monotonic_ns
         waiting, self._waiting = self._waiting, []
         for round_ in waiting:
@@ -155,12 +150,10 @@ class PaxosProposer:
         return min(min(round_.due_ns, round_.deadline_ns) for round_ in rounds)
 
     def _time_out_operation(self, round_: _ProposerState) -> None:
-        if round_.last_proposed_ballot != NO_BALLOT or isinstance(
-            round_.body, storage_pb2.GetRequest
-        ):
-            self._finish_operation(
-                round_, QuorumTimeout(len(round_.granted_by), round_.majority_size)
-            )
+        is_read = isinstance(round_.body, storage_pb2.GetRequest)
+        if round_.last_proposed_ballot != NO_BALLOT or is_read:
+            timeout = QuorumTimeout(len(round_.granted_by), round_.majority_size)
+            self._finish_operation(round_, timeout)
         else:
             # It was never proposed, so no other node can complete it.
             text = f"gave up after {round_.attempts} ballots: contention on the key, or no majority"
@@ -170,9 +163,8 @@ class PaxosProposer:
         """Back off exponentially with jitter, so that one of two duelling proposers wins."""
         self._node.counters["ballots_lost"] += 1
         backoff_max_ns = min(BACKOFF_MAX_NS, BACKOFF_MIN_NS << min(round_.attempts, 8))
-        self._schedule_next_attempt(
-            round_, now.monotonic_ns + self._rng.randint(backoff_max_ns // 4, backoff_max_ns)
-        )
+        backoff_ns = self._rng.randint(backoff_max_ns // 4, backoff_max_ns)
+        self._schedule_next_attempt(round_, now.monotonic_ns + backoff_ns)
 
     def _schedule_next_attempt(self, round_: _ProposerState, due_ns: int) -> None:
         del self._rounds[round_.number]
@@ -245,7 +237,6 @@ class PaxosProposer:
     # Messages.
 
     def receive(self, now: Instant, sender: NodeId, message: dynamo_pb2.Paxos) -> None:
-        """Handle a request as an acceptor, or an acceptor's reply as a proposer."""
         if message.WhichOneof("step") in ("prepare", "propose"):
             if self._node.name not in self._node.ring.preference_list(message.key):
                 return  # only the key's replicas are its acceptors
@@ -269,9 +260,8 @@ class PaxosProposer:
                 return
         if not verdict.granted:
             round_.refused_by.append(sender)
-            round_.highest_rival_ballot = max(
-                round_.highest_rival_ballot, ballot_rank(verdict.promised)
-            )
+            rival = ballot_rank(verdict.promised)
+            round_.highest_rival_ballot = max(round_.highest_rival_ballot, rival)
             if not self._can_reach_majority(round_):
                 self._retry_later(now, round_)
             return
@@ -280,37 +270,22 @@ class PaxosProposer:
             then(now, round_)
 
     def _can_reach_majority(self, round_: _ProposerState) -> bool:
-        """Return whether the current ballot can still win a majority among the live acceptors."""
         alive = [replica for replica in round_.replicas if self._node.is_alive(replica)]
         possible = {*round_.granted_by, *alive}.difference(round_.refused_by)
         return len(possible) >= round_.majority_size
 
     def _on_majority_promised(self, now: Instant, round_: _ProposerState) -> None:
-        """Continue a Paxos attempt after a majority of the acceptors has promised (phase 1).
-
-        Another proposer's unfinished proposal is completed first. Otherwise the client's operation
-        is evaluated against the last chosen value.
-        """
         promises = [round_.promises[replica] for replica in round_.granted_by]
-        chosen = max(
-            (proposal.committed for proposal in promises),
-            key=lambda proposal: ballot_rank(proposal.ballot),
-        )
-        unfinished = max(
-            (proposal.accepted for proposal in promises),
-            key=lambda proposal: ballot_rank(proposal.ballot),
-        )
+        chosen = _latest_proposal(promise.committed for promise in promises)
+        unfinished = _latest_proposal(promise.accepted for promise in promises)
         round_.is_own_proposal = False
         if ballot_rank(unfinished.ballot) > ballot_rank(chosen.ballot):
             proposal = dynamo_pb2.Proposal()
             proposal.CopyFrom(unfinished)
             self._start_accept_phase(now, round_, proposal)
             return
-        siblings = merge_replica_versions(
-            {replica: round_.promises[replica].siblings for replica in round_.granted_by},
-            decode,
-            self._node.versioning,
-        )
+        answers = {replica: round_.promises[replica].siblings for replica in round_.granted_by}
+        siblings = merge_replica_versions(answers, decode, self._node.versioning)
         if isinstance(round_.body, storage_pb2.GetRequest):
             answer: OperationResult | None = self._build_read_response(round_, siblings)
         else:
@@ -340,11 +315,9 @@ class PaxosProposer:
         siblings: Siblings,
         chosen: dynamo_pb2.Proposal,
     ) -> OperationResult | None:
-        """Check a compare-and-set's condition against the stored versions in ``siblings``.
+        """Return None if the new value should be proposed, and otherwise the client's result.
 
-        Returns None if the condition holds and the new value should be proposed. Otherwise returns
-        the result for the client: a conflict, a reused write id, an unknown outcome, or success if
-        an earlier attempt has already applied the write.
+        That is a success if an earlier attempt has already applied the write.
         """
         if siblings.versions and not chosen.ballot.round:
             self._report_mixed_writes(body.key)
@@ -370,9 +343,8 @@ class PaxosProposer:
         ((dot, version),) = siblings.versions.items()
         if round_.is_own_proposal:
             self._node.merge_new_write(key, siblings, proposal.siblings, dot)
-            self._replicate_then_reply(
-                now, round_, siblings, proposal, storage_pb2.CompareAndSetResponse()
-            )
+            success = storage_pb2.CompareAndSetResponse()
+            self._replicate_then_reply(now, round_, siblings, proposal, success)
             return
         self._store_chosen_value(key, siblings, proposal)
         self._node.emit_event(event_pb2.ProposalRecovered(key=key, write_id=version.write_id))
@@ -443,6 +415,10 @@ class PaxosProposer:
         self._node.send_reply(round_.origin, answer)
 
 
+def _latest_proposal(proposals: Iterable[dynamo_pb2.Proposal]) -> dynamo_pb2.Proposal:
+    return max(proposals, key=lambda proposal: ballot_rank(proposal.ballot))
+
+
 def _conflict_if_condition_fails(
     body: storage_pb2.CompareAndSetRequest, stored: Siblings
 ) -> Conflict | None:
@@ -457,7 +433,6 @@ def _conflict_if_condition_fails(
 
 
 def _last_applied_sequence(applied: Iterable[storage_pb2.WriteId], client_id: str) -> int:
-    """Return the sequence number of the client's last write in ``applied``, or 0 if none."""
     return max(
         (write_id.sequence for write_id in applied if write_id.client_id == client_id), default=0
     )
@@ -466,9 +441,6 @@ def _last_applied_sequence(applied: Iterable[storage_pb2.WriteId], client_id: st
 def _append_applied_write(
     applied: Iterable[storage_pb2.WriteId], write_id: storage_pb2.WriteId
 ) -> list[storage_pb2.WriteId]:
-    """Return a copy of ``applied`` in which ``write_id`` is the last write of its client.
-
-    The list has one entry per client, and only the newest ``APPLIED_WRITES_MAX`` are kept.
-    """
+    """Return a copy of ``applied`` in which ``write_id`` is the last write of its client."""
     others = [entry for entry in applied if entry.client_id != write_id.client_id]
     return [*others[-(APPLIED_WRITES_MAX - 1) :], write_id]

@@ -22,6 +22,7 @@ from leaderless.dynamo.quorum import (
     QuorumRequirement,
     allows_fallback_nodes,
     counts_toward_owner_quorum,
+    operation_timeout_ns,
     required_quorum,
     requires_paxos,
 )
@@ -73,9 +74,8 @@ class Coordinator:
                 if self._proposers is None:
                     text = "compare-and-set and linearizable reads need compare_and_set = 'paxos'"
                     raise InvalidRequest(text)
-                self._require_live_quorum(
-                    self._choose_targets(body), required_quorum(body, self._node.settings)
-                )
+                targets = self._choose_targets(body)
+                self._require_live_quorum(targets, required_quorum(body, self._node.settings))
                 self.require_capacity()
                 self._proposers.start_operation(now, origin, body, deadline_ns)
                 return
@@ -83,9 +83,8 @@ class Coordinator:
                 "compare-and-set uses Paxos"
             )
             quorum = required_quorum(body, self._node.settings)
-            quorum, targets = restrict_to_region(
-                self._node, body, quorum, self._choose_targets(body)
-            )
+            targets = self._choose_targets(body)
+            quorum, targets = restrict_to_region(self._node, body, quorum, targets)
             dead = self._require_live_quorum(targets, quorum)
             self.require_capacity()
             if isinstance(body, storage_pb2.GetRequest):
@@ -128,8 +127,7 @@ class Coordinator:
                 }
                 for replica in item.unanswered_replicas():
                     if replica != node.name:
-                        loads = node.outbox.request_batch(replica, len(key)).loads
-                        loads.add(number=number, key=key)
+                        node.outbox.request_load(replica, number, key)
             elif isinstance(item, PendingWrite):
                 item.targets = targets
                 item.acknowledged = [
@@ -151,12 +149,8 @@ class Coordinator:
         # ANY with strict quorums: a hint at the coordinator counts, but no other node acts as a
         # fallback.
         sloppy = node.settings.quorum is Quorum.SLOPPY
-        targets = choose_targets(
-            primaries,
-            node.ring.fallback_nodes(body.key) if sloppy else (),
-            node.is_alive,
-            node.name,
-        )
+        fallbacks = node.ring.fallback_nodes(body.key) if sloppy else ()
+        targets = choose_targets(primaries, fallbacks, node.is_alive, node.name)
         node.counters["stand_ins_asked"] += len(targets.primary_by_fallback)
         return replace(targets, joint_groups=joint) if joint else targets
 
@@ -231,11 +225,7 @@ class RequestForwarder:
             # The message names the receiver's process lifetime, which must therefore be known.
             alive = [replica for replica in primaries if self._can_coordinate(replica)]
             if not alive and allows_fallback_nodes(body, node.settings):
-                fallbacks = [
-                    replica
-                    for replica in node.ring.fallback_nodes(body.key)
-                    if self._can_coordinate(replica)
-                ]
+                fallbacks = list(filter(self._can_coordinate, node.ring.fallback_nodes(body.key)))
                 alive = fallbacks[: node.settings.n]
                 if node.settings.quorum is Quorum.STRICT or node.name in alive:
                     alive = [node.name]
@@ -306,10 +296,7 @@ class RequestForwarder:
         return bool(uncontacted)
 
     def _time_budget_ns(self, now: Instant, body: KeyRequestBody, deadline_ns: int) -> int:
-        settings = self._node.settings
-        is_read = isinstance(body, storage_pb2.GetRequest)
-        timeout_ns = settings.read_timeout_ns if is_read else settings.write_timeout_ns
-        return min(timeout_ns, deadline_ns - now.monotonic_ns)
+        return min(operation_timeout_ns(body, self._node.settings), deadline_ns - now.monotonic_ns)
 
     def on_forwarded_request(
         self, now: Instant, sender: NodeId, message: dynamo_pb2.Forward
@@ -323,9 +310,8 @@ class RequestForwarder:
             return
         life = (sender, message.number // REQUEST_IDS_PER_LIFETIME)
         origin = (sender, message.number)
-        if not self._duplicate_filters.setdefault(life, DuplicateFilter()).add_if_new(
-            message.number
-        ):
+        duplicates = self._duplicate_filters.setdefault(life, DuplicateFilter())
+        if not duplicates.add_if_new(message.number):
             replies = self._node.forward_replies
             if origin not in replies:
                 return  # still in progress, or very old
@@ -349,7 +335,6 @@ class RequestForwarder:
         return known and self._node.is_alive(replica)
 
     def relay_reply(self, now: Instant, sender: NodeId, message: dynamo_pb2.Forwarded) -> None:
-        """Relay the coordinator's reply to a forwarded operation back to the client."""
         pending = self._node.pending.get(message.number)
         if isinstance(pending, PendingForward) and pending.coordinator == sender:
             self._node.pending.remove(message.number)

@@ -220,7 +220,6 @@ class DynamoCore:
         return []
 
     def wake(self, now: Instant) -> list[Effect]:
-        """Run the timers that are due, and expire overdue requests."""
         self._advance_failure_detector(now)
         self._node.pending.wake(now)
         for part in self._timed_components:
@@ -233,7 +232,6 @@ class DynamoCore:
         return []
 
     def wake_at(self) -> int | None:
-        """Return when the next heartbeat, suspicion, deadline or background work is due."""
         first_ns = self._node.detector.wake_at()
         if self._anti_entropy is not None:
             first_ns = min(first_ns, self._anti_entropy.wake_at())
@@ -244,10 +242,7 @@ class DynamoCore:
         return first_ns
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Return the disk writes, messages, replies and events produced since the last flush.
-
-        They are listed in the order in which the host must perform them (see ``Outbox``).
-        """
+        """Return the effects since the last flush, in the order that ``Outbox`` explains."""
         node = self._node
         writes: list[Write] = []
         self._last_flushed_keys = node.replica.changed, node.fallback_store.changed
@@ -306,10 +301,7 @@ class DynamoCore:
         ]
 
     def _begin_lifetime(self, now: Instant, saved: Saved) -> tuple[str, ProcessLifetime, list[Put]]:
-        """Begin a new process lifetime (one run of the node, from start to exit).
-
-        Returns the actor name that identifies this lifetime in dots, the lifetime itself, and the
-        records to write to disk.
+        """Return the actor name in dots, the new process lifetime, and the records to write.
 
         Each lifetime is a separate actor. So a dot need not be durable before it is sent: if it is
         lost together with its write, it is never used again, whatever else the disk lost. The wall
@@ -404,11 +396,7 @@ class DynamoCore:
             self._node.emit_event(event_pb2.PeerSuspected(peer=peer, silence_ns=silence_ns))
 
     def _on_batch(self, now: Instant, sender: NodeId, batch: dynamo_pb2.Batch, stale: bool) -> None:
-        """Handle all requests and replies in a batch from a peer.
-
-        ``stale`` means that the sender uses an older ring. Its store, load, repair and purge
-        requests are then ignored. Replies and forwarded operations are always handled.
-        """
+        """Handle a peer's batch. ``stale`` means that the sender uses an older ring."""
         reads = self._coordinator.reads
         # The fields are independent. Writes come first here, so that a read in the same message
         # sees them. Most batches set one field, and looping over the empty ones would cost time.

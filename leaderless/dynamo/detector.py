@@ -58,11 +58,11 @@ class SilenceDetector:
         if peer not in self._last_heard_ns:
             return False
         self._last_heard_ns[peer] = now_ns
-        if peer in self._suspected:
-            del self._suspected[peer]
-            self._next_check_ns = min(self._next_check_ns, now_ns + self.silence_max_ns(peer))
-            return True
-        return False
+        if peer not in self._suspected:
+            return False
+        del self._suspected[peer]
+        self._next_check_ns = min(self._next_check_ns, now_ns + self.silence_max_ns(peer))
+        return True
 
     def silence_max_ns(self, peer: NodeId) -> int:
         """Return how many nanoseconds ``peer`` may be silent before it is suspected."""
@@ -87,14 +87,12 @@ class SilenceDetector:
             if silence_ns >= self.silence_max_ns(peer) and peer not in self._suspected:
                 self._suspected[peer] = None
                 suspected.append((peer, silence_ns))
-        self._next_check_ns = min(
-            (
-                at_ns + self.silence_max_ns(peer)
-                for peer, at_ns in self._last_heard_ns.items()
-                if peer not in self._suspected
-            ),
-            default=now_ns + self._suspect_after_ns,
+        deadlines_ns = (
+            at_ns + self.silence_max_ns(peer)
+            for peer, at_ns in self._last_heard_ns.items()
+            if peer not in self._suspected
         )
+        self._next_check_ns = min(deadlines_ns, default=now_ns + self._suspect_after_ns)
         return suspected
 
     def heartbeat_due(self, now_ns: int) -> bool:
@@ -186,7 +184,6 @@ class PhiDetector(SilenceDetector):
         return suspected
 
     def silence_max_ns(self, peer: NodeId) -> int:
-        """Return how many nanoseconds ``peer`` may be silent, given its mean heartbeat gap."""
         return self._timeout_for_mean_gap_ns(self._gaps[peer].mean_ns)
 
 
@@ -208,7 +205,6 @@ class SwimDetector(Swim):
         self._drain_outputs()
 
     def is_alive(self, peer: NodeId) -> bool:
-        """Return whether ``peer`` may be alive. A suspected peer still counts as alive."""
         return self.state(peer) != DEAD
 
     def suspected_peers(self) -> list[NodeId]:

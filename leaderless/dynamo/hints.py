@@ -44,7 +44,7 @@ class HintsForNode:
 
     hints: dict[str, Hint] = field(default_factory=dict)  # by key, oldest first
     in_flight: int = 0
-    next_page_ns: int = 0  # of the next page
+    next_page_ns: int = 0
     page_hints: int = 0  # acknowledged hints of the page in flight
     page_bytes: int = 0
 
@@ -67,7 +67,6 @@ class HintedHandoff:
         return key in self._hint_count_by_key
 
     def load(self, saved: Saved) -> None:
-        """Restore the hints from disk. A hint only names a key; the values are stored apart."""
         records = []
         for name, value in saved.scan(SPACE):
             target, _, key = name.decode().partition("\0")
@@ -79,11 +78,7 @@ class HintedHandoff:
     # Storing.
 
     def refusal_reason(self, now: Instant, target: NodeId, key: str) -> str | None:
-        """Return why a hint for ``target`` would be refused, or None if it can be stored.
-
-        The reason is "off" (hints are disabled), "full" (``hints_max`` is reached) or "window" (the
-        target's oldest hint is older than ``hint_window``).
-        """
+        """Return why a hint for ``target`` would be refused, or None if it can be stored."""
         settings, hints = self._node.settings, self._targets[target].hints
         if settings.hints is Hints.OFF:
             return "off"
@@ -150,7 +145,6 @@ class HintedHandoff:
 
     @property
     def changed(self) -> bool:
-        """Whether there are hint changes that ``take_writes`` has not returned yet."""
         return bool(self._unwritten_hints)
 
     def take_writes(self) -> Iterator[Write]:
@@ -214,7 +208,6 @@ class HintedHandoff:
         return self._next_check_ns if self._hint_count_by_key else None
 
     def wake(self, now: Instant) -> None:
-        """Write buffered hints to disk, drop expired hints, and deliver hints to live targets."""
         if not self._hint_count_by_key or now.monotonic_ns < self._next_check_ns:
             return
         self._next_check_ns = now.monotonic_ns + CHECK_INTERVAL_NS
@@ -307,5 +300,4 @@ class HintedHandoff:
             self._node.cleanup_queue[key] = None
 
     def schedule_check(self, at_ns: int) -> None:
-        """Schedule the next check for deliverable hints no later than ``at_ns``."""
         self._next_check_ns = min(self._next_check_ns, at_ns)

@@ -28,6 +28,7 @@ from google.protobuf.message import Message
 from leaderless.dynamo.core import DynamoCore
 from leaderless.dynamo.membership import META_SPACE, RING_KEY
 from leaderless.dynamo.paxos import BallotRank
+from leaderless.dynamo.quorum import WriteBody
 from leaderless.dynamo.replica import FALLBACK_SPACE, SPACE
 from leaderless.dynamo.settings import DynamoSettings, Purge, RingChanges
 from leaderless.v1 import dynamo_pb2
@@ -111,16 +112,15 @@ class DynamoInvariants(Invariants[DynamoCore]):
     def submitted(self, node: NodeId, body: RequestBody) -> None:
         """Record the causal context of a client's write, to check later what it may replace."""
         self._swaps.submitted(body)
-        if isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
+        if isinstance(body, WriteBody):
             try:
                 context = decode_context(body.key, body.context)
             except InvalidRequest:
                 return
             self._contexts[body.write_id.client_id, body.write_id.sequence] = context
         elif isinstance(body, storage_pb2.CompareAndSetRequest):
-            self._compare_and_set_dots.setdefault(
-                (body.write_id.client_id, body.write_id.sequence), []
-            )
+            name = body.write_id.client_id, body.write_id.sequence
+            self._compare_and_set_dots.setdefault(name, [])
 
     def stepped(self, node: NodeId, core: DynamoCore, effects: Sequence[Effect]) -> Step | None:
         """Check every key that a step wrote, and return the changes and the promises, if any."""
@@ -156,7 +156,6 @@ class DynamoInvariants(Invariants[DynamoCore]):
         return changes, promises
 
     def released(self, node: NodeId, core: DynamoCore, token: Step) -> None:
-        """Record a step's writes as durable and visible to other nodes."""
         changes, promises = token
         assert changes is self._unreleased_writes[node].popleft(), "steps are released in order"
         self._promised[node].update(promises)
@@ -188,7 +187,7 @@ class DynamoInvariants(Invariants[DynamoCore]):
                 return  # a plain write with a greater timestamp won before any node stored it
         elif isinstance(result, storage_pb2.PutResponse | storage_pb2.DeleteResponse):
             dots = [(result.dot.actor, result.dot.counter)]
-            assert isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest), "a write"
+            assert isinstance(body, WriteBody), "a write"
             self._check_context_grows(body, result)
             self._check_write_quorum(node, body, result.served)
         else:
@@ -206,10 +205,7 @@ class DynamoInvariants(Invariants[DynamoCore]):
             )
 
     def _check_write_quorum(
-        self,
-        node: NodeId,
-        body: storage_pb2.PutRequest | storage_pb2.DeleteRequest,
-        served: storage_pb2.Served,
+        self, node: NodeId, body: WriteBody, served: storage_pb2.Served
     ) -> None:
         if body.consistency or body.w or body.pw:
             return
@@ -232,11 +228,8 @@ class DynamoInvariants(Invariants[DynamoCore]):
         self._dropped_vectors[node, key] = before.join(vector)
 
     def _check_context_grows(
-        self,
-        body: storage_pb2.PutRequest | storage_pb2.DeleteRequest,
-        result: storage_pb2.PutResponse | storage_pb2.DeleteResponse,
+        self, body: WriteBody, result: storage_pb2.PutResponse | storage_pb2.DeleteResponse
     ) -> None:
-        """Check that a write's returned context covers all that its request's context covered."""
         write_id = body.write_id
         before = self._contexts.get((write_id.client_id, write_id.sequence), EMPTY_VECTOR)
         after = decode_context(body.key, result.context)
@@ -246,16 +239,15 @@ class DynamoInvariants(Invariants[DynamoCore]):
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
-        """Handle a node's stop: if its disk was wiped, no longer expect it to have its data."""
         if wiped:
             self._durable_state[node], self._promised[node] = {}, {}
             self._wiped.add(node)
             self._swaps.is_checked = False  # an acceptor has forgotten its promises
 
     def _check_key_change(self, node: NodeId, key: str, before: Siblings, after: Siblings) -> None:
-        for dot, version in after.versions.items():
+        for dot in after.versions:
             if dot not in before.versions:
-                self._check_dot_is_unique(node, key, dot, version.write_id, before, after)
+                self._check_dot_is_unique(node, key, dot, before, after)
         self._check_vector_grows(node, key, before, after, "")
         if not self._keeps_siblings:
             return
@@ -270,21 +262,16 @@ class DynamoInvariants(Invariants[DynamoCore]):
             )
 
     def _check_dot_is_unique(
-        self,
-        node: NodeId,
-        key: str,
-        dot: Dot,
-        write_id: storage_pb2.WriteId,
-        before: Siblings,
-        after: Siblings,
+        self, node: NodeId, key: str, dot: Dot, before: Siblings, after: Siblings
     ) -> None:
-        name = (write_id.client_id, write_id.sequence)
+        version = after.versions[dot]
+        name = (version.write_id.client_id, version.write_id.sequence)
         first = self._write_by_dot.get((key, dot))
         if first is None:
             # Registered once released: a dot that was lost with its node was never used.
             context = self._contexts.get(name, EMPTY_VECTOR)
-            if after.versions[dot].update:
-                context = _replaceable_dots(after.versions[dot], before, after, context)
+            if version.update:
+                context = _replaceable_dots(version, before, after, context)
             if name in self._compare_and_set_dots:
                 # Its proposer read the key on its behalf, and the proposal has that context.
                 context = after.vector
@@ -315,7 +302,7 @@ class _ReplacedValues:
         self._winners: dict[tuple[str, bytes | None], set[WriteIdTuple]] = {}
 
     def submitted(self, body: RequestBody) -> None:
-        if isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
+        if isinstance(body, WriteBody):
             self._mixed_keys.add(body.key)
         elif isinstance(body, storage_pb2.CompareAndSetRequest):
             name = body.write_id.client_id, body.write_id.sequence
@@ -365,7 +352,6 @@ def _has_later_update(siblings: Siblings, version: Version) -> bool:
 
 
 def _granted_promise(core: DynamoCore, message: Message) -> dict[str, BallotRank]:
-    """Return the key and the promised ballot if ``message`` grants a promise, else nothing."""
     assert isinstance(message, dynamo_pb2.DynamoMessage), "expected a DynamoMessage"
     if not (message.HasField("paxos") and message.paxos.promise.verdict.granted):
         return {}

@@ -176,9 +176,8 @@ class PartitionTransfers:
         self._unanswered_counts[sender] = 0
         rate = self._node.settings.transfer_bytes_per_s
         # All old owners share the limit: the delays of chunks that arrive together add up.
-        self._next_request_ns = (
-            max(self._next_request_ns, now.monotonic_ns) + size * SECOND_NS // rate
-        )
+        begin_ns = max(self._next_request_ns, now.monotonic_ns)
+        self._next_request_ns = begin_ns + size * SECOND_NS // rate
         self.due_ns = now.monotonic_ns
         self.wake(now)
 
@@ -228,8 +227,6 @@ class _PendingCommand:
 
 @dataclass(slots=True)
 class _RingProposal:
-    """This node's Paxos proposal for the next ring."""
-
     state: dynamo_pb2.RingState  # the proposed ring
     proposal: dynamo_pb2.Proposal = field(default_factory=dynamo_pb2.Proposal)
     number: int = 0
@@ -296,7 +293,6 @@ class RingManager:
 
     @property
     def changed(self) -> bool:
-        """Whether there is a ring or a ring vote that ``take_writes`` has not returned yet."""
         return bool(self._writes or self._ring_acceptors.changed)
 
     # Commands.
@@ -337,31 +333,22 @@ class RingManager:
         joining: NodeId | None,
         leaving: NodeId | None,
     ) -> None:
-        """Propose a ring in which ``joining`` is added and ``leaving`` is removed.
-
-        The operator is answered when the change is complete. Raises OperationError if the change is
-        invalid or another one is in progress.
-        """
+        """Propose the next ring; raise OperationError if it is invalid or must wait."""
         if joining == "":
             raise InvalidRequest("a membership change needs the name of the joining node")
         state = self.state
         joint = self._node.settings.ring_changes is RingChanges.JOINT
-        command = _PendingCommand(
-            request_id, deadline_ns, state.epoch + 1 + joint, joining, leaving
-        )
+        final_epoch = state.epoch + 1 + joint
+        command = _PendingCommand(request_id, deadline_ns, final_epoch, joining, leaving)
         future_members = {*(state.next_owners or state.owners)}
-        if (
-            joining in future_members
-            and leaving not in future_members
-            and self._ring_proposal is None
-        ):
+        if self._ring_proposal is not None:
+            raise change_in_progress_error(state)
+        if joining in future_members and leaving not in future_members:
             # A repeated request: it is done already, or in progress.
             command.epoch = state.epoch + bool(state.next_owners)
             self._commands.append(command)
             self._answer_commands(now, state.epoch)
             return
-        if self._ring_proposal is not None:
-            raise change_in_progress_error(state)
         proposed = next_ring(state, joining, leaving, self._node.settings.n, joint)
         self._commands.append(command)
         self._ring_proposal = _RingProposal(proposed)
@@ -384,9 +371,7 @@ class RingManager:
                 node.outbox.reply(command.request_id, response)
             elif now.monotonic_ns >= command.deadline_ns:
                 # The change continues after the command has timed out.
-                error: OperationError = QuorumTimeout(
-                    len(self._finished_nodes), len(ring_members(self.state))
-                )
+                error = QuorumTimeout(len(self._finished_nodes), len(ring_members(self.state)))
                 node.outbox.reply(command.request_id, error)
             else:
                 unanswered.append(command)
@@ -440,9 +425,8 @@ class RingManager:
             return
         verdict = answer.accepted if decree.is_accept_phase else answer.promise.verdict
         if not verdict.granted:
-            decree.highest_rival_ballot = max(
-                decree.highest_rival_ballot, ballot_rank(verdict.promised)
-            )
+            rival = ballot_rank(verdict.promised)
+            decree.highest_rival_ballot = max(decree.highest_rival_ballot, rival)
             return  # tried again after a random time
         decree.granted_by.append(sender)
         accepted = answer.promise.accepted
@@ -454,9 +438,8 @@ class RingManager:
             return
         if decree.is_accept_phase:
             state = dynamo_pb2.RingState.FromString(decree.proposal.siblings)
-            for peer in sorted(
-                {*ring_members(self.state), *ring_members(state)} - {self._node.name}
-            ):
+            members = {*ring_members(self.state), *ring_members(state)}
+            for peer in sorted(members - {self._node.name}):
                 self._send(peer, dynamo_pb2.Movement(ring=state))
             self.adopt_ring(now, state)
         else:
@@ -470,10 +453,8 @@ class RingManager:
             return
         encoded = state.SerializeToString()
         self._writes.append(Put(META_SPACE, RING_KEY, encoded))
-        lost = (
-            self._ring_proposal is not None
-            and self._ring_proposal.state.SerializeToString() != encoded
-        )
+        own = self._ring_proposal
+        lost = own is not None and own.state.SerializeToString() != encoded
         self._ring_proposal = None
         self._install_ring(now, state)
         # Commands of this node are done, still to be completed, or another change came first.
@@ -502,9 +483,8 @@ class RingManager:
         self._transfers.stop_fetching()
         gained = self._gained_partitions(state)
         if gained:
-            self._transfers.start_fetching(
-                now, gained, self._old_owners_required_per_partition(), state.replaced
-            )
+            required = self._old_owners_required_per_partition()
+            self._transfers.start_fetching(now, gained, required, state.replaced)
         else:
             self._complete_change_if_transferred(now)
 
@@ -554,7 +534,6 @@ class RingManager:
         self._complete_change_if_transferred(now)
 
     def _complete_change_if_transferred(self, now: Instant) -> None:
-        """Propose the final ring of a membership change once all new owners have their data."""
         state, ring = self.state, self._node.ring
         gaining = {
             owner
@@ -569,11 +548,10 @@ class RingManager:
             and state.next_owners
             and self._finished_nodes >= gaining
         ):
-            self._ring_proposal = _RingProposal(
-                dynamo_pb2.RingState(epoch=state.epoch + 1, owners=state.next_owners)
-            )
+            final = dynamo_pb2.RingState(epoch=state.epoch + 1, owners=state.next_owners)
             # All nodes get here at about the same time: a random delay lets one be first.
-            self._ring_proposal.retry_ns = now.monotonic_ns + self._rng.randrange(RETRY_NS // 2)
+            due_ns = now.monotonic_ns + self._rng.randrange(RETRY_NS // 2)
+            self._ring_proposal = _RingProposal(final, retry_ns=due_ns)
 
     # Time and messages.
 
@@ -598,14 +576,12 @@ class RingManager:
         return min((due_ns for due_ns in times if due_ns is not None), default=None)
 
     def on_peer_epoch(self, sender: NodeId, epoch: int) -> None:
-        """Send the current ring to a peer with an older epoch, or request a peer's newer ring."""
         if epoch < self.state.epoch:
             self._send(sender, dynamo_pb2.Movement(ring=self.state))
         elif epoch > self.state.epoch:
             self._send(sender, dynamo_pb2.Movement(ring_wanted=True))
 
     def receive(self, now: Instant, sender: NodeId, message: dynamo_pb2.Movement) -> None:
-        """Handle a membership message: a new ring, a Paxos vote, or partition transfer data."""
         if message.HasField("ring"):
             self.adopt_ring(now, message.ring)
         if message.ring_wanted:

@@ -88,7 +88,6 @@ class MerkleTree:
         self._keys[leaf][key] = digest
 
     def recompute_digests(self) -> None:
-        """Recompute the digests of all tree nodes from the key digests in the leaves."""
         nodes = self._nodes = [0] * NODE_COUNT
         for leaf, digests in self._keys.items():
             nodes[leaf] = reduce(xor, digests.values(), 0)
@@ -100,9 +99,8 @@ class MerkleTree:
         return self._nodes[below.start : below.stop]
 
     def differing_children(self, node: int, theirs: Sequence[Digest]) -> list[int]:
-        below = child_nodes(node)
-        mine = self._nodes[below.start : below.stop]
-        return [child for child, one, two in zip(below, mine, theirs, strict=True) if one != two]
+        children = zip(child_nodes(node), theirs, strict=True)
+        return [child for child, digest in children if self._nodes[child] != digest]
 
     def leaf_keys(self, leaf: int) -> dict[str, Digest]:
         """Return the keys of a leaf with their digests; the caller must not modify them."""
@@ -123,23 +121,21 @@ class MerkleForest:
         """Build the Merkle trees from all stored keys and their encoded versions in one pass."""
         for key, encoded in stored.items():
             where = hash_position(key)
-            tree, leaf = self._locate_leaf(where)
-            tree.load_key(leaf, key, key_digest(where, encoded))
+            partition, leaf = self._partition_and_leaf(where)
+            self._trees[partition].load_key(leaf, key, key_digest(where, encoded))
         for tree in self._trees.values():
             tree.recompute_digests()
 
     def update(self, key: str, encoded: bytes) -> None:
         """Record the new versions of ``key``, for two hashes and one step per tree level."""
         where = cached_position(key)
-        tree, leaf = self._locate_leaf(where)
-        tree.update(leaf, key, key_digest(where, encoded))
+        partition, leaf = self._partition_and_leaf(where)
+        self._trees[partition].update(leaf, key, key_digest(where, encoded))
 
-    def _locate_leaf(self, key_position: int) -> tuple[MerkleTree, int]:
-        """Return the Merkle tree and leaf number for a ring position; create the tree if needed."""
+    def _partition_and_leaf(self, key_position: int) -> tuple[int, int]:
         # The partition is the integer part of position * Q, the leaf the first bits after it.
         scaled = key_position * self._partitions
-        leaf = FIRST_LEAF + ((scaled & _FRACTION_MASK) >> _LEAF_SHIFT)
-        return self._trees[scaled >> HASH_BITS], leaf
+        return scaled >> HASH_BITS, FIRST_LEAF + ((scaled & _FRACTION_MASK) >> _LEAF_SHIFT)
 
     def tree(self, partition: int) -> MerkleTree:
         """Return the tree of ``partition``, an empty one if no key is held."""
@@ -147,9 +143,8 @@ class MerkleForest:
 
     def digest(self, key: str) -> Digest:
         """Return the digest of the stored versions of ``key``, or 0 if the key is not stored."""
-        scaled = cached_position(key) * self._partitions
-        leaf = FIRST_LEAF + ((scaled & _FRACTION_MASK) >> _LEAF_SHIFT)
-        return self.tree(scaled >> HASH_BITS).leaf_keys(leaf).get(key, 0)
+        partition, leaf = self._partition_and_leaf(cached_position(key))
+        return self.tree(partition).leaf_keys(leaf).get(key, 0)
 
 
 _FRACTION_MASK: Final = 2**HASH_BITS - 1

@@ -142,10 +142,7 @@ class Outbox:
         self._observations: list[Effect] = []
 
     def batch_after_sync(self, peer: NodeId, payload_bytes: int = 0) -> dynamo_pb2.Batch:
-        """Return the batch to ``peer`` for items that may be sent only after the disk sync.
-
-        The batch has room for ``payload_bytes`` more bytes.
-        """
+        """Like ``request_batch``, for items that may be sent only after the disk sync."""
         self._peers_awaiting_sync.add(peer)
         return self.request_batch(peer, payload_bytes)
 
@@ -163,6 +160,9 @@ class Outbox:
         self._open_bytes[peer] += payload_bytes
         return message.batch
 
+    def request_load(self, peer: NodeId, number: int, key: str, *, digest: bool = False) -> None:
+        self.request_batch(peer, len(key)).loads.add(number=number, key=key, digest=digest)
+
     def send(self, peer: NodeId, message: dynamo_pb2.DynamoMessage) -> None:
         """Send ``message`` unbatched; the caller must not modify it afterwards."""
         message.life, message.epoch = self._lifetime_id, self.epoch
@@ -171,11 +171,7 @@ class Outbox:
     def ensure_heartbeat(self, peer: NodeId) -> None:
         """Queue a heartbeat to ``peer``, unless a batch for that peer is already queued."""
         if peer not in self._open_messages:
-            heartbeat = dynamo_pb2.Heartbeat()
-            message = dynamo_pb2.DynamoMessage(
-                life=self._lifetime_id, heartbeat=heartbeat, epoch=self.epoch
-            )
-            self._sends.append(Send(peer, message))
+            self.send(peer, dynamo_pb2.DynamoMessage(heartbeat=dynamo_pb2.Heartbeat()))
 
     def reply(self, request_id: RequestId, result: Response | OperationError) -> None:
         """Answer a client of this node."""
@@ -185,16 +181,12 @@ class Outbox:
         self._observations.append(Observe(event))
 
     def flush(self, writes: list[Write]) -> list[Effect]:
-        """Return the collected effects, including a ``Persist`` of ``writes``, and reset.
-
-        Effects that depend on the writes come after the ``Persist``.
-        """
+        """Return the collected effects, including a ``Persist`` of ``writes``, and reset."""
         effects: list[Effect] = []
         if writes:
-            for peer in [
-                peer for peer in self._open_messages if peer not in self._peers_awaiting_sync
-            ]:
-                effects.append(Send(peer, self._open_messages.pop(peer)))
+            for peer in list(self._open_messages):
+                if peer not in self._peers_awaiting_sync:
+                    effects.append(Send(peer, self._open_messages.pop(peer)))
             effects.append(Persist([*writes]))
         # Closed messages are older than open ones.
         effects += self._sends
@@ -363,18 +355,15 @@ class Node:
                 return
 
     def emit_event(self, payload: Message) -> None:
-        """Wrap ``payload`` in an ``Event``, add it to the history, and count it."""
         self.record_event(wrap_event(payload))
 
     def record_event(self, event: event_pb2.Event) -> None:
-        """Add ``event`` to the history, and increment the node's counter for its kind, if any."""
         counter = COUNTER_BY_EVENT.get(event.WhichOneof("kind") or "")
         if counter is not None:
             self.counters[counter] += 1
         self.outbox.observe(event)
 
     def reply_with_error(self, origin: Origin, error: OperationError) -> None:
-        """Send ``error`` as the reply to an operation, and increment the matching counter."""
         if isinstance(error, QuorumUnreachable):
             self.counters["quorum_unreachable"] += 1
         elif isinstance(error, QuorumTimeout):

@@ -42,8 +42,6 @@ class Acceptors:
 
         The writes must be durable before the acceptor's replies are sent.
         """
-        if not self.changed:
-            return []
         writes = [
             Put(self._space, key.encode(), self._records[key].SerializeToString())
             for key in self.changed
@@ -55,16 +53,11 @@ class Acceptors:
         return key in self._records
 
     def promised_ballot(self, key: str) -> BallotRank:
-        """Return the greatest ballot that this node has promised for ``key``."""
         record = self._records.get(key)
         return NO_BALLOT if record is None else ballot_rank(record.promised)
 
     def prepare(self, key: str, ballot: dynamo_pb2.Ballot) -> dynamo_pb2.Promise:
-        """Handle a Paxos prepare request (phase 1b), and return the promise or a refusal.
-
-        The acceptor promises to accept nothing below ``ballot``. The promise includes its last
-        accepted and committed proposals and the replica's versions of the key.
-        """
+        """Promise to accept nothing below ``ballot``, or refuse (phase 1b)."""
         record = self._records[key]
         if ballot_rank(ballot) <= ballot_rank(record.promised):
             return dynamo_pb2.Promise(verdict=_refusal_verdict(record))

@@ -43,12 +43,8 @@ class QuorumRequirement:
     eligible_replicas: tuple[NodeId, ...] | None = None  # LOCAL_QUORUM: only these replicas count
 
     def filter_eligible(self, nodes: Iterable[NodeId]) -> list[NodeId]:
-        """Return those of ``nodes`` whose replies count toward this quorum."""
-        return [
-            node
-            for node in nodes
-            if self.eligible_replicas is None or node in self.eligible_replicas
-        ]
+        eligible = self.eligible_replicas
+        return [node for node in nodes if eligible is None or node in eligible]
 
     def is_met(self, answered: Iterable[NodeId], targets: TargetReplicas) -> bool:
         """Return whether the nodes in ``answered`` form a quorum.
@@ -78,12 +74,10 @@ class QuorumRequirement:
 
 
 def requires_paxos(body: KeyRequestBody) -> TypeGuard[ConditionalBody]:
-    """Return whether the request needs Paxos: a compare-and-set or a linearizable read."""
     if isinstance(body, storage_pb2.CompareAndSetRequest):
         return True
-    return body.consistency == storage_pb2.CONSISTENCY_LINEARIZABLE and isinstance(
-        body, storage_pb2.GetRequest
-    )
+    is_linearizable = body.consistency == storage_pb2.CONSISTENCY_LINEARIZABLE
+    return is_linearizable and isinstance(body, storage_pb2.GetRequest)
 
 
 def is_local_quorum(body: KeyRequestBody) -> bool:
@@ -112,9 +106,8 @@ def required_quorum(body: KeyRequestBody, settings: DynamoSettings) -> QuorumReq
     majority = settings.replicas // 2 + 1
     if isinstance(body, storage_pb2.CompareAndSetRequest):
         # Once a majority has agreed on it, it is a write like any other: plain reads see it, too.
-        write_quorum = (
-            settings.replicas if body.consistency == storage_pb2.CONSISTENCY_ALL else settings.w
-        )
+        needs_all = body.consistency == storage_pb2.CONSISTENCY_ALL
+        write_quorum = settings.replicas if needs_all else settings.w
         return QuorumRequirement(max(majority, write_quorum), max(majority, settings.pw))
     if requires_paxos(body):
         return QuorumRequirement(majority, majority)
@@ -148,6 +141,11 @@ def _replicas_for_level(body: ReadOrWriteBody, settings: DynamoSettings, default
                 raise InvalidRequest("ANY counts hints, but hints are off in this cluster")
             return 1
     raise InvalidRequest(f"the consistency level {body.consistency} is unsupported")
+
+
+def operation_timeout_ns(body: KeyRequestBody, settings: DynamoSettings) -> int:
+    is_read = isinstance(body, storage_pb2.GetRequest)
+    return settings.read_timeout_ns if is_read else settings.write_timeout_ns
 
 
 def allows_fallback_nodes(body: KeyRequestBody, settings: DynamoSettings) -> bool:
@@ -246,7 +244,6 @@ class PendingRead:
         return True
 
     def unanswered_replicas(self) -> list[NodeId]:
-        """Return the replicas that were sent this read and have not replied yet."""
         return [node for node in self.queried if node not in self.answers]
 
 

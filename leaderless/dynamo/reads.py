@@ -38,7 +38,6 @@ from replication.values.versions import (
 def merge_replica_versions(
     answers: Mapping[NodeId, bytes], decode: Callable[[bytes], Siblings], versioning: Versioning
 ) -> Siblings:
-    """Decode the versions that each replica returned for a read, and merge them into one."""
     # Usually all answers are the same bytes.
     distinct = dict.fromkeys(answers.values())
     return reduce(versioning.merge, map(decode, distinct), EMPTY_SIBLINGS)
@@ -71,7 +70,6 @@ LATENCY_SAMPLES_MIN: Final = 32  # fewer samples are too few for a percentile
 
 
 def versions_digest(encoded: bytes) -> bytes:
-    """Return the digest that represents ``encoded`` in a digest read."""
     return blake2b(encoded, digest_size=DIGEST_BYTES).digest()
 
 
@@ -116,12 +114,10 @@ class ReadCoordinator:
         return tuple(chosen)
 
     def _replicas_live_first(self, read: PendingRead) -> list[NodeId]:
-        """Return the read's target replicas other than this node, with dead ones sorted last."""
         others = [replica for replica in read.targets.recipients if replica != self._node.name]
         return sorted(others, key=self._node.is_alive, reverse=True)
 
     def _send_hedged_read(self, now: Instant, hedge: HedgedReadTimer) -> None:
-        """Send a slow read to one more replica (a hedged read), unless it has its quorum."""
         node = self._node
         read = node.pending.get(hedge.read_number)
         if not isinstance(read, PendingRead) or read.has_quorum:
@@ -133,9 +129,7 @@ class ReadCoordinator:
             node.counters["hedged_reads"] += 1
             read.hedged_replica = spare[0]
             read.queried = (*read.queried, spare[0])
-            node.outbox.request_batch(spare[0], len(read.key)).loads.add(
-                number=hedge.read_number, key=read.key
-            )
+            node.outbox.request_load(spare[0], hedge.read_number, read.key)
 
     # Answers.
 
@@ -156,10 +150,9 @@ class ReadCoordinator:
         elif replica not in read.answers:
             node.counters["digest_mismatches"] += 1
             read.digest_mismatches.append(replica)
-            node.outbox.request_batch(replica, len(read.key)).loads.add(number=number, key=read.key)
+            node.outbox.request_load(replica, number, read.key)
 
     def on_load_reply(self, now: Instant, replica: NodeId, number: int, siblings: bytes) -> None:
-        """Record the versions that ``replica`` returned for a read, and reply at quorum."""
         read = self._node.pending.get(number)
         if not isinstance(read, PendingRead):
             return
@@ -192,14 +185,12 @@ class ReadCoordinator:
             self._reply(now, read)
 
     def _finish_if_all_answered(self, now: Instant, number: int, read: PendingRead) -> None:
-        """Close an answered read and start read repair once all live replicas have replied."""
         # Waiting for a dead replica would delay the repair of the others.
         if read.replied and not any(map(self._node.is_alive, read.unanswered_replicas())):
             self._node.pending.remove(number)
             self._repair_stale_replicas(now, read)
 
     def on_read_timeout(self, now: Instant, read: PendingRead) -> None:
-        """Handle a read's timeout: run read repair, and fail the read if it is still unanswered."""
         self._repair_stale_replicas(now, read)
         if not read.replied:
             got = len(read.answers if read.repair_versions is None else read.up_to_date_replicas)
@@ -209,12 +200,11 @@ class ReadCoordinator:
         node = self._node
         read.replied = True
         counted = read.answers if read.repair_versions is None else read.up_to_date_replicas
+        decode = self._cached_decoder(read.key)
         if read.repair_versions is None:
-            siblings = merge_replica_versions(
-                read.answers, self._cached_decoder(read.key), node.versioning
-            )
+            siblings = merge_replica_versions(read.answers, decode, node.versioning)
         else:
-            siblings = self._cached_decoder(read.key)(read.repair_versions)
+            siblings = decode(read.repair_versions)
         versions, resolved = resolve_siblings(node.settings.resolve, visible_versions(siblings))
         newest_ns = siblings.newest_timestamp_ns() if node.settings.versions is Versions.HLC else 0
         response = storage_pb2.GetResponse(
@@ -238,12 +228,9 @@ class ReadCoordinator:
             return
         # Without the hedge it would have taken longer, by an unknown amount.
         self._latencies_ns.append(now.monotonic_ns - read.began_ns)
-        sample_count = len(self._latencies_ns)
-        if (
-            sample_count >= LATENCY_SAMPLES_MIN
-            and node.counters["reads"] % LATENCY_SAMPLES_MIN == 0
-        ):
-            rank = min(sample_count - 1, int(sample_count * percentile / 100))
+        samples = len(self._latencies_ns)
+        if samples >= LATENCY_SAMPLES_MIN and node.counters["reads"] % LATENCY_SAMPLES_MIN == 0:
+            rank = min(samples - 1, int(samples * percentile / 100))
             self._hedge_after_ns = max(1, sorted(self._latencies_ns)[rank])
 
     # Repair.
@@ -260,16 +247,13 @@ class ReadCoordinator:
             node.counters["read_mismatches"] += 1
         if node.settings.read_repair is ReadRepair.OFF:
             return
-        merged, stale = merge_and_find_stale_replicas(
-            read.answers, self._cached_decoder(read.key), node.versioning
-        )
+        decode = self._cached_decoder(read.key)
+        merged, stale = merge_and_find_stale_replicas(read.answers, decode, node.versioning)
         for replica, lacked in stale.items():
             if replica in read.targets.primary_by_fallback:
                 continue
-            if (
-                not node.has_spare_capacity()
-                or self._repairs_in_flight >= node.settings.repairs_max
-            ):
+            at_limit = self._repairs_in_flight >= node.settings.repairs_max
+            if at_limit or not node.has_spare_capacity():
                 node.counters["read_repairs_shed"] += 1
                 continue
             self._send_repair(now, read, PendingRepair(read.key, replica, lacked), merged)

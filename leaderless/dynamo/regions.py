@@ -15,10 +15,7 @@ from replication.v1 import storage_pb2
 def eligible_replicas(
     node: Node, body: KeyRequestBody, replicas: tuple[NodeId, ...]
 ) -> tuple[NodeId, ...]:
-    """Return the ``replicas`` that may coordinate a request and count for its quorum.
-
-    At LOCAL_QUORUM these are the replicas in this node's region, and otherwise all of them.
-    """
+    """Return the ``replicas`` that may coordinate a request and count for its quorum."""
     if not is_local_quorum(body):
         return replicas
     region = next((nodes for nodes in node.settings.region_nodes if node.name in nodes), ())

@@ -32,7 +32,6 @@ class Retransmitter:
         self._node = node
 
     def wake_at(self) -> int | None:
-        """Return the monotonic time in ns of the next retransmission check, or None if idle."""
         timers = self._node.retransmit_timers
         while timers and self._unanswered_operation(timers[0][1]) is None:
             heappop(timers)
@@ -101,6 +100,4 @@ class Retransmitter:
             repair = operation.repairs[peer]
             outbox.batch_after_sync(peer, len(repair.siblings)).repairs.append(repair)
         else:
-            outbox.request_batch(peer, len(operation.key)).loads.add(
-                number=number, key=operation.key
-            )
+            outbox.request_load(peer, number, operation.key)

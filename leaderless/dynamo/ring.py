@@ -79,7 +79,6 @@ class Ring:
         return self.preferences[cached_position(key) * len(self.preferences) >> HASH_BITS]
 
     def shared_partitions(self, one: NodeId, other: NodeId) -> list[int]:
-        """Return the partitions that both nodes hold."""
         return [
             partition
             for partition, preference in enumerate(self.preferences)
@@ -100,10 +99,7 @@ class Ring:
         return self.fallbacks[self.partition(key)]
 
     def targets(self, key: str) -> "TargetReplicas":
-        """Return the nodes to which an operation on ``key`` is sent, without fallback nodes.
-
-        These are the key's current owners plus, during a ring change, its future owners.
-        """
+        """Return the targets of an operation on ``key``: its ``owners``, and no fallback nodes."""
         old_owners, new_owners = self.preference_list(key), self.next_owners(key)
         owners = self.owners(key)
         joint = (old_owners, new_owners) if new_owners and new_owners != old_owners else ()
@@ -198,7 +194,6 @@ def ring_members(state: dynamo_pb2.RingState) -> list[NodeId]:
 
 
 def describe_membership_change(joining: NodeId | None, leaving: NodeId | None) -> str:
-    """Return the reply to a completed membership command, such as "n5 has joined"."""
     joined = [f"{joining} has joined"] * (joining is not None)
     left = [f"{leaving} has left"] * (leaving is not None)
     return " and ".join(joined + left)

@@ -314,14 +314,8 @@ class DynamoSettings:
                 f"resolve is {self.resolve} and versions is {self.versions}, "
                 "but lww and hlc keep no siblings to resolve; set versions to dvv or version_vector"
             )
-        hedges = [
-            name
-            for name, value in (
-                ("hedge_after", self.hedge_after_ns),
-                ("hedge_percentile", self.hedge_percentile),
-            )
-            if value is not None
-        ]
+        hedging = {"hedge_after": self.hedge_after_ns, "hedge_percentile": self.hedge_percentile}
+        hedges = [name for name, value in hedging.items() if value is not None]
         if len(hedges) == 2:
             yield "hedge_after and hedge_percentile are both set; set only one of them"
         if hedges and self.read_fanout is not Fanout.DIGEST:

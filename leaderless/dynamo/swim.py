@@ -35,10 +35,8 @@ def suspicion_timeout_ns(settings: DynamoSettings, members: int, confirmations: 
     """
     shortest = settings.suspicion_multiplier * max(1.0, log10(members)) * settings.probe_ns
     expected = settings.suspicion_multiplier - 2
-    if members - 2 < expected:
-        expected = 0  # there are too few nodes to confirm it
-    if expected < 1:
-        return round(shortest)
+    if not 1 <= expected <= members - 2:
+        return round(shortest)  # no confirmation is expected, or too few nodes could give one
     longest = SUSPICION_MAX_MULTIPLIER * shortest
     fraction = log(confirmations + 1) / log(expected + 1)
     return round(max(shortest, longest - fraction * (longest - shortest)))
@@ -78,10 +76,7 @@ class MemberTransition:
 
 @dataclass(slots=True)
 class _Member:
-    """This node's SWIM state for one peer.
-
-    Peers for which no update has arrived yet share one instance.
-    """
+    """This node's SWIM state for one peer. Peers without any update yet share one instance."""
 
     state: State
     incarnation: int
@@ -159,7 +154,6 @@ class Swim:
         return ALIVE if member is None else member.state
 
     def dead_peers(self) -> list[NodeId]:
-        """Return the peers that are believed to be dead."""
         return [peer for peer in self._members if peer in self._dead] if self._dead else []
 
     def set_peers(self, peers: list[NodeId], now_ns: int) -> None:
@@ -189,9 +183,8 @@ class Swim:
             self._extend_timeouts_after_own_pause(late_ns)
         self._end_probe(now_ns)
         if now_ns >= self._probe_due_ns:
-            self._probe_due_ns = now_ns + self._scale_timeout_by_local_health(
-                self._settings.probe_ns
-            )
+            interval_ns = self._scale_timeout_by_local_health(self._settings.probe_ns)
+            self._probe_due_ns = now_ns + interval_ns
             self._begin_probe(now_ns)
         for number, relay in list(self._indirect_probes.items()):
             if now_ns >= relay.nack_ns:

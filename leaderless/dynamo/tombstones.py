@@ -40,17 +40,13 @@ class TombstoneCollector:
         self._keys_of_other_primaries: dict[str, None] = {}
 
     def load(self, now: Instant) -> None:
-        """Schedule the purge of every tombstone in the store that was just loaded from disk."""
         if self._node.settings.purge is Purge.NEVER:
             return
         for key in list(self._node.replica.keys()):
             self._schedule_if_deleted(now, key)
 
     def on_ring_changed(self, now: Instant) -> None:
-        """Recheck expired tombstones whose purge was left to the key's first primary.
-
-        After the ring change, this node may be that primary.
-        """
+        """Recheck the tombstones left to their key's first primary, which may now be this node."""
         left, self._keys_of_other_primaries = self._keys_of_other_primaries, {}
         for key in left:
             self._schedule_if_deleted(now, key)
@@ -59,7 +55,6 @@ class TombstoneCollector:
         return self._due_heap[0][0] if self._due_heap else None
 
     def wake(self, now: Instant) -> None:
-        """Purge tombstones whose grace period has ended, or start a vote on purging them."""
         node = self._node
         for key in node.new_tombstone_keys:
             self._schedule_if_deleted(now, key)
@@ -99,10 +94,8 @@ class TombstoneCollector:
 
     def _purge_tombstone(self, key: str, siblings: Siblings) -> None:
         node = self._node
-        purged = event_pb2.TombstonePurged(
-            key=key, write_ids=[version.write_id for version in siblings.distinct_versions()]
-        )
-        node.emit_event(purged)
+        write_ids = [version.write_id for version in siblings.distinct_versions()]
+        node.emit_event(event_pb2.TombstonePurged(key=key, write_ids=write_ids))
         node.purged_vectors[key] = siblings.vector
         if len(node.purged_vectors) > PURGED_MAX:
             del node.purged_vectors[next(iter(node.purged_vectors))]
@@ -118,15 +111,13 @@ class TombstoneCollector:
             self._schedule_check(now.monotonic_ns + RETRY_DELAY_NS, key)
             return
         self._votes_in_flight += 1
-        pending = PendingPurgeVote(
-            key, versions_digest(node.replica.encoded_versions(key)), set(node.peers)
-        )
+        digest = versions_digest(node.replica.encoded_versions(key))
+        pending = PendingPurgeVote(key, digest, set(node.peers))
         deadline_ns = now.monotonic_ns + node.settings.write_timeout_ns
         number = node.pending.add(pending, deadline_ns, self.on_vote_failed)
         for peer in node.peers:
-            node.outbox.batch_after_sync(peer, len(key)).purges.add(
-                number=number, key=key, digest=pending.digest
-            )
+            purges = node.outbox.batch_after_sync(peer, len(key)).purges
+            purges.add(number=number, key=key, digest=digest)
         self._purge_if_all_agreed(now, number, pending)
 
     def on_purge_request(self, now: Instant, sender: NodeId, request: dynamo_pb2.Purge) -> None:
@@ -148,7 +139,6 @@ class TombstoneCollector:
         return key not in node.replica and key not in node.fallback_store
 
     def on_purge_reply(self, now: Instant, sender: NodeId, answer: dynamo_pb2.Purged) -> None:
-        """Record a member's vote on a tombstone purge. If all agree, the primaries purge it."""
         pending = self._node.pending.get(answer.number)
         if not isinstance(pending, PendingPurgeVote) or sender not in pending.unanswered_members:
             return
@@ -170,9 +160,8 @@ class TombstoneCollector:
             return
         for primary in node.ring.preference_list(pending.key):
             if primary != node.name:
-                node.outbox.batch_after_sync(primary, len(pending.key)).purges.add(
-                    number=number, key=pending.key, digest=pending.digest, decided=True
-                )
+                purges = node.outbox.batch_after_sync(primary, len(pending.key)).purges
+                purges.add(number=number, key=pending.key, digest=pending.digest, decided=True)
         self._purge_tombstone(pending.key, node.replica.siblings(pending.key))
 
     def on_vote_failed(self, now: Instant, pending: PendingPurgeVote) -> None:

@@ -33,7 +33,6 @@ from replication.values.write_ids import require_retry_of
 def build_store_request(
     number: int, write: AcceptedWrite | ChosenWrite, encoded: bytes
 ) -> dynamo_pb2.Store:
-    """Return the message that asks another node to store ``write``."""
     store = dynamo_pb2.Store(number=number, key=write.key, siblings=encoded)
     if isinstance(write, ChosenWrite):
         store.chosen.CopyFrom(write.proposal)
@@ -76,9 +75,8 @@ class WriteCoordinator:
         else:
             self._handoff.store_as_fallback(now, absent, write.key, write.siblings, encoded)
         deadline_ns = min(deadline_ns, now.monotonic_ns + node.settings.write_timeout_ns)
-        self._send_to_replicas(
-            now, PendingWrite(origin, quorum, targets, write, dead), encoded, deadline_ns
-        )
+        pending = PendingWrite(origin, quorum, targets, write, dead)
+        self._send_to_replicas(now, pending, encoded, deadline_ns)
 
     def replicate_paxos_value(
         self,
@@ -136,10 +134,8 @@ class WriteCoordinator:
             for primary in pending.primaries_needing_hint():
                 self._handoff.store_hint(now, primary, pending.write.key)
         if not pending.replied:
-            timeout = QuorumTimeout(
-                len(pending.quorum.filter_eligible(pending.acknowledged)), pending.quorum.replicas
-            )
-            self._node.reply_with_error(pending.origin, timeout)
+            got = len(pending.quorum.filter_eligible(pending.acknowledged))
+            self._node.reply_with_error(pending.origin, QuorumTimeout(got, pending.quorum.replicas))
 
     def _accept_write(self, now: Instant, body: WriteBody, *, stand_in: bool) -> AcceptedWrite:
         """Assign a dot to a client's put or delete, and return the write without storing it.
@@ -255,9 +251,8 @@ class WriteCoordinator:
             return
         staying = self._node.versioning.count_surviving_siblings(stored, context)
         if staying >= limit:
-            self._node.emit_event(
-                event_pb2.SiblingsExcessive(key=key, siblings=staying, refused=True)
-            )
+            excessive = event_pb2.SiblingsExcessive(key=key, siblings=staying, refused=True)
+            self._node.emit_event(excessive)
             raise InvalidRequest(
                 f"the key has {len(stored.versions)} siblings, at most {limit} are kept: "
                 "read it and write with the context of that read"

@@ -79,7 +79,6 @@ class PendingIndex:
         return slot in self._writers and bool(_within(self._writers[slot], vector))
 
     def conflicts(self, batch: Batch) -> set[InstanceId]:
-        """Return all instances that conflict with ``batch``."""
         return set().union(*self._conflicting_lists(batch.reads, batch.writes))
 
     def _conflicting_lists(

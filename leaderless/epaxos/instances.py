@@ -116,7 +116,6 @@ class InstanceSet:
             self.beyond.add(instance_id)
 
     def update(self, other: "InstanceSet") -> None:
-        """Add all instances of ``other``."""
         self.prefix = list(union([self.prefix, other.prefix]))
         self.beyond = {i for i in self.beyond | other.beyond if not includes(self.prefix, i)}
         for coordinator, number in enumerate(self.prefix):

@@ -136,7 +136,6 @@ class Reads:
                 self.waiting -= sum(map(len, self._rounds.pop(number).reads.values()))
 
     def timeout_error(self, request_id: RequestId, key: str) -> OperationError:
-        """Return the error for a read whose deadline has passed."""
         slot = key_slot(key)
         for round_ in self._rounds.values():
             if request_id in round_.reads.get(slot, ()):

@@ -76,9 +76,8 @@ class Recovery:
             self._overdue = self._highest.popleft()[1]
         self._schedules = {i: s for i, s in self._schedules.items() if i not in log.committed}
         self._supported = {i for i in self._supported if i not in log.committed}
-        fetchable = union(
-            [log.committed.prefix, *(peers.by_index[i].committed for i in peers.connected)]
-        )
+        reported = (peers.by_index[i].committed for i in peers.connected)
+        fetchable = union([log.committed.prefix, *reported])
         for index in filter(peers.is_responsible_for, range(replica.quorums.n)):
             # A replica knows at once which of its own instances a restart has interrupted.
             last = log.highest[index] if index == replica.index else self._overdue[index]
@@ -143,9 +142,8 @@ class Recovery:
             replica.learn_batch(instance, Batch(answer.batch))
         if not round_.request.HasField("recover"):
             # A vote from outside the quorum may settle what the validation cannot (lines 69-80).
-            self._decide_by_votes(
-                round_, self._validations[instance.id].votes | {sender: answer.vote}
-            )
+            quorum_votes = self._validations[instance.id].votes
+            self._decide_by_votes(round_, quorum_votes | {sender: answer.vote})
             return
         votes = round_.answers
         votes[sender] = answer.vote

@@ -98,7 +98,6 @@ class Replica:
         return Backoff(self.settings.retransmit_ns, self.now_ns)
 
     def learn_batch(self, instance: Instance, batch: Batch) -> None:
-        """Store the batch of an instance that had none."""
         self.log.store_batch(instance, batch)
         self.executor.unpark(instance.id)  # those that do not conflict need not wait for it
 

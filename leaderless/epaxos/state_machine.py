@@ -63,9 +63,8 @@ def encode_write(command: Command, write: epaxos_pb2.BatchedWrite) -> None:
         write.versions.add(key=key, version=version.SerializeToString())
         checksum = crc32(version.value, crc32(key.encode(), checksum) ^ version.tombstone)
     for check in preconditions_of(command):
-        write.checks.add(
-            key=check.key, expected=check.expected if check.HasField("expected") else None
-        )
+        expected = check.expected if check.HasField("expected") else None
+        write.checks.add(key=check.key, expected=expected)
     write.client_id, write.sequence = write_id.client_id, write_id.sequence
     write.client_slot, write.checksum = client_slot(write_id.client_id), checksum
 

@@ -10,24 +10,19 @@
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from leaderless.dynamo.auxiliary_invariants.paxos import PaxosRules
 from leaderless.dynamo.core import DynamoCore
+from leaderless.dynamo.quorum import Origin, ReadOrWriteBody
 from leaderless.dynamo.ring import Ring
 from leaderless.dynamo.settings import DynamoSettings, Quorum, ReadRepair
 from leaderless.v1 import dynamo_pb2
 from replication.errors import OperationError
 from replication.node.invariants import Result, Turn, is_majority
 from replication.node.messages import unpack_result
-from replication.protocol import NodeId, Persist, Reply, RequestBody, RequestId, Response
+from replication.protocol import NodeId, Persist, Reply, RequestBody, Response
 from replication.v1 import storage_pb2
 from replication.values.versions import VersionVector, decode
-
-QuorumRequest: TypeAlias = (
-    storage_pb2.GetRequest | storage_pb2.PutRequest | storage_pb2.DeleteRequest
-)
-Origin: TypeAlias = RequestId | tuple[NodeId, int]  # a client, or a forwarding node and its number
 
 
 @dataclass(slots=True)
@@ -182,7 +177,7 @@ class ProcessInvariants:
         body = self._unanswered.pop(origin, None)
         if isinstance(result, OperationError) or result.served.node != self._name:
             return None
-        if not isinstance(body, QuorumRequest):
+        if not isinstance(body, ReadOrWriteBody):
             return None
         if body.consistency == storage_pb2.CONSISTENCY_LINEARIZABLE:
             return None  # it runs Paxos
@@ -210,7 +205,7 @@ class ProcessInvariants:
             self._check_owner_quorums(body.key, counted, quorum)
         return QuorumResponse(body.key, result, quorum)
 
-    def _quorum(self, body: QuorumRequest) -> tuple[int, int]:
+    def _quorum(self, body: ReadOrWriteBody) -> tuple[int, int]:
         """Return how many replicas a request needs, and how many of them must be primaries."""
         settings = self._settings
         if isinstance(body, storage_pb2.GetRequest):

@@ -19,7 +19,6 @@ class NodeClock:
         self._is_accurate = True  # both clocks equal the machine's: the fast path
 
     def true_ns(self) -> int:
-        """Return the machine's monotonic time in ns, unaffected by injected clock faults."""
         return time.monotonic_ns()
 
     def now(self) -> Instant:
@@ -36,10 +35,7 @@ class NodeClock:
         return self._clock.instant(true_ns).wall_ns - true_ns
 
     def delay_ns(self, until_ns: int) -> int:
-        """Return how many real ns remain until the node's monotonic clock reads ``until_ns``.
-
-        The clock may drift because of an injected fault. The result is 0 if that time has passed.
-        """
+        """Return the real ns until the node's drifting clock reads ``until_ns``, at least 0."""
         return max(0, self._clock.true_time_of(until_ns) - time.monotonic_ns())
 
     def set_fault(self, fault: ClockFault) -> None:

@@ -88,10 +88,7 @@ class EffectExecutor:
             self._disk_thread.request_sync()
 
     def on_synced(self, sequence: int) -> None:
-        """Perform the effects that waited for the completed sync, then start the next sync.
-
-        ``sequence`` is the number of the last write batch that is now durable.
-        """
+        """Perform the effects that waited for the batches up to ``sequence``; sync the rest."""
         self._syncing = False
         self._durable_batch = sequence
         self.last_sync = self._sync_begin_ns, monotonic_ns()
@@ -146,10 +143,7 @@ class DiskThread:
         self._thread.start()
 
     def request_sync(self) -> None:
-        """Ask the thread to sync all appended writes and then call ``on_synced``.
-
-        Only one request may be outstanding at a time.
-        """
+        """Sync all appended writes, then call ``on_synced``. One request may be outstanding."""
         self._requests.put(_SYNC)
 
     def request_compaction(self) -> None:

@@ -55,9 +55,8 @@ def parse_operation(data: memoryview) -> tuple[PipelineOperation, str | None]:
     """
     if len(data) <= REQUEST_BYTES_MAX + _ENVELOPE_BYTES:
         return PipelineOperation.FromString(bytes(data)), None
-    number = dict(islice(_fields(data), _ENVELOPE_FIELDS)).get(
-        PipelineOperation.NUMBER_FIELD_NUMBER
-    )
+    envelope = dict(islice(_fields(data), _ENVELOPE_FIELDS))
+    number = envelope.get(PipelineOperation.NUMBER_FIELD_NUMBER)
     operation = PipelineOperation(number=number if isinstance(number, int) else 0)
     return operation, size_problem("request", len(data), REQUEST_BYTES_MAX)
 

@@ -54,7 +54,7 @@ class _FramedConnection(asyncio.Protocol):
     def __init__(self, on_frame: Callable[[bytes], None]) -> None:
         """``on_frame`` may raise DecodeError or ConnectionError to end the connection."""
         self.on_frame = on_frame
-        self.frame_bytes_max = HELLO_BYTES_MAX  # of a frame
+        self.frame_bytes_max = HELLO_BYTES_MAX
         self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # the reason
         self._buffer = bytearray()
 
@@ -159,7 +159,7 @@ class Link:
         self._unacked_frame: list[bytes] = []  # sent and not yet acknowledged
         self._can_send = False  # the peer has acknowledged every frame
         self._ack_timer: asyncio.TimerHandle | None = None  # acknowledgement timeout
-        self._is_frame_scheduled = False  # the next frame is scheduled
+        self._is_frame_scheduled = False
         self._unreachable = False  # messages are dropped at once
         self._task: asyncio.Task[None] | None = None
         self.messages_sent = 0
@@ -199,7 +199,6 @@ class Link:
                 await self._task
 
     def set_inbound_connection(self, incoming: InboundConnection) -> None:
-        """Register the peer's new inbound connection and abort its previous one."""
         if self._incoming is not None:
             self._incoming.transport.abort()
         self._incoming = incoming
@@ -239,9 +238,8 @@ class Link:
             if self.inbound.fault is None:
                 self._receive(self.peer, message)
             else:
-                _apply_link_fault(
-                    self.inbound, partial(self._receive, self.peer), message, len(data)
-                )
+                deliver = partial(self._receive, self.peer)
+                _apply_link_fault(self.inbound, deliver, message, len(data))
 
     def set_faults(self, outbound: MessageFault | None, inbound: MessageFault | None) -> None:
         """Replace the link's faults, from the next message on; None means no fault.
@@ -287,7 +285,6 @@ class Link:
             self._schedule_frame()
 
     def _schedule_frame(self) -> None:
-        """Schedule sending the queued messages, once the previous frame is acknowledged."""
         self._has_output.set()
         if self._can_send and not self._is_frame_scheduled:
             self._is_frame_scheduled = True
@@ -387,7 +384,6 @@ class Link:
         self._mark_unreachable("down", reason)
 
     def _mark_unreachable(self, state: str, reason: str) -> None:
-        """Mark the peer as unreachable, and drop all messages to it until it answers again."""
         if not self._unreachable:
             log.info("link=%s peer=%s detail=%r", state, self.peer, reason)
         self._unreachable = True

@@ -74,10 +74,7 @@ class EventLog:
         self._fd = os.open(path, flags, 0o644)
 
     def add(self, event: event_pb2.Event) -> tuple[str, dict[str, Any]]:
-        """Write a timestamped event to the log file; return the event's name and fields.
-
-        Once this method returns, the event survives even if the process is killed.
-        """
+        """Write an event so that it survives a kill of the process; return its name and fields."""
         name, fields = event_record(event)
         record = {"t": event.monotonic_ns, "node": self._node, "event": name, **fields}
         line = json.dumps(record, separators=(",", ":"), ensure_ascii=False) + "\n"
@@ -96,10 +93,7 @@ class ResultSink(Protocol):
 
 
 class HostNode:
-    """Drives one protocol core: queues its inputs, runs its timer and performs its effects.
-
-    Everything happens on one event loop.
-    """
+    """Drives one protocol core on one event loop: its inputs, its timer and its effects."""
 
     def __init__(
         self,
@@ -194,9 +188,7 @@ class HostNode:
         """
         if len(self._sinks) >= REQUESTS_MAX or self._stopping:
             self.inbox_refused += 1
-            if self._stopping:
-                raise Overloaded("the node is stopping")
-            raise Overloaded
+            raise Overloaded("the node is stopping") if self._stopping else Overloaded()
         request_id = self._next_id
         self._next_id = request_id + 1
         self._sinks[request_id] = (sink, token)
@@ -206,7 +198,6 @@ class HostNode:
             self._schedule_turn()
 
     def receive(self, sender: NodeId, message: Message) -> None:
-        """Queue a peer's message for the core, or drop it if the inbox is full."""
         if len(self._messages) + self.executor.queued_count >= MESSAGES_MAX:
             if not self._dropping:
                 self._dropping = True
@@ -253,7 +244,6 @@ class HostNode:
         self._stopping = True
 
     def fail(self, error: BaseException) -> None:
-        """Halt the node because of ``error``, and report it through the ``failed`` future."""
         if not self.failed.done():
             self.failed.set_result(error)
         self.halt()
@@ -327,7 +317,6 @@ class HostNode:
             self._check_status()
 
     def _arm_timer(self) -> None:
-        """Set the timer to the core's next wake-up time, unless it already fires earlier."""
         wake_at = self.core.wake_at()
         if wake_at is None or (self._timer is not None and self._timer_ns <= wake_at):
             return

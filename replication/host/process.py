@@ -129,9 +129,8 @@ class HostProcess:
                 start_serving=False,
             )
         except (OSError, RuntimeError) as error:
-            raise ConfigError(
-                [f"the node cannot listen on its client or peer address: {error}"]
-            ) from None
+            problem = f"the node cannot listen on its client or peer address: {error}"
+            raise ConfigError([problem]) from None
         await self._set_serving(False)
         self._tasks.append(asyncio.create_task(self._update_health_status()))
         started = event_pb2.NodeStarted(

@@ -57,7 +57,6 @@ class AuthAndErrorInterceptor(grpc.aio.ServerInterceptor):
     async def intercept_service(
         self, continuation: _Continuation, details: grpc.HandlerCallDetails
     ) -> _Handler:
-        """Return the handler for an incoming call, or one that rejects it as unauthenticated."""
         method = details.method
         known = self._handlers.get(method)
         if known is not None:
@@ -84,10 +83,8 @@ class AuthAndErrorInterceptor(grpc.aio.ServerInterceptor):
 async def _abort_unauthenticated(
     _requests: Any, context: grpc.aio.ServicerContext[Any, Any]
 ) -> None:
-    await context.abort(
-        grpc.StatusCode.UNAUTHENTICATED,
-        f"metadata {SECRET_METADATA} does not match the cluster secret",
-    )
+    problem = f"metadata {SECRET_METADATA} does not match the cluster secret"
+    await context.abort(grpc.StatusCode.UNAUTHENTICATED, problem)
 
 
 # A streaming handler rejects any kind of call at once; a unary handler would wait for the request
@@ -119,16 +116,12 @@ def _with_error_mapping(handler: _Handler) -> _Handler:
 
 
 def encode_error_details(error: OperationError) -> bytes:
-    """Serialise an error as a google.rpc.Status with ErrorInfo details.
-
-    RetryInfo is added if the error says when to retry.
-    """
+    """Serialise an error as a google.rpc.Status."""
     # Imported at the first failed operation, to keep start-up fast.
     from google.rpc import error_details_pb2, status_pb2
 
-    status = status_pb2.Status(
-        code=grpc.StatusCode[error.grpc_status].value[0], message=error.message
-    )
+    code = grpc.StatusCode[error.grpc_status].value[0]
+    status = status_pb2.Status(code=code, message=error.message)
     status.details.add().Pack(
         error_details_pb2.ErrorInfo(
             reason=error.reason, domain=ERROR_DOMAIN, metadata=error.metadata
@@ -289,17 +282,14 @@ class StorageService(storage_pb2_grpc.StorageServiceServicer):
     Get = Put = Delete = CompareAndSet = Transact = _handle_unary
 
     # The stubs only allow iterator handlers; grpc.aio also accepts the read/write style.
-    async def Pipeline(  # type: ignore[override]
-        self, _requests: Any, context: _Context
-    ) -> None:
+    async def Pipeline(self, _requests: Any, context: _Context) -> None:  # type: ignore[override]
         await PipelineCall(self._node, self._check, context).run()
 
 
 async def _execute_request(
     node: HostNode, check: RequestValidator, request: RequestBody, context: _Context
 ) -> Response:
-    problem = check(request)
-    if problem is not None:
+    if (problem := check(request)) is not None:
         raise InvalidRequest(problem)
     answer = UnaryResultSink()
     node.submit(answer, 0, request, node.now_ns() + _core_timeout_ns(context))

@@ -78,7 +78,6 @@ class SortedMap:
         del keys[first:last]
 
     def scan(self) -> Iterator[tuple[bytes, bytes]]:
-        """Yield the pairs in ascending order of their keys."""
         values = self.values
         for key in self._sorted_keys():
             yield key, values[key]
@@ -152,7 +151,6 @@ assert _RECORD.size == RECORD_OVERHEAD_BYTES
 
 
 def encode_file_header(salt: bytes) -> bytes:
-    """Return the header of a store log file: magic bytes, ``salt`` and their checksum."""
     assert len(salt) == 8
     return MAGIC + salt + crc32(MAGIC + salt).to_bytes(4, "little")
 
@@ -317,13 +315,12 @@ class Compaction:
         payload = next(self._payloads, None)
         if payload is None:
             return False
-        self._write_frame(payload)
+        self.end += _write_frame(self.fd, self.salt, self.end, payload)
         return True
 
     def copy_commits_since_snapshot(self) -> None:
-        """Append the commits made since the compaction's snapshot to the new log."""
         for payload in self.tail:
-            self._write_frame(payload)
+            self.end += _write_frame(self.fd, self.salt, self.end, payload)
         self.tail.clear()
 
     def sync(self) -> None:
@@ -331,21 +328,12 @@ class Compaction:
         self.synced_bytes = self.end
 
     def abandon(self) -> None:
-        """Delete the new log, leaving the old one unchanged."""
         os.close(self.fd)
         self.path.unlink(missing_ok=True)
 
-    def _write_frame(self, payload: bytes) -> None:
-        framed = encode_frame(self.salt, self.end, payload)
-        _write_all(self.fd, framed, self.end)
-        self.end += len(framed)
-
 
 def _chunk_live_pairs(live: list[tuple[str, int, list[tuple[bytes, bytes]]]]) -> Iterator[bytes]:
-    """Encode the live key-value pairs as log payloads of about ``COMPACTION_STEP_BYTES``.
-
-    ``live`` has the name, number and pairs of each map. A map is defined before its pairs.
-    """
+    """Encode the live key-value pairs as log payloads of about ``COMPACTION_STEP_BYTES``."""
     parts: list[bytes] = []
     size = 0
     for name, number, pairs in live:
@@ -490,7 +478,7 @@ class Store:
             if parts:
                 self.fault.on_write()
                 payload = b"".join(parts)
-                self._append_frame(payload)
+                self.stored_bytes += _write_frame(self._fd, self._salt, self.stored_bytes, payload)
                 if self._compaction is not None:
                     self._compaction.tail.append(payload)
             end = self.stored_bytes
@@ -500,11 +488,6 @@ class Store:
             self.synced_bytes = end
         return sequence
 
-    def _append_frame(self, payload: bytes) -> None:
-        framed = encode_frame(self._salt, self.stored_bytes, payload)
-        _write_all(self._fd, framed, self.stored_bytes)
-        self.stored_bytes += len(framed)
-
     @property
     def compaction_due(self) -> bool:
         if self._compaction is not None or self.stored_bytes < self._compaction_bytes_min:
@@ -513,14 +496,10 @@ class Store:
         return live_bytes < (1 - COMPACTION_GARBAGE_RATIO) * self.stored_bytes
 
     def begin_compaction(self) -> None:
-        """Start compacting the log by taking a snapshot of the live key-value pairs.
-
-        ``compact_step`` writes them to a new log while commits continue.
-        """
+        """Snapshot the live pairs, which ``compact_step`` writes while commits continue."""
         assert self._compaction is None, "one compaction at a time"
-        self._compaction = Compaction(
-            self._path.with_suffix(".new"), self._space_numbers, self._spaces
-        )
+        new_log = self._path.with_suffix(".new")
+        self._compaction = Compaction(new_log, self._space_numbers, self._spaces)
 
     def compact_step(self) -> bool:
         """Do a few milliseconds of the compaction; return True when it is complete."""
@@ -587,6 +566,13 @@ def _lock_folder(folder: Path) -> int:
         os.close(descriptor)
         raise ConfigError([f"{folder} is in use by another process"]) from None
     return descriptor
+
+
+def _write_frame(descriptor: int, salt: bytes, offset: int, payload: bytes) -> int:
+    """Write ``payload`` as a frame at ``offset``; return the frame's size in bytes."""
+    framed = encode_frame(salt, offset, payload)
+    _write_all(descriptor, framed, offset)
+    return len(framed)
 
 
 def _write_all(descriptor: int, data: bytes, offset: int) -> None:

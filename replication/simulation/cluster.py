@@ -56,10 +56,7 @@ class VirtualCluster:
         self.core_failure_ns = 0
 
     def fail(self, error: Exception) -> None:
-        """Record that a node's protocol code failed, and end the simulation.
-
-        Any ``error`` other than CoreFailed is re-raised.
-        """
+        """Record a CoreFailed and end the simulation; re-raise any other ``error``."""
         if not isinstance(error, CoreFailed):
             raise error
         self.core_failure, self.core_failure_ns = error, self.world.now_ns
@@ -82,7 +79,6 @@ class VirtualCluster:
     # Cluster lifecycle.
 
     async def start(self) -> None:
-        """Start all members and wait until they are connected."""
         self.world.start()
         connected_ns = self.world.settings.processor.reconnect_ns + CONNECT_SETTLE_NS
         await self.clock.sleep_until(self.world.now_ns + connected_ns)
@@ -111,7 +107,6 @@ class VirtualCluster:
         return Evidence(f"{node} was started{again}", True)
 
     async def kill(self, node: NodeId) -> Evidence:
-        """Kill a node's process. Of a sync in progress, a random prefix of the writes survives."""
         if not self.is_running(node):
             return Evidence(f"{node} was not running", False)
         life = self.world.nodes[node].incarnation
@@ -127,10 +122,6 @@ class VirtualCluster:
         return [Evidence(f"{node} lost power; {lost} unsynced commits were lost", True)]
 
     async def terminate(self, node: NodeId) -> Evidence:
-        """Shut a node down gracefully.
-
-        A paused node is resumed first, and a leader first tries to transfer its leadership.
-        """
         await self.resume(node)
         stopped: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         await self._run_as_step(lambda: self.world.stop(node, result_setter(stopped)))
@@ -204,11 +195,7 @@ class VirtualCluster:
         return DiskCounts(disk.slowed, disk.stuck)
 
     def full_disk_evidence(self, node: NodeId) -> Evidence:
-        """Return evidence that the node exited because its disk was full.
-
-        The evidence is confirmed if the node is down, since simulated processes exit on their own
-        for no other reason.
-        """
+        # Simulated processes exit on their own for no other reason.
         return Evidence(f"{node} exited: its disk refused a write", not self.is_running(node))
 
     # Inspection.
@@ -262,10 +249,8 @@ class VirtualCluster:
     async def command(
         self, node: NodeId, request: control_pb2.CommandRequest, timeout_s: float
     ) -> control_pb2.CommandResponse:
-        timeout_ns = round(timeout_s * 1e9)
-        result = await wait_for_result(
-            partial(self.world.command, node, request, timeout_ns), timeout_s
-        )
+        send = partial(self.world.command, node, request, round(timeout_s * 1e9))
+        result = await wait_for_result(send, timeout_s)
         if isinstance(result, OperationError):
             raise result
         assert isinstance(result, control_pb2.CommandResponse), "expected a CommandResponse"
@@ -286,8 +271,6 @@ async def wait_for_result(send: Callable[[ResultCallback], ClientCall], timeout_
 
 
 class VirtualConnection:
-    """One client's connection to all nodes."""
-
     def __init__(self, world: World, client: str, sink: AttemptSink) -> None:
         self._world = world
         self._client = client

@@ -50,7 +50,6 @@ class Disk:
 
     @property
     def is_sync_enabled(self) -> bool:
-        """Whether syncing is enabled, so that a node waits for its writes to become durable."""
         return self._settings.sync
 
     def begin_sync(self, persists: Sequence[Persist]) -> int:

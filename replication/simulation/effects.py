@@ -33,11 +33,7 @@ class EffectTarget(Protocol):
 
 
 class VirtualEffectQueue:
-    """Performs the effects (disk writes, messages, replies) of one simulated process in order.
-
-    Every effect after a ``Persist`` waits for the sync that makes that write durable. While a sync
-    is in progress, new writes accumulate for the next sync.
-    """
+    """The effects of one simulated process, some of which wait for a disk sync."""
 
     def __init__(self, node: EffectTarget) -> None:
         self._node = node
@@ -45,7 +41,7 @@ class VirtualEffectQueue:
         self._calls = node.calls  # of this process
         self._syncs = node.disk.is_sync_enabled
         self._unwritten: list[Persist] = []  # gathered for the next sync
-        self._after_next_sync: list[QueuedEffect] = []  # waits for the next sync
+        self._after_next_sync: list[QueuedEffect] = []
         self._after_current_sync: list[QueuedEffect] = []  # waits for the sync in flight
         self.syncing = False
         self._sync_begin_ns = 0
@@ -57,11 +53,7 @@ class VirtualEffectQueue:
         self.closed = False  # the process is dead: queued effects are discarded
 
     def perform(self, effects: Sequence[QueuedEffect], leave_ns: int) -> None:
-        """Perform ``effects`` in order, queueing those that must wait for a disk sync.
-
-        Messages and replies that need not wait leave the node at ``leave_ns``. A sync is started if
-        there are new writes and none is in progress.
-        """
+        """Perform ``effects`` in order. Those that wait for no sync leave at ``leave_ns``."""
         queue: list[QueuedEffect] | None = None
         if self.syncing:
             queue = self._after_next_sync if self._unwritten else self._after_current_sync
@@ -200,10 +192,9 @@ class VirtualEffectQueue:
         self._timeline.schedule_at(when_ns, self._exit_on_disk_failure)
 
     def exit_if_write_refused(self) -> None:
-        """End the simulated node's process now if one of its disk writes failed on a full disk.
+        """End the process now, before its scheduled exit, if a write has failed on a full disk.
 
-        Such a failure schedules the exit for a later time. Call this method when the disk gets free
-        space again, so that the process does not keep running without the failed write.
+        Call it when the disk has space again, or the process would run on without that write.
         """
         if self._write_refused:
             self._exit_on_disk_failure(None)

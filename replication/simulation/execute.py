@@ -106,17 +106,10 @@ def simulate(
     if recorder is not None:
         recorder.core_failed = cluster.core_failure is not None
     broken = None
-    if (failure := cluster.core_failure) is not None:
-        broken = CoreFailure(
-            cluster.core_failure_ns, failure.node, failure.description, failure.where
-        )
-    return SimulationResult(
-        execution.history,
-        execution.resolved_faults,
-        broken,
-        world.timeline.actions_run,
-        world.now_ns,
-    )
+    if (error := cluster.core_failure) is not None:
+        broken = CoreFailure(cluster.core_failure_ns, error.node, error.description, error.where)
+    history, actions = execution.history, world.timeline.actions_run
+    return SimulationResult(history, execution.resolved_faults, broken, actions, world.now_ns)
 
 
 def make_world(

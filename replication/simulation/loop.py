@@ -5,6 +5,7 @@ code that runs a plan on real systems (``replication.runner``) runs unchanged.
 """
 
 import asyncio
+import operator
 import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterator
@@ -19,6 +20,7 @@ from typing import Any, TypeAlias, TypeVar, cast
 from replication.protocol import SECOND_NS
 
 Action: TypeAlias = Callable[[Any], None]
+Callback: TypeAlias = Callable[..., object]
 
 
 class Timeline:
@@ -60,7 +62,6 @@ class Timeline:
         self.now_ns = max(self.now_ns, until_ns)
 
     def next_action_ns(self) -> int | None:
-        """Return the time at which the next action is due, or None if no action is scheduled."""
         return self.heap[0][0] if self.heap else None
 
 
@@ -108,7 +109,6 @@ class VirtualLoop:
 
     @contextmanager
     def as_running_loop(self) -> Iterator[None]:
-        """Install this loop as asyncio's running loop for the duration of the ``with`` block."""
         previous = asyncio._get_running_loop()
         asyncio._set_running_loop(self.as_asyncio)
         try:
@@ -132,7 +132,7 @@ class VirtualLoop:
         return asyncio.Task(coro, loop=self.as_asyncio, **options)
 
     def call_soon(
-        self, callback: Callable[..., object], *args: Any, context: Context | None = None
+        self, callback: Callback, *args: Any, context: Context | None = None
     ) -> asyncio.Handle:
         """Call ``callback`` at the current time, after all actions that are already due."""
         handle = asyncio.Handle(callback, args, self.as_asyncio, context)
@@ -140,22 +140,14 @@ class VirtualLoop:
         return handle
 
     def call_later(
-        self,
-        delay: float,
-        callback: Callable[..., object],
-        *args: Any,
-        context: Context | None = None,
+        self, delay: float, callback: Callback, *args: Any, context: Context | None = None
     ) -> asyncio.TimerHandle:
         handle = asyncio.TimerHandle(self.time() + delay, callback, args, self.as_asyncio, context)
         self._timeline.schedule_after(max(0, round(delay * SECOND_NS)), _run_handle, handle)
         return handle
 
     def call_at(
-        self,
-        when: float,
-        callback: Callable[..., object],
-        *args: Any,
-        context: Context | None = None,
+        self, when: float, callback: Callback, *args: Any, context: Context | None = None
     ) -> asyncio.TimerHandle:
         return self.call_later(when - self.time(), callback, *args, context=context)
 
@@ -254,13 +246,9 @@ class VirtualClock:
 
     def at(self, when_ns: int, call: Callable[[], None]) -> None:
         now_ns = self._timeline.now_ns
-        self._timeline.schedule_at(when_ns if when_ns > now_ns else now_ns, _run_callback, call)
+        self._timeline.schedule_at(when_ns if when_ns > now_ns else now_ns, operator.call, call)
 
     async def sleep_until(self, when_ns: int) -> None:
         due: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.at(when_ns, partial(result_setter(due), None))
         await due
-
-
-def _run_callback(call: Callable[[], None]) -> None:
-    call()

@@ -38,11 +38,8 @@ class NetworkRoute:
         self._make_rng = make_rng
         self._rng: Random | None = None
         self._predrawn: list[float] | None = None  # pre-drawn random numbers, in reverse order
-        self.draw_delay_ns = (
-            _constant_sampler(delay)
-            if isinstance(delay, ConstantDelay)
-            else delay.sampler(self.rng)
-        )
+        is_constant = isinstance(delay, ConstantDelay)
+        self.draw_delay_ns = _constant_sampler(delay) if is_constant else delay.sampler(self.rng)
         self.gate: LinkFaultInjector | None = None  # while a fault is active
         # The active faults that affect only one kind of message.
         self.kind_gates: tuple[tuple[MessageTest, LinkFaultInjector], ...] = ()
@@ -290,7 +287,6 @@ class Network:
         )
 
     def link_bytes(self) -> dict[tuple[str, str], int]:
-        """Return the number of bytes sent so far for each (sender, receiver) pair of nodes."""
         return {
             link: way.bytes for link, way in self._routes.items() if isinstance(way, VirtualLink)
         }
@@ -317,10 +313,7 @@ class Network:
     def affected_message_counts(
         self, verb: str, links: Iterable[tuple[str, str]]
     ) -> dict[tuple[str, str], int]:
-        """Return, for each of ``links``, how many messages faults have affected so far.
-
-        ``verb`` selects the effect to count, such as "dropped" or "delayed".
-        """
+        """Count the messages on each link by a fault's effect, such as "dropped" or "delayed"."""
         return {
             link: sum(getattr(gate, verb) for gate in self._gates.get(link, {}).values())
             for link in links

@@ -109,7 +109,6 @@ class VirtualNode:
         self.paused = False
         self.core: Core | None = None
         self.busy_ns = 0  # total processing time, across restarts
-        self.refused = 0  # operations rejected because of overload or shutdown
         self.dropped = 0  # peer messages dropped because of a full inbox or a long pause
         self.timeline, self.events, self.watchers = world.timeline, world.events, world.watchers
         self._settings = settings.processor
@@ -169,9 +168,8 @@ class VirtualNode:
     def kill(self, lose_unsynced: bool = False, torn: bool = True) -> int:
         """Kill the process, and return the number of disk commits that were lost.
 
-        ``lose_unsynced`` and ``torn`` simulate a power loss, as in ``Disk.crash``.
-
-        Waiting clients see a broken connection; peers are not notified.
+        ``lose_unsynced`` and ``torn`` simulate a power loss, as in ``Disk.crash``. Waiting clients
+        see a broken connection; peers are not notified.
         """
         assert self.alive, f"{self.name} is not running"
         self.alive = False
@@ -245,7 +243,6 @@ class VirtualNode:
 
     @property
     def is_idle(self) -> bool:
-        """Whether no operation, message or write is pending."""
         return not (self.calls or self._frames or self._performer.syncing or self._held)
 
     # For probes.
@@ -263,7 +260,6 @@ class VirtualNode:
         return self._performer.last_sync
 
     def after_writes(self, call: Callable[[], None]) -> None:
-        """Run ``call`` once earlier writes are durable and earlier effects are performed."""
         self._performer.after_writes(call)
 
     def exit_on_disk_failure(self) -> None:
@@ -280,10 +276,6 @@ class VirtualNode:
     # Inputs.
 
     def receive_frame(self, frame: Frame) -> None:
-        """Queue a frame (batch) of messages from a peer for processing.
-
-        The frame is dropped if the node is down, has been paused for too long, or has a full inbox.
-        """
         if not self.alive:
             return
         now_ns = self.timeline.now_ns
@@ -306,13 +298,11 @@ class VirtualNode:
             )
 
     def receive_call(self, call: ClientCall) -> None:
-        """Queue a client's request, or reject it if the node is down, stopping or overloaded."""
         now_ns = self.timeline.now_ns
         if not self.alive:
             call.answer(call, now_ns, Unreachable(self.name))
             return
         if self.draining or len(self.calls) >= self._settings.requests_max:
-            self.refused += 1
             refusal = Overloaded("the node is stopping") if self.draining else Overloaded()
             call.answer(call, now_ns, refusal)
             return
@@ -325,12 +315,10 @@ class VirtualNode:
             self._schedule_turn()
 
     def _schedule_turn(self) -> None:
-        """Schedule the next event loop iteration, which handles all inputs received until then."""
         self._turn_due = True
         self.timeline.schedule_at(self.next_turn_ns, self._run_turn, self.incarnation)
 
     def _run_turn(self, incarnation: int) -> None:
-        """Run one event loop iteration: pass the queued inputs and a due timer to the protocol."""
         if incarnation != self.incarnation or not self.alive:
             return
         self._turn_due = False
@@ -376,7 +364,12 @@ class VirtualNode:
         """Pass the queued requests to the protocol; return the turn's processing time so far."""
         requests, self._requests = self._requests, []
         for number, request, since_ns in requests:
-            if self._reject_if_overdue(number, request, since_ns, cost_ns):
+            now_ns = self.timeline.now_ns + cost_ns
+            left_ns = request.deadline_ns - self.clock.monotonic_ns_at(now_ns)
+            refusal = check_admission(now_ns - since_ns, left_ns, self._settings.cpu_share)
+            if refusal is not None:
+                call = self.calls.pop(number)
+                call.answer(call, now_ns, refusal)
                 continue
             for watcher in self.watchers:
                 watcher.submitted(self.name, request.body)
@@ -384,24 +377,6 @@ class VirtualNode:
             effects += core.submit(instant, number, request)
             cost_ns += self.costs.request_ns
         return cost_ns
-
-    def _reject_if_overdue(
-        self, number: int, request: Request, since_ns: int, cost_ns: int
-    ) -> bool:
-        """Reject a request that has been queued for too long, and return whether it was rejected.
-
-        ``since_ns`` is the request's arrival time. ``cost_ns`` is the processing time already spent
-        in this event loop iteration.
-        """
-        now_ns = self.timeline.now_ns + cost_ns
-        left_ns = request.deadline_ns - self.clock.monotonic_ns_at(now_ns)
-        refused = check_admission(now_ns - since_ns, left_ns, self._settings.cpu_share)
-        if refused is None:
-            return False
-        self.refused += 1
-        call = self.calls.pop(number)
-        call.answer(call, now_ns, refused)
-        return True
 
     def _end_turn(
         self,
@@ -499,11 +474,7 @@ class VirtualNode:
             self._schedule_turn()
 
     def _report_progress(self, *, everything: bool) -> None:
-        """Record which client writes this node has stored, for measuring replication lag.
-
-        The record is made once the node's pending disk writes are durable. With ``everything``, it
-        covers all stored data; otherwise it may cover only what the last flush changed.
-        """
+        """Record which writes this node has, for replication lag, once they are durable."""
         if self._progress is not None and (progress := self._progress(everything=everything)):
             self.after_writes(partial(self._record_progress, progress))
 
@@ -538,7 +509,6 @@ class VirtualNode:
             self._run_turn(life)
 
     def set_clock(self, fault: ClockFault) -> None:
-        """Inject or heal a clock fault, and re-arm the timer for the new clock rate."""
         self.clock.set_fault(self.timeline.now_ns, fault)
         for watcher in self.watchers:
             watcher.clock_runs(self.name, self.clock.ppm)

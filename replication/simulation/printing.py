@@ -4,7 +4,7 @@ A version is printed as ``⟦write id⟧``. Printing runs the protocol author's 
 it is done in the process that runs the protocol.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from itertools import islice
 from typing import Any
 
@@ -63,19 +63,15 @@ class StateFormatter:
             case int() if name.endswith("_ns"):
                 return f"{value / 1e9:.3f} s"
             case dict():
-                return _format_collection(
-                    "{}", (f"{format_part(k)}: {format_part(v)}" for k, v in value.items())
-                )
+                pairs = (f"{format_part(k)}: {format_part(v)}" for k, v in value.items())
+                return _format_collection("{}", pairs)
             case list():
                 return _format_collection("[]", map(format_part, value))
             case tuple():
                 return _format_collection("()", map(format_part, value))
             case set() | frozenset():
-                return (
-                    _format_collection("{}", iter(sorted(map(format_part, value))))
-                    if value
-                    else "set()"
-                )
+                members = sorted(map(format_part, value))
+                return _format_collection("{}", members) if members else "set()"
         try:
             return repr(value)
         except Exception as error:
@@ -83,22 +79,19 @@ class StateFormatter:
 
     def format_message(self, body: object) -> tuple[str, list[tuple[str, str]]]:
         """Return a message's name, and its fields as (name, formatted value) pairs."""
+        name = type(body).__name__
         if isinstance(body, msgspec.Struct):
             names = body.__struct_fields__
-            return type(body).__name__, [
-                (attr, self.format_value(getattr(body, attr), attr)) for attr in names
-            ]
+            return name, [(attr, self.format_value(getattr(body, attr), attr)) for attr in names]
         assert isinstance(body, Message), "a message is a msgspec or protobuf message"
-        name = type(body).__name__
         if "kind" in body.DESCRIPTOR.oneofs_by_name and (kind := body.WhichOneof("kind")):
             name, body = kind, getattr(body, kind)
         fields = body.ListFields() if isinstance(body, Message) else []
         if fields and all(field.is_repeated for field, _ in fields):  # a batch
             name = " and ".join(field.name for field, _ in fields)
         plain = [(field.name, value) for field, value in fields if isinstance(value, int | str)]
-        return name.replace("_", " "), [
-            (attr, self.format_value(value, attr)) for attr, value in plain
-        ]
+        texts = [(attr, self.format_value(value, attr)) for attr, value in plain]
+        return name.replace("_", " "), texts
 
     def state_entries(self, replica: object) -> dict[str, str]:
         """Return a replica's state as a flat mapping from name to text, for finding changes.
@@ -132,11 +125,8 @@ class StateFormatter:
 
     def _visible_fields(self, replica: object) -> list[tuple[str, Any]]:
         if isinstance(replica, Message):  # the status of a core that is not a ``Replica``
-            return [
-                (field.name, value)
-                for field, value in replica.ListFields()
-                if field.name in _STATUS_FIELDS
-            ]
+            status = replica.ListFields()
+            return [(field.name, value) for field, value in status if field.name in _STATUS_FIELDS]
         leads = getattr(replica, "term", 0) or getattr(replica, "leader", "")
         hidden = _BUILT_IN_FIELDS if leads else _BUILT_IN_FIELDS | {"role", "term", "leader"}
         fields = vars(replica).items()
@@ -159,7 +149,7 @@ def state_changes(
     ]
 
 
-def _format_collection(brackets: str, parts: Iterator[str]) -> str:
+def _format_collection(brackets: str, parts: Iterable[str]) -> str:
     shown, size = [], 0
     for part in parts:
         shown.append(part)

@@ -46,9 +46,8 @@ class LatencyProbes:
         now_ns = world.now_ns
         self.to_and_from_clients.append((now_ns, now_ns + self._to_client()))
         sender, receiver = self._rng.sample(list(world.nodes), 2)
-        world.timeline.schedule_at(
-            world.nodes[sender].next_turn_ns, self._process_at_sender, (sender, receiver)
-        )
+        turn_ns = world.nodes[sender].next_turn_ns
+        world.timeline.schedule_at(turn_ns, self._process_at_sender, (sender, receiver))
 
     def _process_at_sender(self, route: tuple[NodeId, NodeId]) -> None:
         world, node = self._world, self._world.nodes[route[0]]

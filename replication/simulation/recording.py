@@ -20,9 +20,9 @@ from typing import Any
 from google.protobuf.message import Message as Body
 from google.protobuf.wrappers_pb2 import BytesValue
 
-from replication.errors import OperationError
 from replication.history.steps import Message, Step
 from replication.node.events import event_record
+from replication.node.invariants import Result
 from replication.node.progress import get_progress_reporter
 from replication.protocol import (
     Core,
@@ -34,7 +34,6 @@ from replication.protocol import (
     Reply,
     Request,
     RequestBody,
-    Response,
     Saved,
     Send,
     request_keys,
@@ -106,7 +105,6 @@ class Recorder:
     def on_peer_messages(
         self, sender: NodeId, receiver: NodeId, messages: Sequence[Body], at_ns: int | None
     ) -> None:
-        """Record that ``messages`` were sent. ``at_ns`` is their arrival time, or None if lost."""
         for body in messages:
             self._record_departure(self._messages.get((id(body), receiver)), at_ns)
 
@@ -118,12 +116,7 @@ class Recorder:
         self._record_departure(request, at_ns)
 
     def on_client_response(
-        self,
-        node: NodeId,
-        client: str,
-        result: Response | OperationError,
-        leave_ns: int,
-        at_ns: int | None,
+        self, node: NodeId, client: str, result: Result, leave_ns: int, at_ns: int | None
     ) -> None:
         answer = self._messages.get((id(result), ""))
         if answer is not None:
@@ -137,10 +130,7 @@ class Recorder:
                 message.arrivals.append(at_ns)
 
     def record_message(self, sender: str, receiver: str, body: Any) -> Message:
-        """Record a message and return its record.
-
-        The record keeps a reference to ``body``, so that Python cannot reuse its ``id``.
-        """
+        """Return a new record, which refers to ``body`` so that Python cannot reuse its ``id``."""
         message = Message(self._next_message_number, sender, receiver, self.now_ns(), body)
         self._next_message_number += 1
         self._messages[id(body), receiver] = message
@@ -155,7 +145,6 @@ class Recorder:
         return core.decoder.decode(body.value) if packed else body  # type: ignore[attr-defined]
 
     def find_delivered(self, node: NodeId, body: Any) -> Message | None:
-        """Return the recorded message whose ``body`` was delivered to ``node``."""
         return self._messages.get((id(body), node))
 
 
@@ -209,9 +198,7 @@ class _RecordingCore:
             "the step limit is reached"
         )
         recorder.steps.append(step)
-        effects = (
-            call() if step.number not in recorder.inspections else self._run_inspected(step, call)
-        )
+        effects = self._run_inspected(step, call) if step.number in recorder.inspections else call()
         self._record_effects(step, effects)
         return effects
 
@@ -257,9 +244,8 @@ class _RecordingCore:
     def _run_inspected(self, step: Step, call: Callable[[], list[Effect]]) -> list[Effect]:
         """Run a step and capture the replica's state before and after, even if it raises."""
         printer, subject = self._recorder.printer, self._replica or self.core.status()
-        look = self._recorder.inspections[step.number] = StepInspection(
-            printer.state_entries(subject)
-        )
+        look = StepInspection(printer.state_entries(subject))
+        self._recorder.inspections[step.number] = look
 
         def capture_reply_line(frame: FrameType, event: str, _: object) -> None:
             if event == "call" and frame.f_code in _REPLY_METHODS and frame.f_back is not None:

@@ -8,7 +8,7 @@ nemesis has injected the fault. That takes no virtual time.
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from random import Random
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from replication.node.invariants import Frame
 from replication.node.message_kinds import MessageTest
@@ -103,10 +103,13 @@ class TriggerSet:
         if trigger.event in _DETECTORS:
             return _DETECTORS[trigger.event]
         if trigger.event not in triggers.MESSAGE_EVENTS:
-            return _recorded(trigger.event.replace("-", "_"))
+            field: Any = trigger.event.replace("-", "_")
+            return _observed(lambda event: event.HasField(field))
         # A lab's faults are planned for its starter code, whose messages a student may rename.
         test = self._kinds().get(trigger.message, lambda _: False)
-        return _sent(test) if trigger.event == triggers.SENT else _received(test)
+        if trigger.event == triggers.SENT:
+            return _performed(Send, lambda send: test(send.message))
+        return _received(test)
 
 
 def get_leadership_reporter(core: Core) -> Callable[[], Leadership] | None:
@@ -136,34 +139,40 @@ def _in_group_commit_order(effects: Sequence[Effect]) -> list[Effect]:
     return [*effects[:first], *between, *effects[end:]]
 
 
+def _performed(kind: type, test: Callable[[Any], bool]) -> Detector:
+    """Detect an effect of type ``kind`` that passes ``test``. The event includes that effect."""
+
+    def detect(step: Step) -> int | None:
+        for position, effect in enumerate(step.effects, 1):
+            if type(effect) is kind and test(effect):
+                return position
+        return None
+
+    return detect
+
+
+def _observed(test: Callable[[event_pb2.Event], bool]) -> Detector:
+    """Detect a recorded event that passes ``test``. It includes none of the step's effects."""
+    find = _performed(Observe, lambda observe: test(observe.event))
+    return lambda step: None if find(step) is None else 0
+
+
+def _acknowledges_write(reply: Reply) -> bool:
+    if isinstance(reply.result, storage_pb2.TransactResponse):
+        return not reply.result.reads
+    return isinstance(reply.result, _WRITE_RESPONSES)
+
+
+_acknowledged = _performed(Reply, _acknowledges_write)
+_became_leader = _observed(lambda event: event.role_changed.role == event_pb2.ROLE_LEADER)
+_voted = _observed(lambda event: event.vote_cast.granted and not event.vote_cast.pre_vote)
+
+
 def _elected(step: Step) -> int | None:
     for group, (term, _) in step.led_after.items():
         if group not in step.led_before or step.led_before[group][0] != term:
             return 0
-    for effect in step.effects:
-        if type(effect) is Observe and effect.event.role_changed.role == event_pb2.ROLE_LEADER:
-            return 0
-    return None
-
-
-def _voted(step: Step) -> int | None:
-    for effect in step.effects:
-        if type(effect) is Observe:
-            vote = effect.event.vote_cast
-            if vote.granted and not vote.pre_vote:
-                return 0
-    return None
-
-
-def _acknowledged(step: Step) -> int | None:
-    for position, effect in enumerate(step.effects, 1):
-        if type(effect) is Reply:
-            result = effect.result
-            if isinstance(result, _WRITE_RESPONSES) or (
-                isinstance(result, storage_pb2.TransactResponse) and not result.reads
-            ):
-                return position
-    return None
+    return _became_leader(step)
 
 
 def _committed(step: Step) -> int | None:
@@ -171,33 +180,6 @@ def _committed(step: Step) -> int | None:
         if group in step.led_before and step.led_before[group][1] < commit_index:
             return 0
     return None if _acknowledged(step) is None else 0
-
-
-def _persisted(step: Step) -> int | None:
-    for position, effect in enumerate(step.effects, 1):
-        if type(effect) is Persist:
-            return position
-    return None
-
-
-def _recorded(name: str) -> Detector:
-    def detect(step: Step) -> int | None:
-        for effect in step.effects:
-            if type(effect) is Observe and effect.event.HasField(name):  # type: ignore[arg-type]
-                return 0
-        return None
-
-    return detect
-
-
-def _sent(test: MessageTest) -> Detector:
-    def detect(step: Step) -> int | None:
-        for position, effect in enumerate(step.effects, 1):
-            if type(effect) is Send and test(effect.message):
-                return position
-        return None
-
-    return detect
 
 
 def _received(test: MessageTest) -> Detector:
@@ -216,5 +198,5 @@ _DETECTORS: Mapping[str, Detector] = {
     triggers.VOTED: _voted,
     triggers.COMMITTED: _committed,
     triggers.ACKNOWLEDGED: _acknowledged,
-    triggers.PERSISTED: _persisted,
+    triggers.PERSISTED: _performed(Persist, lambda _: True),
 }

@@ -27,7 +27,7 @@ from replication.protocol import (
 )
 from replication.simulation.invariants import ClientCall, Result, TrafficObserver
 from replication.simulation.loop import Timeline
-from replication.simulation.network import Network, VirtualLink
+from replication.simulation.network import Deliver, Network, VirtualLink
 from replication.simulation.node import VirtualNode
 from replication.simulation.triggers import TriggerSet
 from replication.v1 import control_pb2, event_pb2
@@ -39,7 +39,7 @@ REPLAY_NS = 500 * MILLISECOND_NS  # replayed messages arrive within this time of
 
 ResultCallback = Callable[[Result], None]
 StopCallback = Callable[[bool], None]
-DeliveryHook = Callable[[Callable[[Frame], None], Frame], None]
+DeliveryHook = Callable[[Deliver, Frame], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,17 +118,15 @@ class World:
         self._down_until_ns = {name: array("q", [0] * len(self.nodes)) for name in self.nodes}
 
     def create_core(self, name: NodeId, rng: Random) -> Core:
-        """Return a core for the node ``name`` that has not been started yet."""
         spec = self.spec
         assert spec.backend.create is not None, "real databases are never simulated"
         return spec.backend.create(Membership(name, spec.nodes), spec.settings, rng)
 
     def _create_link(self, name: NodeId, peer: NodeId) -> VirtualLink:
         assert peer != name, f"{name} sends a message to itself"
-        replays = self.settings.network.replay > 0
-        deliver = (
-            partial(self._buffer_and_deliver, peer) if replays else self.nodes[peer].receive_frame
-        )
+        deliver: Deliver = self.nodes[peer].receive_frame
+        if self.settings.network.replay > 0:
+            deliver = partial(self._buffer_and_deliver, peer)
         if self.delivery_hook is not None:
             deliver = partial(self.delivery_hook, deliver)
         link = self.network.create_link(name, peer, deliver)
@@ -167,9 +165,8 @@ class World:
         """Send an operator's command to ``node``; network faults do not apply to the operator."""
 
         def answer(call: ClientCall, leave_ns: int, result: Result) -> None:
-            self.timeline.schedule_at(
-                max(leave_ns, self.now_ns), _deliver_response, (call, done, result)
-            )
+            at_ns = max(leave_ns, self.now_ns)
+            self.timeline.schedule_at(at_ns, _deliver_response, (call, done, result))
 
         call = ClientCall("operator", body, timeout_ns, answer)
         self.nodes[node].receive_call(call)
@@ -205,10 +202,8 @@ class World:
     def launch(self, name: NodeId, started: Callable[[], None]) -> None:
         """Start the node ``name`` after a simulated startup delay, then call ``started``."""
         settings = self.settings.processor
-        late_ns = self._rng.randrange(settings.start_jitter_ns + 1)
-        self.timeline.schedule_after(
-            settings.start_ns + late_ns, self._finish_launch, (name, started)
-        )
+        delay_ns = settings.start_ns + self._rng.randrange(settings.start_jitter_ns + 1)
+        self.timeline.schedule_after(delay_ns, self._finish_launch, (name, started))
 
     def _finish_launch(self, launch: tuple[NodeId, Callable[[], None]]) -> None:
         name, started = launch
@@ -228,13 +223,10 @@ class World:
 
     def _replay_old_messages(self, name: NodeId) -> None:
         """Redeliver a random fraction of the messages that a node received before its restart."""
-        rng = self._replays
+        rng, deliver = self._replays, self.nodes[name].receive_frame
         for sender, message in self._recent_messages[name]:
             if rng.random() < self.settings.network.replay:
-                late_ns = rng.randrange(REPLAY_NS)
-                self.timeline.schedule_after(
-                    late_ns, self.nodes[name].receive_frame, (sender, [message])
-                )
+                self.timeline.schedule_after(rng.randrange(REPLAY_NS), deliver, (sender, [message]))
 
     def _reconnect(self, name: NodeId) -> None:
         """Take each link to and from the node ``name`` down for a random reconnection time."""

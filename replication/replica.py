@@ -197,10 +197,8 @@ class Replica:
         encoded_context = b"" if context is None else msgspec.msgpack.encode(context)
         response: seam.StorageResponse
         if request.value is None:
-            versions = _to_versions(value)
-            response = storage_pb2.GetResponse(
-                versions=versions, served=served, context=encoded_context
-            )
+            response = storage_pb2.GetResponse(served=served, context=encoded_context)
+            response.versions.extend(_to_versions(value))
         elif request.value.data is None:
             response = storage_pb2.DeleteResponse(served=served, context=encoded_context)
         else:

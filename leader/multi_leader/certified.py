@@ -129,7 +129,6 @@ class CertifiedCore:
         # By Raft request ID: the client's request ID, or the sender and the number of a proposal.
         self._requesters: dict[int, RequestId | tuple[NodeId, int]] = {}
         self._effects: list[Effect] = []
-        self._wrapped_messages: dict[int, messages.MultiLeaderMessage] = {}
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         life = begin_lifetime(saved, now.wall_ns)
@@ -168,9 +167,8 @@ class CertifiedCore:
             case "proposal":
                 proposal = message.proposal
                 body: Any = getattr(proposal, proposal.WhichOneof("request") or "")
-                inner = self._submit_to_raft(
-                    now, body, proposal.timeout_ms * 1_000_000, (sender, proposal.number)
-                )
+                left_ns = proposal.timeout_ms * 1_000_000
+                inner = self._submit_to_raft(now, body, left_ns, (sender, proposal.number))
             case "outcome":
                 self._on_proposal_result(message.outcome.number, unpack_result(message.outcome))
         return self._collect_effects(now, inner)
@@ -266,19 +264,18 @@ class CertifiedCore:
     def _collect_effects(self, now: Instant, raft_effects: list[Effect]) -> list[Effect]:
         """Return the pending effects, with Raft's replies and messages translated."""
         self._now_ns, self.inner = now.monotonic_ns, raft_effects
+        wrapped: dict[int, messages.MultiLeaderMessage] = {}
         for effect in raft_effects:
             if isinstance(effect, Send):
-                packed = self._wrapped_messages.get(id(effect.message))  # shared between followers
+                packed = wrapped.get(id(effect.message))  # shared between followers
                 if packed is None:
                     raft = effect.message.SerializeToString()
-                    packed = messages.MultiLeaderMessage(raft=raft)
-                    self._wrapped_messages[id(effect.message)] = packed
+                    packed = wrapped[id(effect.message)] = messages.MultiLeaderMessage(raft=raft)
                 self._effects.append(Send(effect.to, packed))
             elif isinstance(effect, Reply):
                 self._route_result(self._requesters.pop(effect.request_id), effect.result)
             else:
                 self._effects.append(effect)
-        self._wrapped_messages.clear()
         effects, self._effects = self._effects, []
         return effects
 

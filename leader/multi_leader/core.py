@@ -9,7 +9,7 @@ from zlib import crc32
 from google.protobuf.message import Message
 
 from leader.multi_leader.home import WriteDeduplicator
-from leader.multi_leader.keys import VALUE_MISMATCH_MESSAGE, KeyStore, WriteRequest
+from leader.multi_leader.keys import VALUE_MISMATCH_MESSAGE, KeyStore
 from leader.multi_leader.log import (
     META,
     Log,
@@ -46,7 +46,7 @@ from replication.protocol import (
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.values.counters_and_sets import visible_versions
 from replication.values.versions import Siblings, decode, encode, without_value
-from replication.values.write_ids import is_retry_of, reused_write_id_error
+from replication.values.write_ids import SingleKeyWrite, is_retry_of, reused_write_id_error
 from replication.values.writes import WRITE_RESPONSES
 
 ORIGIN: Final = b"origin"
@@ -107,9 +107,8 @@ class AsyncCore:
         self._now_ns = now.monotonic_ns
         body = request.body
         if isinstance(body, control_pb2.CommandRequest):
-            self._reply(
-                request_id, InvalidRequest("multi-leader replication has no operator commands")
-            )
+            refusal = InvalidRequest("multi-leader replication has no operator commands")
+            self._reply(request_id, refusal)
         elif isinstance(body, storage_pb2.GetRequest):
             self._reply(request_id, self._read(body.key))
         elif (home := self.home_leader_of(as_single_key_request(body).key)) == self.node:
@@ -181,9 +180,8 @@ class AsyncCore:
                 if needs_snapshot:
                     self._snapshots.begin_transfer(self._now_ns, peer, next(self._request_numbers))
             if heartbeat or records:
-                self._send_records(
-                    peer.node, records, gap=heartbeat and bool(self._buffered_records)
-                )
+                gap = heartbeat and bool(self._buffered_records)
+                self._send_records(peer.node, records, gap=gap)
         return self._collect_effects()
 
     def status(self) -> control_pb2.NodeStatus:
@@ -232,11 +230,12 @@ class AsyncCore:
         siblings = self.keys.siblings_of(key)
         context = self.keys.client_context(key, siblings.seen, siblings)
         served = storage_pb2.Served(node=self.node)
-        return storage_pb2.GetResponse(
-            versions=visible_versions(siblings), context=context, served=served
-        )
+        versions = visible_versions(siblings)
+        return storage_pb2.GetResponse(versions=versions, context=context, served=served)
 
-    def _execute_write(self, now: Instant, body: WriteRequest) -> StorageResponse | OperationError:
+    def _execute_write(
+        self, now: Instant, body: SingleKeyWrite
+    ) -> StorageResponse | OperationError:
         """Execute a write here. With ``home``, a duplicate is answered without executing it."""
         if not self._settings.home:
             try:
@@ -266,13 +265,12 @@ class AsyncCore:
         self.keys.changes += self._deduplicator.record_write(body.write_id, position)
         return result
 
-    def _apply_local_write(self, now: Instant, body: WriteRequest) -> StorageResponse:
+    def _apply_local_write(self, now: Instant, body: SingleKeyWrite) -> StorageResponse:
         """Apply a client's write locally, and append it to the log for replication."""
         made = self.keys.prepare_write(now.wall_ns, body)
         dot = (made.version.dot.actor, made.version.dot.counter)
-        if dot not in self.keys.siblings_of(body.key).versions and self.keys.apply_write(
-            body.key, made
-        ):
+        is_retry = dot in self.keys.siblings_of(body.key).versions
+        if not is_retry and self.keys.apply_write(body.key, made):
             number = self.log.applied.get(self.origin, 0) + 1
             record = messages.Record(origin=self.origin, number=number, key=body.key)
             record.siblings = encode(made.write)
@@ -333,10 +331,9 @@ class AsyncCore:
                 del self._buffered_records[origin, number]
 
     def _next_applicable_record(self, origin: str) -> messages.Record | None:
-        record = self._buffered_records.get((origin, self.log.applied.get(origin, 0) + 1))
-        if record is None or not vector_includes(
-            self.log.applied, vector_from_messages(record.after)
-        ):
+        applied = self.log.applied
+        record = self._buffered_records.get((origin, applied.get(origin, 0) + 1))
+        if record is None or not vector_includes(applied, vector_from_messages(record.after)):
             return None
         return record
 

@@ -39,7 +39,5 @@ class WriteDeduplicator:
             oldest = next(iter(self._last_writes))
             del self._last_writes[oldest]
             writes.append(Erase(CLIENTS, oldest.encode(), oldest.encode() + b"\0"))
-        return [
-            *writes,
-            Put(CLIENTS, client.encode(), b"%d %d" % (write_id.sequence, log_position)),
-        ]
+        record = b"%d %d" % (write_id.sequence, log_position)
+        return [*writes, Put(CLIENTS, client.encode(), record)]

@@ -12,8 +12,6 @@ from functools import lru_cache
 from typing import Final, TypeAlias
 from zlib import crc32
 
-from google.protobuf.message import Message
-
 from leader.multi_leader.certified import CertifiedCore, CertifyingMachine, raft_settings
 from leader.multi_leader.core import AsyncCore
 from leader.multi_leader.keys import KEYS
@@ -69,14 +67,12 @@ class AsyncInvariants(Invariants[AsyncCore]):
                         live = _hash_live_versions(core.keys.siblings_of(key))
                         self._state_hashes[node] += live - self._key_hashes[node].get(key, 0)
                         self._key_hashes[node][key] = live
-            elif isinstance(effect, Send):
-                copied |= _is_snapshot_ack(effect.message)
+            elif type(effect) is Send and isinstance(effect.message, messages.MultiLeaderMessage):
+                copied |= effect.message.HasField("page_taken")
         if not records and not copied:
             return None
-        for record in records:
-            assert not self._causal or vector_includes(
-                core.log.applied, vector_from_messages(record.after)
-            ), (
+        for record in records if self._causal else ():
+            assert vector_includes(core.log.applied, vector_from_messages(record.after)), (
                 f"Causal delivery: {node} applied write "
                 f"{record.number} of {record.origin} before its causal dependencies"
             )
@@ -167,7 +163,3 @@ def _hash_live_versions(siblings: Siblings) -> int:
 @lru_cache(maxsize=DOTS_MAX)
 def _hash_dot(dot: Dot) -> int:
     return crc32(f"{dot}".encode())
-
-
-def _is_snapshot_ack(message: Message) -> bool:
-    return isinstance(message, messages.MultiLeaderMessage) and message.HasField("page_taken")

@@ -1,7 +1,7 @@
 """The key-value state of one leader, and the conversion of client requests into versions."""
 
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from leader.multi_leader.log import META, Log, vector_from_messages
 from leader.multi_leader.settings import MultiLeaderSettings
@@ -26,11 +26,7 @@ from replication.values.versions import (
     sibling_change_events,
     version_dropped_event,
 )
-from replication.values.write_ids import require_retry_of
-
-WriteRequest: TypeAlias = (
-    storage_pb2.PutRequest | storage_pb2.DeleteRequest | storage_pb2.CompareAndSetRequest
-)
+from replication.values.write_ids import SingleKeyWrite, require_retry_of
 
 KEYS: Final = "kv"
 PARTIAL_SNAPSHOT_KEY: Final = b"copied"
@@ -107,7 +103,7 @@ class KeyStore:
 
     # Client writes.
 
-    def prepare_write(self, wall_ns: int, body: WriteRequest) -> PreparedWrite:
+    def prepare_write(self, wall_ns: int, body: SingleKeyWrite) -> PreparedWrite:
         """Build the write for a request, without applying it.
 
         A retry of a write that is still stored keeps its dot. Raises OperationError.
@@ -150,21 +146,19 @@ class KeyStore:
         if version is not None:
             require_retry_of(version, body)
         else:
-            version = self._new_version(
-                body, merged.updated_value(stored, body, self.origin), stored, context
-            )
+            value = merged.updated_value(stored, body, self.origin)
+            version = self._new_version(body, value, stored, context)
             version.update = body.update
             version.tombstone = body.update == merged.REMOVE
         write = merged.build_update_write(stored, version, body.value, context)
         # A counter's version includes increments that this writer has not read.
         dot = version.dot
         counts = body.update == merged.INCREMENT
-        return PreparedWrite(
-            version, write, context if counts else context.with_dot(dot.actor, dot.counter)
-        )
+        seen = context if counts else context.with_dot(dot.actor, dot.counter)
+        return PreparedWrite(version, write, seen)
 
     def _new_version(
-        self, body: WriteRequest, value: bytes, stored: Siblings, context: VersionVector
+        self, body: SingleKeyWrite, value: bytes, stored: Siblings, context: VersionVector
     ) -> Version:
         """Create the version for a write, with a dot (origin, counter) unique to its key."""
         origin = self.origin
@@ -174,7 +168,7 @@ class KeyStore:
         dot = storage_pb2.Dot(actor=origin, counter=counter)
         return Version(value=value, write_id=body.write_id, dot=dot)
 
-    def _newest_seen_ns(self, stored: Siblings, body: WriteRequest) -> int:
+    def _newest_seen_ns(self, stored: Siblings, body: SingleKeyWrite) -> int:
         if self._kind is not Versions.HLC or isinstance(body, storage_pb2.CompareAndSetRequest):
             return stored.newest_timestamp_ns()
         return max(stored.newest_timestamp_ns(), context_timestamp_ns(body.context))
@@ -237,6 +231,5 @@ class KeyStore:
         if due:
             # Ensure that no dot is reused, and that no later write gets an earlier timestamp.
             stamp_ns = self._versioning.timestamp_ns(0, newest_ns)
-            self.changes.append(
-                Put(META, PURGE_MARK_KEY, b"%d %d" % (self._purged_counter, stamp_ns))
-            )
+            mark = b"%d %d" % (self._purged_counter, stamp_ns)
+            self.changes.append(Put(META, PURGE_MARK_KEY, mark))

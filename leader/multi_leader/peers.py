@@ -49,9 +49,8 @@ class Peer:
                 self.sent[origin] = max(number, self.sent.get(origin, 0))
         if news.gap:
             self.sent = dict(self.applied)
-        if self.outgoing_snapshot is not None and vector_includes(
-            self.applied, self.outgoing_snapshot.upto
-        ):
+        snapshot = self.outgoing_snapshot
+        if snapshot is not None and vector_includes(self.applied, snapshot.upto):
             self.outgoing_snapshot = None  # it has caught up through other leaders
 
     def finish_snapshot(self) -> None:

@@ -67,9 +67,8 @@ class SnapshotTransfers:
                 pages.append([])
                 size = 0
             pages[-1].append((key, siblings))
-            size += (
-                sum(len(version.value) for version in siblings.versions.values()) + len(key) + 64
-            )
+            value_bytes = sum(len(version.value) for version in siblings.versions.values())
+            size += value_bytes + len(key) + 64
         peer.outgoing_snapshot = OutgoingSnapshot(number, dict(self._log.applied), pages)
         self.send_next_page(now_ns, peer)
 
@@ -113,17 +112,10 @@ class SnapshotTransfers:
         if vector_includes(self._log.applied, upto):
             return  # already applied: the sender learns that from the next heartbeat
         if receiving is None or (receiving.sender, receiving.number) != (sender, page.copy):
-            newer = (
-                receiving is not None
-                and receiving.sender == sender
-                and receiving.number < page.copy
-            )
-            if (
-                receiving is not None
-                and not newer
-                and now_ns - receiving.heard_ns <= self._suspect_after_ns
-            ):
-                return
+            if receiving is not None:
+                newer = receiving.sender == sender and receiving.number < page.copy
+                if not newer and now_ns - receiving.heard_ns <= self._suspect_after_ns:
+                    return
             receiving = self._incoming = IncomingSnapshot(sender, page.copy, upto, now_ns)
         receiving.heard_ns = now_ns
         answer = messages.PageTaken(copy=page.copy)

@@ -179,9 +179,6 @@ class _NodeInvariants:
                 f"index {served.log_index} in epoch {served.term}"
             )
 
-    def _is_majority(self, others: set[NodeId]) -> bool:
-        return is_majority({self._replica.node, *others}, self._replica.members)
-
     def _check_vote(self, epoch: Epoch, now_ns: int) -> None:
         self._voted_epoch = max(self._voted_epoch, epoch)
         if self._primary_contact_ns is None or self._settings.failover is FailoverMode.MANUAL:
@@ -237,9 +234,8 @@ class _NodeInvariants:
         if not self._settings.fencing:
             return
         confirmed_ns = self._evidence_of(epoch).confirmed_ns
-        assert self._is_majority(
-            nodes_reaching(confirmed_ns, at_ns - self._settings.lease_ns + 1)
-        ), (
+        promised = nodes_reaching(confirmed_ns, at_ns - self._settings.lease_ns + 1)
+        assert is_majority({self._replica.node, *promised}, self._replica.members), (
             f"A lease ends before a majority may vote: {self._replica.node} relies on one in epoch "
             f"{epoch} that its standbys have not promised"
         )
@@ -247,9 +243,8 @@ class _NodeInvariants:
 
 def _log(replica: Replica) -> dict[str, object]:
     log = replica.log
-    records = {
-        f"record {i}": log.data_at(i) for i in range(log.start_index + 1, log.last_index + 1)
-    }
+    indexes = range(log.start_index + 1, log.last_index + 1)
+    records = {f"record {i}": log.data_at(i) for i in indexes}
     return {"checkpoint": log.start_index, "epochs": log.epoch_starts(), **records}
 
 

@@ -112,14 +112,12 @@ class PrimaryBackupCore:
         """Return the status. A peer is alive if it was heard within the detection timeout."""
         replica = self.replica
         last_index = replica.log.last_index
+        alive_ns = self._settings.detection_timeout_ns
         peers = []
         for peer in replica.peers:
             heard_ns = self._peer_heard_ns.get(peer)
-            status = control_pb2.PeerStatus(node=peer)
-            status.alive = (
-                heard_ns is not None
-                and self._now_ns - heard_ns < self._settings.detection_timeout_ns
-            )
+            alive = heard_ns is not None and self._now_ns - heard_ns < alive_ns
+            status = control_pb2.PeerStatus(node=peer, alive=alive)
             if self.primary is not None:
                 standby = self.primary.standbys[peer]
                 status.match_index = standby.match_index
@@ -162,11 +160,10 @@ class PrimaryBackupCore:
         level: storage_pb2.Consistency.ValueType,
         deadline_ns: int,
     ) -> None:
-        if level == storage_pb2.CONSISTENCY_UNSPECIFIED and (
-            self._settings.default_read is DefaultRead.LOCAL
+        if level == storage_pb2.CONSISTENCY_LOCAL or (
+            level == storage_pb2.CONSISTENCY_UNSPECIFIED
+            and self._settings.default_read is DefaultRead.LOCAL
         ):
-            level = storage_pb2.CONSISTENCY_LOCAL
-        if level == storage_pb2.CONSISTENCY_LOCAL:
             self.replica.reply(request_id, self.replica.read(keys))
         elif level == storage_pb2.CONSISTENCY_LEASE and not self._settings.fencing:
             self.replica.reply(request_id, InvalidRequest("lease reads require fencing = true"))
@@ -246,9 +243,7 @@ class PrimaryBackupCore:
                 if self.primary and message.superseded.promised_epoch > self.primary.epoch:
                     self._demote()
             case "ask_down":
-                answer = self.replica.new_message()
-                answer.down_opinion.down = self.primary is None and monitor.is_primary_down(now_ns)
-                self.replica.send(sender, answer)
+                self._send_down_opinion(sender)
             case "down_opinion" if self.primary is None:
                 monitor.on_down_report(now_ns, sender, message.down_opinion.down)
             case "ask_failover":
@@ -278,13 +273,15 @@ class PrimaryBackupCore:
             return False
         if (epoch, sender) != (state.config_epoch, state.primary):
             # Without fencing, an old primary learns of its successor from this.
-            notice = self.replica.new_message()
-            notice.down_opinion.down = self.primary is None and self.monitor.is_primary_down(
-                self._now_ns
-            )
-            self.replica.send(sender, notice)
+            self._send_down_opinion(sender)
             return False
         return True
+
+    def _send_down_opinion(self, to: NodeId) -> None:
+        answer = self.replica.new_message()
+        down = self.primary is None and self.monitor.is_primary_down(self._now_ns)
+        answer.down_opinion.down = down
+        self.replica.send(to, answer)
 
     def _on_replication_message(
         self, sender: NodeId, message: primary_backup_pb2.PrimaryBackupMessage

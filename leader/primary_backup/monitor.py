@@ -218,13 +218,8 @@ class Monitor:
         return len(self._agreeing_nodes) >= self._majority
 
     def _start_failover_if_agreed(self, now_ns: int) -> None:
-        if (
-            self.failover is not None
-            or not self._may_start_failover()
-            or now_ns < self._quiet_until_ns
-        ):
-            return
-        self._start_failover(now_ns)
+        if self.failover is None and self._may_start_failover() and now_ns >= self._quiet_until_ns:
+            self._start_failover(now_ns)
 
     def _start_failover(self, now_ns: int) -> None:
         replica = self._replica

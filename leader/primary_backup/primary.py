@@ -9,7 +9,7 @@ from leader.primary_backup.settings import (
     nth_highest_value,
     standbys_needed_for_lossless_failover,
 )
-from leader.raft.deadlines import Deadlines
+from leader.raft.deadlines import Deadlines, earliest
 from leader.raft.log import Index
 from leader.raft.membership import majority
 from leader.raft.reads import Keys
@@ -95,9 +95,8 @@ class Primary:
         for check in preconditions_of(body):
             if not self._passes_check(check):
                 based_on, _ = self._unacknowledged_versions.get(check.key, (0, None))
-                self._reply_when_committed(
-                    request_id, based_on, conflict_error(check.key), deadline_ns
-                )
+                conflict = conflict_error(check.key)
+                self._reply_when_committed(request_id, based_on, conflict, deadline_ns)
                 return
         replica.counters.writes += 1
         record = primary_backup_pb2.LogRecord(epoch=self.epoch)
@@ -109,9 +108,8 @@ class Primary:
 
     def _passes_check(self, check: Check) -> bool:
         newest = self._unacknowledged_versions.get(check.key)
-        return passes_check(
-            check, self.replica.database.get(check.key) if newest is None else newest[1]
-        )
+        version = self.replica.database.get(check.key) if newest is None else newest[1]
+        return passes_check(check, version)
 
     def submit_read(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
         """Answer a read once the records of older epochs are committed (Raft §8)."""
@@ -152,19 +150,15 @@ class Primary:
             self._lease_until_ns = max(self._lease_until_ns, self._confirmed_until_ns(now_ns))
         return now_ns < self._lease_until_ns
 
-    def confirm_promotion(self, now_ns: int) -> bool:
-        """Start serving if the promotion is complete; return True only on the call that does so.
-
-        The promotion delay must have passed and, with fencing, a majority must have responded.
-        """
+    def confirm_promotion(self, now_ns: int) -> None:
+        """Start serving after the promotion delay and, with fencing, a majority's responses."""
         if self.confirmed or now_ns < self._serve_from_ns:
-            return False
+            return
         if not self._needs_no_confirmation:
             if now_ns >= self._confirmed_until_ns(now_ns):
-                return False
+                return
             self._lease_until_ns = self._confirmed_until_ns(now_ns)
         self.confirmed = True
-        return True
 
     def _confirmed_until_ns(self, now_ns: int) -> int:
         """Return when the lease expires, given the responses so far."""
@@ -209,30 +203,21 @@ class Primary:
             waited_ns = now_ns - self._unacknowledged[0][1]
             if waited_ns >= after_ns:
                 self.is_async_fallback = True
-                self._report_required_standbys(
-                    f"a write waited {waited_ns // 10**6} ms for standbys"
-                )
+                reason = f"a write waited {waited_ns // 10**6} ms for standbys"
+                self._report_required_standbys(reason)
 
-    def due_ns(self) -> int:
+    def due_ns(self) -> int | None:
         """Return the time of this primary's next timer."""
-        due = [self._heartbeat_due_ns]
-        due += [
-            deadline_ns
-            for deadline_ns in (self._write_deadlines.next_ns(), self._reply_deadlines.next_ns())
-            if deadline_ns is not None
-        ]
+        due = [self._write_deadlines.next_ns(), self._reply_deadlines.next_ns()]
         settings = self.replica.settings
         if not self.confirmed and self._needs_no_confirmation:
             due.append(self._serve_from_ns)
         if settings.fencing and self.standbys:
             due.append(self._lease_until_ns)
-        if (
-            settings.async_after_ns is not None
-            and not self.is_async_fallback
-            and self._unacknowledged
-        ):
-            due.append(self._unacknowledged[0][1] + settings.async_after_ns)
-        return min(due)
+        after_ns = settings.async_after_ns
+        if after_ns is not None and not self.is_async_fallback and self._unacknowledged:
+            due.append(self._unacknowledged[0][1] + after_ns)
+        return earliest(self._heartbeat_due_ns, *due)
 
     # Responses from standbys.
 
@@ -250,9 +235,8 @@ class Primary:
             if result.sent_ns >= standby.matched_ns:  # else it has caught up since
                 self._begin_full_resync(standby)
         else:
-            hint = self.replica.log.last_index_with_term_at_most(
-                result.hint_index, result.hint_epoch
-            )
+            log = self.replica.log
+            hint = log.last_index_with_term_at_most(result.hint_index, result.hint_epoch)
             if standby.on_response(now_ns, result, hint):
                 self._commit_and_acknowledge()
 
@@ -340,13 +324,10 @@ class Primary:
             append.prev_index = standby.next_index - 1
             has_room = len(standby.inflight) < INFLIGHT_MESSAGES_MAX
             if has_room and standby.next_index <= log.last_index:
-                append.records.extend(
-                    log.entries_batch(
-                        standby.next_index,
-                        settings.replicate_records_max,
-                        settings.replicate_bytes_max,
-                    )
+                records = log.entries_batch(
+                    standby.next_index, settings.replicate_records_max, settings.replicate_bytes_max
                 )
+                append.records.extend(records)
                 standby.record_sent(now_ns, log.last_index, append.prev_index + len(append.records))
         if heartbeat or append.records:
             append.prev_epoch = log.epoch_at(append.prev_index)
@@ -415,9 +396,8 @@ class Primary:
         waited_for = sum(peer.required for peer in self.standbys.values())
         if standby.required and silence_ns >= after_ns and waited_for > self._lossless_standbys:
             standby.required = False
-            self._report_required_standbys(
-                f"{standby.node} did not respond for {silence_ns // 10**6} ms"
-            )
+            reason = f"{standby.node} did not respond for {silence_ns // 10**6} ms"
+            self._report_required_standbys(reason)
         elif (
             not standby.required
             and silence_ns < after_ns

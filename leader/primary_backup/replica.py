@@ -191,11 +191,8 @@ class Replica:
         ``primary`` is a log with the primary's epoch history but no records. It is used to report
         which of this node's records the primary does not have.
         """
-        dropped = [
-            i
-            for i in range(self.log.start_index + 1, self.log.last_index + 1)
-            if not primary.matches(i, self.log.epoch_at(i))
-        ]
+        indexes = range(self.log.start_index + 1, self.log.last_index + 1)
+        dropped = [i for i in indexes if not primary.matches(i, self.log.epoch_at(i))]
         self._report_truncation(dropped, [i for i in dropped if i <= self.commit_index])
         self.log.restart_at_checkpoint(index, primary.epoch_history())
         self.database.replace(index, ((item.key, item.version) for item in keys))
@@ -253,6 +250,5 @@ class Replica:
         self.effects.append(Observe(wrap_event(payload)))
 
     def take_effects(self) -> list[Effect]:
-        effects = self.effects
-        self.effects = []
+        effects, self.effects = self.effects, []
         return effects

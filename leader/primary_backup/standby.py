@@ -38,9 +38,8 @@ def handle_replicate(
 
 def _diverges_before_checkpoint(replica: Replica, message: primary_backup_pb2.Replicate) -> bool:
     """Return whether the logs diverge before the checkpoint, where rewinding is impossible."""
-    log, index = replica.log, message.prev_index
-    for data in message.records:
-        index += 1
+    log = replica.log
+    for index, data in enumerate(message.records, message.prev_index + 1):
         if index > log.start_index:
             return False
         if log.epoch_at(index) != primary_backup_pb2.LogRecord.FromString(data).epoch:

@@ -82,9 +82,8 @@ class RaftNodeInvariants:
                 bool(body.consistency) or self._settings.default_read is DefaultRead.LEASE
             )
             number = next(reversed(self._read_indexes))
-            self._reads[request_id] = _Read(
-                lease, self._evidence.term, self._evidence.round, number
-            )
+            evidence = self._evidence
+            self._reads[request_id] = _Read(lease, evidence.term, evidence.round, number)
 
     def stepped(self, core: RaftCore, turn: Turn) -> None:
         """Check one turn, after ``submitted`` has been called for its requests."""

@@ -56,7 +56,7 @@ class OperatorCommands:
         self._append = append
         self.transfer: Transfer | None = None
         self.change: MembershipChange | None = None
-        self.may_step_down = False  # this node can step down
+        self.may_step_down = False
 
     def submit(
         self,
@@ -71,9 +71,10 @@ class OperatorCommands:
         command requires.
         """
         kind = request.WhichOneof("command")
+        changing = self.change is not None or self._replica.is_reconfiguring
         if kind == "split_range":
             self._replica.reply(request_id, InvalidRequest("only a sharded cluster has ranges"))
-        elif not ready or self.transfer is not None or self._is_changing_members:
+        elif not ready or self.transfer is not None or changing:
             busy = Overloaded(
                 "the leader is new, or a transfer or membership change is in progress: try again"
             )
@@ -82,17 +83,12 @@ class OperatorCommands:
             self._begin_transfer(request_id, request.transfer_leadership.to)
         else:
             assert kind in ("add_member", "remove_member", "replace_member"), "unknown command"
-            change = plan_change(
-                request_id, deadline_ns, getattr(request, kind), self._replica.configuration
-            )
+            command = getattr(request, kind)
+            change = plan_change(request_id, deadline_ns, command, self._replica.configuration)
             if isinstance(change, InvalidRequest):
                 self._replica.reply(request_id, change)
             else:
                 self.change = change
-
-    @property
-    def _is_changing_members(self) -> bool:
-        return self.change is not None or self._has_change_in_log
 
     # Handing over.
 
@@ -159,30 +155,20 @@ class OperatorCommands:
         replica = self._replica
         configuration = replica.configuration
         committed = replica.configurations.latest_index <= replica.commit_index
-        if not committed:
-            pass
-        elif configuration.is_joint:
+        if committed and configuration.is_joint:
             # Any leader completes a joint configuration (§4.3).
             self._append(Configuration(configuration.voters, (), configuration.learners))
-        elif self.change is not None:
+        elif committed and self.change is not None:
             self._advance_change(self.change, configuration)
         if self.change is not None and replica.now_ns >= self.change.deadline_ns:
             self._fail_change(self.change, self._timeout_message(self.change))
 
     def _timeout_message(self, change: MembershipChange) -> str:
-        if self._has_change_in_log:
+        if self._replica.is_reconfiguring:
             return "the membership change timed out, but is still in progress"
         if change.joining_node in self._replica.configuration.learners:
             return f"the membership change timed out; {change.joining_node} remains a learner"
         return "the membership change timed out before it started"
-
-    @property
-    def _has_change_in_log(self) -> bool:
-        replica = self._replica
-        return (
-            replica.configuration.is_joint
-            or replica.configurations.latest_index > replica.commit_index
-        )
 
     def _advance_change(self, change: MembershipChange, current: Configuration) -> None:
         if current == change.target:
@@ -196,9 +182,8 @@ class OperatorCommands:
             last_index = replica.log.last_index
             if not change.caught_up(follower.match_index, last_index, replica.now_ns, enough_ns):
                 if change.has_exceeded_rounds:
-                    self._fail_change(
-                        change, f"{change.joining_node} did not catch up and remains a learner"
-                    )
+                    message = f"{change.joining_node} did not catch up and remains a learner"
+                    self._fail_change(change, message)
                 return
         self._append(next_configuration(change, current))
 

@@ -73,15 +73,9 @@ def oldest_needed_index(replica: Replica, followers: Iterable[Progress]) -> Inde
     Return None if no follower is active.
     """
     silent_ns = replica.settings.election_timeout_max_ns
-    return min(
-        (
-            index
-            for progress in followers
-            if replica.now_ns - progress.heard_ns < silent_ns
-            and (index := progress.needs_entries_after_index) >= replica.log.start_index
-        ),
-        default=None,
-    )
+    responsive = (peer for peer in followers if replica.now_ns - peer.heard_ns < silent_ns)
+    indexes = (peer.needs_entries_after_index for peer in responsive)
+    return min((index for index in indexes if index >= replica.log.start_index), default=None)
 
 
 ENTRIES_DROPPED_PER_STEP = 1024

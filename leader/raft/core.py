@@ -310,28 +310,21 @@ class RaftCore:
             case "install_snapshot":
                 self._record_leader_contact(sender)
                 follower.handle_install_snapshot(self.replica, sender, message.install_snapshot)
-            case "install_snapshot_result":
-                if self.leader is not None:
-                    self.leader.on_snapshot_response(
-                        self._now_ns, sender, message.install_snapshot_result
-                    )
-            case "append_entries_result":
-                if self.leader is not None:
-                    self.leader.on_append_response(
-                        self._now_ns, sender, message.append_entries_result
-                    )
+            case "install_snapshot_result" if self.leader is not None:
+                progress = message.install_snapshot_result
+                self.leader.on_snapshot_response(self._now_ns, sender, progress)
+            case "append_entries_result" if self.leader is not None:
+                self.leader.on_append_response(self._now_ns, sender, message.append_entries_result)
             case "timeout_now":
                 self._on_timeout_now(sender)
-            case "read_index":
-                if self.leader is not None:
-                    self.leader.submit_read_index(sender, message.read_index.number)
+            case "read_index" if self.leader is not None:
+                self.leader.submit_read_index(sender, message.read_index.number)
             case "read_index_result":
                 result = message.read_index_result
                 self.requests.reads.on_read_index(result.number, result.index)
-            case "request_vote_result":
-                if self.candidacy is not None:
-                    self.candidacy.record_vote(sender, message.request_vote_result)
-                    self._count_votes()
+            case "request_vote_result" if self.candidacy is not None:
+                self.candidacy.record_vote(sender, message.request_vote_result)
+                self._count_votes()
 
     def _on_append_entries(self, sender: NodeId, append: raft_pb2.AppendEntries) -> None:
         self._record_leader_contact(sender)
@@ -392,11 +385,8 @@ class RaftCore:
         """Return whether this node leads, or heard from a leader within an election timeout."""
         if self.leader is not None:
             return self.leader.has_quorum(self._now_ns)
-        heard_ns = self._leader_heard_ns
-        return (
-            heard_ns is not None
-            and self._now_ns - heard_ns < self._settings.election_timeout_min_ns
-        )
+        heard_ns, timeout_ns = self._leader_heard_ns, self._settings.election_timeout_min_ns
+        return heard_ns is not None and self._now_ns - heard_ns < timeout_ns
 
     # Changes of role.
 

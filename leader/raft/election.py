@@ -86,10 +86,7 @@ def send_vote(
     else:
         replica.counters.votes_refused += 1
     vote = event_pb2.VoteCast(
-        term=request.campaign_term,
-        candidate=candidate,
-        granted=granted,
-        pre_vote=request.pre_vote,
+        term=request.campaign_term, candidate=candidate, granted=granted, pre_vote=request.pre_vote
     )
     replica.emit_event(event_pb2.Event(vote_cast=vote))
     result = raft_pb2.RequestVoteResult(

@@ -53,9 +53,8 @@ class Leader:
         self._write_deadlines: Deadlines[Index] = Deadlines(self._writes)
         # Entries of earlier terms may also still be uncommitted.
         log = replica.log
-        self._uncommitted_bytes = sum(
-            len(log.data_at(index)) for index in range(replica.commit_index + 1, log.last_index + 1)
-        )
+        uncommitted = range(replica.commit_index + 1, next_index)
+        self._uncommitted_bytes = sum(len(log.data_at(index)) for index in uncommitted)
         # The last configuration in which no node had to leave.
         self._checked_configuration: Configuration | None = None
         self._heartbeat_due_ns = now_ns
@@ -217,13 +216,11 @@ class Leader:
         expired = self.reads.expire(now_ns)
         if not expired:
             return
-        if self.replica.commit_index < self.noop_index:
-            got = sum(
-                progress.match_index >= self.noop_index for progress in self.followers.values()
-            )
+        followers = self.followers.values()
+        if self.has_committed_in_term:
+            got = sum(progress.round_confirmed >= self.reads.round for progress in followers)
         else:
-            newest = self.reads.round
-            got = sum(progress.round_confirmed >= newest for progress in self.followers.values())
+            got = sum(progress.match_index >= self.noop_index for progress in followers)
         for request_id in expired:
             self._reply_quorum_timeout(request_id, got)
 
@@ -435,9 +432,7 @@ class Leader:
     def _confirm_reads(self) -> None:
         if not self.reads.in_progress and self.lease.confirmed_round == self.reads.round:
             return  # a majority has answered before: this node says nothing new
-        confirmed = {
-            progress.node: progress.round_confirmed for progress in self.followers.values()
-        }
+        confirmed = {node: progress.round_confirmed for node, progress in self.followers.items()}
         confirmed[self.replica.node] = self.reads.round
         replica = self.replica
         round_number = replica.configuration.highest_value_reached_by_quorum(confirmed)

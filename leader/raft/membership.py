@@ -135,14 +135,10 @@ class ConfigurationHistory:
         self.latest_index, self.latest = known[-1]
         self.open_changes = len(known) - 1  # not committed yet
         # Every node whose vote counts, or would count after a cut.
-        self.voters = frozenset(
-            node for _, configuration in known for node in configuration.all_voters
-        )
+        self.voters = frozenset(node for _, members in known for node in members.all_voters)
 
     def at(self, index: Index) -> Configuration:
-        return next(
-            configuration for since, configuration in reversed(self._known) if since <= index
-        )
+        return next(members for since, members in reversed(self._known) if since <= index)
 
     def append(self, index: Index, configuration: Configuration) -> None:
         """Make ``configuration``, from the log entry at ``index``, the current configuration."""
@@ -239,9 +235,8 @@ def plan_change(
     if not voters:
         return InvalidRequest(f"{leaves} is the last voter and cannot be removed")
     learners = tuple(learner for learner in current.learners if learner not in (leaves, joins))
-    return MembershipChange(
-        request_id, deadline_ns, summary, Configuration(voters, (), learners), joins
-    )
+    target = Configuration(voters, (), learners)
+    return MembershipChange(request_id, deadline_ns, summary, target, joins)
 
 
 def _plan_add_member(

@@ -63,19 +63,16 @@ class ReadRounds:
         self._deadlines: Deadlines[RequestId] = Deadlines(self._pending)
         self._read_index_count = 0
 
-    def add(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
-        """Queue a client's read for the next round of leadership confirmation."""
-        self._pending[request_id] = keys
+    def add(self, request_id: RequestId, read: PendingRead, deadline_ns: int) -> None:
+        """Queue a read for the next round of leadership confirmation."""
+        self._pending[request_id] = read
         self._waiting.append(request_id)
         self._deadlines.add(deadline_ns, request_id)
 
     def add_read_index(self, sender: NodeId, number: int, deadline_ns: int) -> None:
-        """Queue a follower's ReadIndex request for the next round of leadership confirmation."""
         self._read_index_count += 1
         request_id = -self._read_index_count  # the ids of requests are positive
-        self._pending[request_id] = ReadIndexRequest(sender, number)
-        self._waiting.append(request_id)
-        self._deadlines.add(deadline_ns, request_id)
+        self.add(request_id, ReadIndexRequest(sender, number), deadline_ns)
 
     @property
     def in_progress(self) -> bool:
@@ -114,12 +111,8 @@ class ReadRounds:
             del self._pending[request_id]
         if expired:
             # Without a majority no round is ever confirmed, and the leftovers must not pile up.
-            self._waiting = [
-                request_id for request_id in self._waiting if request_id in self._pending
-            ]
-            while self._rounds and not any(
-                request_id in self._pending for request_id in self._rounds[0][1]
-            ):
+            self._waiting = [waiting for waiting in self._waiting if waiting in self._pending]
+            while self._rounds and self._pending.keys().isdisjoint(self._rounds[0][1]):
                 self._rounds.popleft()
         return [request_id for request_id in expired if request_id > 0]
 

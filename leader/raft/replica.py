@@ -99,6 +99,11 @@ class Replica:
         return self.configurations.latest
 
     @property
+    def is_reconfiguring(self) -> bool:
+        """Whether the current configuration is joint, or not committed yet."""
+        return self.configuration.is_joint or self.configurations.latest_index > self.commit_index
+
+    @property
     def peers(self) -> list[NodeId]:
         """The other members, learners included, in the order of the configuration."""
         return [member for member in self.configuration.members if member != self.node]
@@ -163,9 +168,8 @@ class Replica:
         entries = []
         complete = self.snapshots.complete
         if complete is not None:
-            self.configurations.restart(
-                complete.header.index, Configuration.from_message(complete.header.configuration)
-            )
+            members = Configuration.from_message(complete.header.configuration)
+            self.configurations.restart(complete.header.index, members)
         for key, data in saved.scan(SPACE):
             entry = raft_pb2.Entry.FromString(data)
             entries.append((key, entry.term, data))
@@ -255,9 +259,8 @@ class Replica:
             entry = raft_pb2.Entry.FromString(data)
             kind = entry.WhichOneof("command")
             if kind is not None and kind != "configuration":
-                event.write_ids.extend(
-                    version.write_id for _, version in versions_written_by(getattr(entry, kind))
-                )
+                for _, version in versions_written_by(getattr(entry, kind)):
+                    event.write_ids.append(version.write_id)
             event.last_term = entry.term
         self.emit_event(event_pb2.Event(log_truncated=event))
 
@@ -321,6 +324,5 @@ class Replica:
         self.effects.append(Observe(event))
 
     def take_effects(self) -> list[Effect]:
-        effects = self.effects
-        self.effects = []
+        effects, self.effects = self.effects, []
         return effects

@@ -80,6 +80,4 @@ class NodeRequests:
     def due_ns(self, leader_known: bool) -> int | None:
         """Return the time of the next request deadline or ReadIndex retry, or None if idle."""
         due_ns = self.reads.due_ns(leader_known)
-        if self._transfer is not None:
-            due_ns = earliest(due_ns, self._transfer.due_ns)
-        return due_ns
+        return due_ns if self._transfer is None else earliest(due_ns, self._transfer.due_ns)

@@ -101,7 +101,7 @@ class Snapshots:
         if complete is not None:
             header = raft_pb2.Snapshot.FromString(complete)
             chunks = found.pop(header.index, [])
-            if (header.chunks, header.checksum) != (len(chunks), _checksum(chunks)):
+            if (header.chunks, header.checksum) != (len(chunks), checksum_of(chunks)):
                 raise CorruptStore(f"the chunks of the snapshot at {header.index} are damaged")
             self._set_complete_snapshot(CompleteSnapshot(header, chunks))
             for data in chunks:
@@ -202,7 +202,7 @@ class Snapshots:
         """Make the fully received snapshot current; return it and the disk writes."""
         incoming, self.incoming = self.incoming, None
         assert incoming is not None, "no snapshot was received"
-        assert _checksum(incoming.chunks) == incoming.header.checksum, (
+        assert checksum_of(incoming.chunks) == incoming.header.checksum, (
             "the received snapshot has a wrong checksum"
         )
         incoming.machine.finish_restore(incoming.header)
@@ -220,7 +220,7 @@ class Snapshots:
 _FORGET_INCOMING = Erase(META, INCOMING, INCOMING + b"\0")
 
 
-def _checksum(chunks: list[bytes]) -> int:
+def checksum_of(chunks: list[bytes]) -> int:
     checksum = 0
     for data in chunks:
         checksum = crc32(data, checksum)

@@ -143,16 +143,14 @@ class StateMachine:
                 yield chunk.SerializeToString()
                 chunk, size = raft_pb2.SnapshotChunk(), 0
         for client_id, (sequence, outcome, time_ms) in self._sessions.items():
-            chunk.sessions.append(
-                raft_pb2.ClientSession(
-                    client_id=client_id,
-                    sequence=sequence,
-                    term=outcome.term,
-                    index=outcome.index,
-                    conflict=outcome.conflict,
-                    conflict_key=outcome.conflict_key,
-                    cluster_time_ms=time_ms,
-                )
+            chunk.sessions.add(
+                client_id=client_id,
+                sequence=sequence,
+                term=outcome.term,
+                index=outcome.index,
+                conflict=outcome.conflict,
+                conflict_key=outcome.conflict_key,
+                cluster_time_ms=time_ms,
             )
             size += CHUNK_OVERHEAD_BYTES + len(client_id)
             if size >= chunk_bytes:

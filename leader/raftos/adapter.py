@@ -99,9 +99,7 @@ class SocketlessNode:
         self, membership: Membership, loop: asyncio.AbstractEventLoop, send: Callable[..., None]
     ) -> None:
         self.host, self.port = membership.node, PORT
-        self.cluster = {
-            (member, PORT) for member in membership.members if member != membership.node
-        }
+        self.cluster = {(member, PORT) for member in membership.members if member != self.host}
         self.loop = loop
         self._send = send
 

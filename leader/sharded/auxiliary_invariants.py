@@ -39,10 +39,8 @@ class ShardedAuxiliaryInvariants(Invariants[ShardedCore]):
             for envelope in message.groups:
                 frames[envelope.group].append((sender, [envelope.message]))
         for group, effects in core.groups.turn_effects:
-            checker, observed = checkers.get(group.name) or (
-                RaftNodeInvariants(self._settings),
-                None,
-            )
+            known = checkers.get(group.name)
+            checker, observed = known or (RaftNodeInvariants(self._settings), None)
             if observed is group.core:
                 now_ns = group.core.replica.now_ns  # the group's clock stops while it sleeps
                 checker.stepped(group.core, Turn(now_ns, frames[group.name], (), effects))

@@ -48,6 +48,7 @@ from leader.sharded.groups import Groups
 from leader.sharded.locks import (
     KeyLocked,
     TransactionId,
+    first_key,
     make_transaction_message,
     sorted_transaction_keys,
     transaction_id_of,
@@ -98,11 +99,8 @@ class PendingTransaction:
         """The keys of other ranges that are not locked yet, in order."""
         keys = self.group.keys
         assert keys is not None, "a leader has the state of its group"
-        return [
-            key
-            for key in sorted_transaction_keys(self.body)
-            if key not in keys and key not in self.locks
-        ]
+        needed = sorted_transaction_keys(self.body)
+        return [key for key in needed if key not in keys and key not in self.locks]
 
     def build_message_for_participants(self, kind: Transaction.Step.ValueType) -> Transaction:
         """Build a two-phase commit message for all the transaction's keys in other ranges."""
@@ -159,18 +157,13 @@ class Coordinator:
         if attempt.is_submitted:
             return
         keys = attempt.group.keys
-        if (
-            not attempt.is_still_leader
-            or keys is None
-            or sorted_transaction_keys(body)[0] not in keys
-        ):
+        if not attempt.is_still_leader or keys is None or first_key(body) not in keys:
             self._reply_not_leader(attempt.group, request_id)
             return
         missing = attempt.unlocked_keys
         if missing and not attempt.conflict_key:
-            step = make_transaction_message(
-                attempt.name, Transaction.STEP_PREPARE, [Lock(key=k) for k in missing]
-            )
+            locks = [Lock(key=key) for key in missing]
+            step = make_transaction_message(attempt.name, Transaction.STEP_PREPARE, locks)
             step.node = self._groups.node
             step.request.CopyFrom(body)
             self._outbox.send_to_leaders(step, broadcast)
@@ -202,11 +195,8 @@ class Coordinator:
         Return None if the transaction must be retried, because a split has moved some of its keys.
         """
         attempt, keys = self._pending.get(request_id), group.keys
-        own = [
-            key
-            for key in sorted_transaction_keys(body)
-            if attempt is None or key not in attempt.locks
-        ]
+        locked = {} if attempt is None else attempt.locks
+        own = [key for key in sorted_transaction_keys(body) if key not in locked]
         if isinstance(result, storage_pb2.TransactResponse) and body.reads:
             locked_key = group.machine.transactions.find_locked_key(own)
             if locked_key is not None:
@@ -268,16 +258,13 @@ class Coordinator:
             or leader.term < step.term
         ):
             return
-        decision = group.machine.transactions.decided.get(transaction_id_of(step))
+        name = transaction_id_of(step)
+        decision = group.machine.transactions.decided.get(name)
         attempt = self._pending.get(step.number)
-        answer = make_transaction_message(
-            transaction_id_of(step), Transaction.STEP_ABORT, step.locks
-        )
+        answer = make_transaction_message(name, Transaction.STEP_ABORT, step.locks)
         if decision is not None and any(lock in decision.locks for lock in step.locks):
             answer.step = Transaction.STEP_COMMIT
-        elif (
-            attempt is not None and attempt.name == transaction_id_of(step) and attempt.is_undecided
-        ):
+        elif attempt is not None and attempt.name == name and attempt.is_undecided:
             return
         self._outbox.send_to_node(sender, answer)
 

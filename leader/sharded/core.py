@@ -130,9 +130,8 @@ class ShardedCore:
             elif kind in LEADER_MESSAGE_KINDS:
                 group.is_removed = False
             groups.wake(group)
-            groups.collect_effects(
-                group, group.core.receive(group.now(now), sender, envelope.message)
-            )
+            effects = group.core.receive(group.now(now), sender, envelope.message)
+            groups.collect_effects(group, effects)
         for members in message.members:
             self._members.on_members_message(members)
             self._peers.record_ranges_led(sender, message.ranges_led)
@@ -161,9 +160,8 @@ class ShardedCore:
             self._on_transaction_step(self._node, step)
         self._lock_queue.retry_ready_waiters()
         if now.monotonic_ns >= self._maintenance.due_ns:
-            self._heartbeat_due = not self._members.is_outside_cluster or bool(
-                self.groups.awake_groups
-            )
+            is_member = not self._members.is_outside_cluster
+            self._heartbeat_due = is_member or bool(self.groups.awake_groups)
             for node in self._peers.detect_failures(now.monotonic_ns):
                 silent_ns = self._peers.time_since_contact_ns(node, now.monotonic_ns)
                 suspected = event_pb2.PeerSuspected(peer=node, silence_ns=silent_ns)
@@ -190,18 +188,17 @@ class ShardedCore:
         self._lock_queue.mark_ready_waiters()
         effects, self._effects = self._effects, []
         dismissals, self._removal_notices = self._removal_notices, []
-        recipients: list[NodeId] = []
-        heartbeat = None
+        heartbeats = []
         if self._heartbeat_due:
-            self._heartbeat_due, recipients = False, [*self._peers]
+            self._heartbeat_due = False
             heartbeat = sharded_pb2.ShardedMessage(
                 members=[self._members.latest_members], ranges_led=len(groups.led_groups)
             )
+            heartbeats = [(peer, heartbeat) for peer in self._peers]
         sleeps = self._maintenance.take_sleep_notices()
         steps = self._transaction_outbox.take_remote_steps()
-        return effects + merge_effects(
-            turns, self._boot_number, sleeps, recipients, heartbeat, dismissals, steps
-        )
+        merged = merge_effects(turns, self._boot_number, sleeps, heartbeats, dismissals, steps)
+        return effects + merged
 
     def status(self) -> control_pb2.NodeStatus:
         """Return this node's status, aggregated over all its Raft groups.
@@ -308,9 +305,8 @@ class ShardedCore:
         groups.wake(group)
         group.pending_requests += 1
         group_request = Request(request.body, group.to_group_time_ns(request.deadline_ns))
-        groups.collect_effects(
-            group, group.core.submit(group.now(groups.now), request_id, group_request, extension)
-        )
+        effects = group.core.submit(group.now(groups.now), request_id, group_request, extension)
+        groups.collect_effects(group, effects)
         if slept and group.core.leader is None and not group.pending_requests:
             groups.put_to_sleep(group)
         else:

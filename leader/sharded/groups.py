@@ -130,9 +130,8 @@ class Groups:
         for name in sorted({*initial, *stored}):
             core = self._make_core(initial.get(name))
             group = self._add_group(name, core)
-            started.append(
-                (group, core.start(group.now(self.now), stored.get(name, InMemoryState())))
-            )
+            state = stored.get(name, InMemoryState())
+            started.append((group, core.start(group.now(self.now), state)))
         # Add all groups first, so that a replayed split finds the group that it created.
         for group, effects in started:
             self.collect_effects(group, effects)
@@ -239,15 +238,13 @@ class Groups:
             led = group.core.has_heard_leader
             group.core = core
             self.collect_effects(group, [Persist(_ERASE_PARTIAL_SNAPSHOT), Persist([*state])])
-            self.collect_effects(
-                group, core.start(group.now(self.now), InMemoryState(state), led=led)
-            )
+            effects = core.start(group.now(self.now), InMemoryState(state), led=led)
+            self.collect_effects(group, effects)
             return
         group = self._add_group(keys.start, core)
         self.collect_effects(group, [Persist([*state])])
-        self.collect_effects(
-            group, core.start(group.now(self.now), InMemoryState(state), led=False)
-        )
+        effects = core.start(group.now(self.now), InMemoryState(state), led=False)
+        self.collect_effects(group, effects)
         leader = parent.core.leader
         if leader is not None and leader.term == birth.term:
             # The followers are about to apply the split too, so skip the election timeout.

@@ -14,9 +14,9 @@ from replication.v1 import control_pb2, storage_pb2
 class _PendingTransfer:
     request_id: RequestId
     waiting: set[RequestId]  # transfers that the groups have not answered yet
-    started_count: int  # number of transfers started
-    failed_count: int = 0  # number of transfers that failed
-    last_error: OperationError | None = None  # error of the last failed transfer
+    started_count: int
+    failed_count: int = 0
+    last_error: OperationError | None = None
 
 
 class LeadershipHandover:
@@ -48,10 +48,9 @@ class LeadershipHandover:
         groups = {next(self._internal_ids): group for group in leads}
         self._pending = _PendingTransfer(request_id, set(groups), len(groups))
         transfer = control_pb2.TransferLeadership(to=to)
+        command = control_pb2.CommandRequest(transfer_leadership=transfer)
         for number, group in groups.items():
-            self._submit_command(
-                group, control_pb2.CommandRequest(transfer_leadership=transfer), number
-            )
+            self._submit_command(group, command, number)
         if not groups:
             self._reply_to_operator(self._pending)
 
@@ -72,11 +71,9 @@ class LeadershipHandover:
         moved = pending.started_count - pending.failed_count
         some = f"{moved} of " if pending.failed_count else ""
         ranges = "range" if pending.started_count == 1 else "ranges"
-        summary = (
-            f"{self._groups.node} transferred the leadership "
-            f"of {some}{pending.started_count} {ranges}"
-        )
-        served = storage_pb2.Served(node=self._groups.node)
+        node = self._groups.node
+        summary = f"{node} transferred the leadership of {some}{pending.started_count} {ranges}"
+        served = storage_pb2.Served(node=node)
         response = control_pb2.CommandResponse(served=served, words=summary)
         # An error must mean that nothing changed, so partial success is not one.
         refusal = None if moved else pending.last_error

@@ -236,9 +236,8 @@ class ShardedInvariants(Invariants[ShardedCore]):
         state = self._states.get(name)
         births = [] if state is None else state.take_splits()
         for index, child in births:
-            self._register_range(
-                child.keys.start, child, self._checkers[name].committed_entries(index)
-            )
+            committed = self._checkers[name].committed_entries(index)
+            self._register_range(child.keys.start, child, committed)
         if births:
             ranges = [self._states[start].keys for start in sorted(self._states)]
             assert [keys.end for keys in ranges] == [*(keys.start for keys in ranges[1:]), None], (

@@ -161,9 +161,8 @@ class Transactions:
                     refusal.node, refusal.conflict_key = step.node, check.key
                     self._prepare_results.append(refusal)
                     return
-            record = make_transaction_message(
-                name, step.step, [Lock(key=key, index=index) for key in local_keys]
-            )
+            locks = [Lock(key=key, index=index) for key in local_keys]
+            record = make_transaction_message(name, step.step, locks)
             record.request.CopyFrom(step.request)
             self.prepared[name] = PreparedTransaction(record)
         prepared = self.prepared[name]
@@ -192,11 +191,10 @@ class Transactions:
 
         The commit decision is deleted once all of its locks have been released.
         """
-        decision = self.decided.pop(transaction_id_of(step), None)
+        name = transaction_id_of(step)
+        decision = self.decided.pop(name, None)
         if decision is None:
             return
         remaining = [lock for lock in decision.locks if lock not in step.locks]
         if remaining:
-            self.decided[transaction_id_of(step)] = make_transaction_message(
-                transaction_id_of(step), decision.step, remaining
-            )
+            self.decided[name] = make_transaction_message(name, decision.step, remaining)

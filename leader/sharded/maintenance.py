@@ -99,10 +99,8 @@ class GroupMaintenance:
         return Indefinite("SPLIT_NOT_DONE", "the split is not applied yet")
 
     def _may_sleep(self, group: Group, now_ns: int) -> bool:
-        after_ns = self._settings.sleep_after_ns
-        return 0 < after_ns <= now_ns - group.last_active_ns and group.is_caught_up(
-            self._peers.suspected
-        )
+        is_idle = 0 < self._settings.sleep_after_ns <= now_ns - group.last_active_ns
+        return is_idle and group.is_caught_up(self._peers.suspected)
 
     def _split_if_overloaded(self, group: Group, now_ns: int) -> None:
         load, leader, keys = group.load, group.core.leader, group.keys
@@ -131,7 +129,6 @@ class GroupMaintenance:
             least = min(nodes, key=lambda voter: (leads[voter], voter), default=node)
             if leads[least] < threshold:
                 transfer = control_pb2.TransferLeadership(to=least)
-                self._submit_command(
-                    group, control_pb2.CommandRequest(transfer_leadership=transfer)
-                )
+                command = control_pb2.CommandRequest(transfer_leadership=transfer)
+                self._submit_command(group, command)
                 return

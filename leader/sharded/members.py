@@ -36,9 +36,7 @@ class MembershipChange:
 def stable_configuration(group: Group) -> Configuration | None:
     """Return the configuration of a group, or None while it is changing."""
     replica = group.core.replica
-    configuration = replica.configuration
-    changing = configuration.is_joint or replica.configurations.latest_index > replica.commit_index
-    return None if changing else configuration
+    return None if replica.is_reconfiguring else replica.configuration
 
 
 def next_membership_command(
@@ -116,11 +114,8 @@ class MembershipManager:
         group = self._groups.find_by_name(members.group)
         if group is not None:
             newer = members.index > group.core.replica.configurations.latest_index
-            if (
-                newer
-                and self._groups.node
-                not in Configuration.from_message(members.configuration).members
-            ):
+            configuration = members.configuration
+            if newer and self._groups.node not in Configuration.from_message(configuration).members:
                 group.is_removed = True
         if not members.group and (
             members.index > self.latest_members.index

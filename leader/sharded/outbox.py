@@ -29,8 +29,7 @@ def merge_effects(
     turns: Iterable[tuple[str, Sequence[Effect]]],
     boot_number: int,
     sleeps: Mapping[NodeId, Sequence[sharded_pb2.Sleep]],
-    heartbeat_recipients: Iterable[NodeId] = (),
-    heartbeat: sharded_pb2.ShardedMessage | None = None,
+    heartbeats: Iterable[tuple[NodeId, sharded_pb2.ShardedMessage]] = (),
     removal_notices: Iterable[tuple[NodeId, sharded_pb2.Members]] = (),
     transaction_steps: Iterable[tuple[NodeId, sharded_pb2.Transaction]] = (),
 ) -> list[Effect]:
@@ -40,10 +39,7 @@ def merge_effects(
     write are emitted before the combined write, so entries are replicated while the leader writes
     them. The other effects follow the combined write, which needs one sync for all groups.
 
-    The nodes in ``heartbeat_recipients`` get this node's ``heartbeat``, piggybacked on other
-    messages if there are any. ``sleeps`` announces groups that go to sleep, ``removal_notices``
-    tells nodes that they were removed from a group, and ``transaction_steps`` holds two-phase
-    commit messages.
+    This node's own messages are given by recipient, and are piggybacked on those of the groups.
     """
     writes: list[Write] = []
     before, after = MessageBatch(boot_number), MessageBatch(boot_number)
@@ -62,8 +58,8 @@ def merge_effects(
                 others.append(effect)
     for node, notices in sleeps.items():
         after.message_for(node).sleeps.extend(notices)
-    for node in heartbeat_recipients:
-        before.message_for(node).MergeFrom(heartbeat or sharded_pb2.ShardedMessage())
+    for node, heartbeat in heartbeats:
+        before.message_for(node).MergeFrom(heartbeat)
     for node, dismissal in removal_notices:
         after.message_for(node).members.append(dismissal)
     for node, step in transaction_steps:

@@ -68,19 +68,16 @@ class Participant:
                 and step.step == Transaction.STEP_COMMIT
                 and locks[-1].index <= group.machine.applied_index
             ):
-                # This node has applied the PREPARE and the lock is gone, so the commit is applied
-                # too.
-                self._outbox.send_to_node(
-                    sender, make_transaction_message(name, Transaction.STEP_DONE, locks)
-                )
+                # The PREPARE is applied here and the lock is gone, so the commit is applied too.
+                done = make_transaction_message(name, Transaction.STEP_DONE, locks)
+                self._outbox.send_to_node(sender, done)
 
     def on_heartbeat(self) -> None:
         """On every heartbeat, ask the coordinators for the outcome of prepared transactions."""
         for group in self._groups.led_groups:
             for name, prepared in group.machine.transactions.prepared.items():
-                self._outbox.send_to_coordinator(
-                    make_transaction_message(name, Transaction.STEP_ASK, prepared.step.locks)
-                )
+                query = make_transaction_message(name, Transaction.STEP_ASK, prepared.step.locks)
+                self._outbox.send_to_coordinator(query)
 
     def send_prepare_results(self) -> None:
         """Send the coordinators the results of the PREPARE entries applied in this flush."""

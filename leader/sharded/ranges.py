@@ -17,12 +17,11 @@ log. So each key is checked again when its command is applied (TiKV does the sam
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import ClassVar
-from zlib import crc32
 
 from leader.raft.log import LOG_START, META, Index, Term
 from leader.raft.replica import HARD_STATE
 from leader.raft.settings import RaftSettings
-from leader.raft.snapshots import SNAPSHOT, SPACE, chunk_key
+from leader.raft.snapshots import SNAPSHOT, SPACE, checksum_of, chunk_key
 from leader.raft.state_machine import Outcome, StateMachine
 from leader.sharded.locks import KeyLocked, Transactions, sorted_transaction_keys, transaction_id_of
 from leader.v1 import raft_pb2, sharded_pb2
@@ -109,12 +108,11 @@ class RangeMachine(StateMachine):
 
     def chunks(self, chunk_bytes: int) -> Iterator[bytes]:
         """Yield serialised snapshot chunks: the range's bounds, its transactions, then its keys."""
-        keys = sharded_pb2.KeyRange(start=self._key_range.start, end=self._key_range.end)
+        start, end = self._key_range.start, self._key_range.end
+        keys = sharded_pb2.KeyRange(start=start, end=end)
         yield raft_pb2.SnapshotChunk(extension=keys.SerializeToString()).SerializeToString()
         for step in self.transactions.snapshot_steps():
-            more = sharded_pb2.KeyRange(
-                start=keys.start, end=self._key_range.end, transactions=[step]
-            )
+            more = sharded_pb2.KeyRange(start=start, end=end, transactions=[step])
             yield raft_pb2.SnapshotChunk(extension=more.SerializeToString()).SerializeToString()
         yield from super().chunks(chunk_bytes)
 
@@ -138,7 +136,7 @@ class RangeMachine(StateMachine):
         elif self.transactions.find_locked_key((command.key,), (command.key,)) is not None:
             objection = KeyLocked(command.key, writes=True)
         else:
-            return super()._apply_once(outcome, command)
+            objection = None
         if objection is None:
             return super()._apply_once(outcome, command)
         outcome.refusal = objection
@@ -219,9 +217,8 @@ def initial_disk_state(
         cluster_time_ms=machine.time_ms,
         chunks=len(chunks),
         bytes=sum(map(len, chunks)),
+        checksum=checksum_of(chunks),
     )
-    for data in chunks:
-        header.checksum = crc32(data, header.checksum)
     term, vote = term_and_vote if term_and_vote[0] >= split.term else (split.term, "")
     start = raft_pb2.LogStart(index=index, term=split.term)
     return [

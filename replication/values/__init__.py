@@ -3,4 +3,5 @@
 versions            version vectors and conflict resolution
 counters_and_sets   CRDTs: counters and observed-remove sets
 write_ids           tells a retry from a reused write id
+writes              the preconditions and the resulting versions of a write
 """

@@ -418,9 +418,8 @@ class LastWriteWins(Versioning):
     def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
         vector = stored.vector.join(incoming.vector)
         winner = max(stored, incoming, key=_lww_rank)
-        return _reuse_input_equal_to_merged(
-            stored, incoming, Siblings(winner.versions, vector, winner.seen)
-        )
+        merged = Siblings(winner.versions, vector, winner.seen)
+        return _reuse_input_equal_to_merged(stored, incoming, merged)
 
     def timestamp_ns(self, wall_ns: int, read_ns: int) -> int:
         """Return a timestamp for a new write: the wall clock, but above this node's last one.
@@ -580,9 +579,7 @@ def sibling_change_events(key: str, before: Siblings, after: Siblings) -> Iterat
         # Counters and sets merge on read, so their versions do not count as siblings.
         siblings = [version for version in after.distinct_versions() if not version.update]
         if len(siblings) > 1:
-            created = event_pb2.SiblingsCreated(
-                key=key, versions=[without_value(version) for version in siblings]
-            )
+            created = event_pb2.SiblingsCreated(key=key, versions=map(without_value, siblings))
             yield event_pb2.Event(siblings_created=created)
     # If a repair added several versions, it is unknown which of them superseded which.
     if len(dropped) > 1 and len(added) == 1 and not after.versions[added[0]].update:
@@ -596,11 +593,10 @@ def sibling_change_events(key: str, before: Siblings, after: Siblings) -> Iterat
 def version_dropped_event(key: str, dropped: Version, after: Siblings) -> event_pb2.Event:
     """Return the event for a version that last-write-wins discarded, unseen by the winner."""
     (winner,) = after.versions.values()
-    return event_pb2.Event(
-        version_dropped=event_pb2.VersionDropped(
-            key=key, dropped=without_value(dropped), winner=without_value(winner)
-        )
+    event = event_pb2.VersionDropped(
+        key=key, dropped=without_value(dropped), winner=without_value(winner)
     )
+    return event_pb2.Event(version_dropped=event)
 
 
 def _siblings_resolved_events(
@@ -611,8 +607,7 @@ def _siblings_resolved_events(
         for version in (before.versions[dot] for dot in dropped)
     }
     if len(versions) > 1:
-        yield event_pb2.Event(
-            siblings_resolved=event_pb2.SiblingsResolved(
-                key=key, resolved_by=winner.write_id, dropped=list(versions.values())
-            )
+        resolved = event_pb2.SiblingsResolved(
+            key=key, resolved_by=winner.write_id, dropped=versions.values()
         )
+        yield event_pb2.Event(siblings_resolved=resolved)

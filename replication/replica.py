@@ -408,10 +408,6 @@ def _role_enum(name: str) -> event_pb2.Role.ValueType:
 
 
 def _to_versions(stored: StoredValue | None, omit_data: bool = False) -> list[storage_pb2.Version]:
-    """Convert stored values to protobuf ``Version`` messages.
-
-    If ``omit_data`` is set, each version identifies its write but has an empty value.
-    """
     values = stored if isinstance(stored, list) else [] if stored is None else [stored]
     return [
         storage_pb2.Version(

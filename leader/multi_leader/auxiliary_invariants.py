@@ -118,7 +118,6 @@ def _unwrap(effect: Effect) -> Effect:
 def invariants(
     settings: MultiLeaderSettings, nodes: Sequence[NodeId]
 ) -> AsyncAuxiliaryInvariants | CertifiedAuxiliaryInvariants:
-    """Create the checker for one simulated cluster."""
     if settings.mode is Mode.CERTIFIED:
         return CertifiedAuxiliaryInvariants(raft_settings(settings), nodes)
     return AsyncAuxiliaryInvariants(settings)

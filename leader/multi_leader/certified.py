@@ -137,7 +137,6 @@ class CertifiedCore:
         return self._collect_effects(now, self.raft.start(now, saved))
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        """Pass a read or an operator command to Raft, or propose a write to the Raft leader."""
         body = request.body
         if isinstance(body, control_pb2.CommandRequest) or is_read(body):
             number = next(self._request_numbers)
@@ -157,7 +156,6 @@ class CertifiedCore:
         return self._collect_effects(now, self._propose(now, number))
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Handle a Raft message, a write proposed by a peer, or the result of a proposal."""
         assert isinstance(message, messages.MultiLeaderMessage), "expected a MultiLeaderMessage"
         inner: list[Effect] = []
         match message.WhichOneof("kind"):
@@ -174,7 +172,6 @@ class CertifiedCore:
         return self._collect_effects(now, inner)
 
     def wake(self, now: Instant) -> list[Effect]:
-        """Run Raft's timers, fail proposals past their deadline, and resend unanswered ones."""
         inner = self.raft.wake(now)
         for number, proposed in [*self._proposals.items()]:
             if proposed.deadline_ns <= now.monotonic_ns:
@@ -198,7 +195,6 @@ class CertifiedCore:
         return min(due if raft_ns is None else [*due, raft_ns], default=None)
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Propose the writes that were waiting for a Raft leader, and flush the Raft node."""
         inner: list[Effect] = []
         if self.raft.known_leader:
             for number, proposed in [*self._proposals.items()]:
@@ -246,7 +242,6 @@ class CertifiedCore:
         return self.raft.submit(now, number, Request(body, now.monotonic_ns + left_ns))
 
     def _on_proposal_result(self, number: int, result: Response | OperationError) -> None:
-        """Reply to the client of a proposal, or schedule a retry after a transient error."""
         proposed = self._proposals.get(number)
         if proposed is None:
             return

@@ -103,7 +103,6 @@ class AsyncCore:
         return self._collect_effects()
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        """Serve a read or a write locally, or forward the write to the home leader of its key."""
         self._now_ns = now.monotonic_ns
         body = request.body
         if isinstance(body, control_pb2.CommandRequest):
@@ -120,7 +119,6 @@ class AsyncCore:
         return self._collect_effects()
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Handle a peer's replicated writes, snapshot page, forwarded write or response."""
         assert isinstance(message, messages.MultiLeaderMessage), "expected a MultiLeaderMessage"
         self._now_ns = now.monotonic_ns
         peer = self.peers.get(sender)
@@ -147,7 +145,6 @@ class AsyncCore:
         return self._collect_effects()
 
     def wake(self, now: Instant) -> list[Effect]:
-        """Fail the forwarded writes whose deadline has passed."""
         self._now_ns = now.monotonic_ns
         for number, forwarded in [*self._forwarded.items()]:
             if forwarded.deadline_ns <= self._now_ns:
@@ -160,7 +157,6 @@ class AsyncCore:
         return min((self._heartbeat_due_ns, *deadlines)) if self.peers else None
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Send pending records, snapshot pages and heartbeats to the peers."""
         self._now_ns = now.monotonic_ns
         self._changed_keys, self.keys.changed_keys = self.keys.changed_keys, {}
         heartbeat = self._now_ns >= self._heartbeat_due_ns
@@ -185,7 +181,6 @@ class AsyncCore:
         return self._collect_effects()
 
     def status(self) -> control_pb2.NodeStatus:
-        """Return this leader's status, including how many of its writes each peer has applied."""
         silent_ns = self._now_ns - self._settings.relay_after_ns
         peers = [
             control_pb2.PeerStatus(
@@ -266,7 +261,6 @@ class AsyncCore:
         return result
 
     def _apply_local_write(self, now: Instant, body: SingleKeyWrite) -> StorageResponse:
-        """Apply a client's write locally, and append it to the log for replication."""
         made = self.keys.prepare_write(now.wall_ns, body)
         dot = (made.version.dot.actor, made.version.dot.counter)
         is_retry = dot in self.keys.siblings_of(body.key).versions

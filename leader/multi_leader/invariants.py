@@ -43,7 +43,6 @@ class AsyncInvariants(Invariants[AsyncCore]):
         self._hash_by_vector: dict[frozenset[tuple[str, int]], tuple[NodeId, int]] = {}
 
     def started(self, node: NodeId, core: AsyncCore) -> None:
-        """Hash the state that the node has restored from disk."""
         self._key_hashes[node] = {
             key: _hash_live_versions(siblings)
             for key, siblings in core.keys.siblings_by_key.items()
@@ -79,7 +78,6 @@ class AsyncInvariants(Invariants[AsyncCore]):
         return records, frozenset(core.log.applied.items()), self._state_hashes[node]
 
     def released(self, node: NodeId, core: AsyncCore, token: Step) -> None:
-        """Check that nodes agree on each write, and that equal writes lead to equal states."""
         records, applied, state_hash = token
         for record in records:
             first = self._records.setdefault((record.origin, record.number), record.siblings)
@@ -147,7 +145,6 @@ class CertifiedInvariants(RaftInvariants):
 def invariants(
     settings: MultiLeaderSettings, nodes: Sequence[NodeId]
 ) -> AsyncInvariants | CertifiedInvariants:
-    """Create the invariant checker for one simulated cluster."""
     if settings.mode is Mode.CERTIFIED:
         return CertifiedInvariants(raft_settings(settings), nodes, settings.check_reads)
     return AsyncInvariants(settings)

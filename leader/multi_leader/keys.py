@@ -37,15 +37,11 @@ VALUE_MISMATCH_MESSAGE: Final = "the key does not hold the expected value"
 
 @dataclass(frozen=True, slots=True)
 class PreparedWrite:
-    """A client's write that has been given a version but has not been applied yet.
-
-    ``write`` is the sibling set to merge into the key, and ``seen`` is the client's causal context
-    after the write.
-    """
+    """A client's write that has been given a version but has not been applied yet."""
 
     version: Version
-    write: Siblings
-    seen: VersionVector
+    write: Siblings  # to merge into the key
+    seen: VersionVector  # the client's causal context after the write
 
 
 class KeyStore:
@@ -91,7 +87,6 @@ class KeyStore:
         return encode_context(key, seen, newest_ns)
 
     def merge(self, key: str, incoming: Siblings) -> Siblings:
-        """Merge ``incoming`` into the stored siblings, and return the result."""
         stored = self.siblings_of(key)
         after = self._versioning.merge(stored, incoming)
         if after is not stored:

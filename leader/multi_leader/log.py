@@ -52,10 +52,9 @@ class Log:
         return self._records.get(origin, [])[start : start + limit]
 
     def drop_prefix(self, upto: Positions, records_max: int) -> list[Write]:
-        """Drop old records from the log, and return the disk writes that erase them.
+        """Drop the records in ``upto``, keeping at most ``records_max`` per origin.
 
-        For each origin, the records up to its sequence number in ``upto`` are dropped, and at most
-        ``records_max`` are kept.
+        Return the disk writes that erase them.
         """
         writes: list[Write] = []
         for origin, records in self._records.items():

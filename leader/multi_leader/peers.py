@@ -54,7 +54,6 @@ class Peer:
             self.outgoing_snapshot = None  # it has caught up through other leaders
 
     def finish_snapshot(self) -> None:
-        """Record that the peer has acknowledged the last page of the snapshot."""
         assert self.outgoing_snapshot is not None, "a snapshot transfer must be in progress"
         for origin, number in self.outgoing_snapshot.upto.items():
             self.applied[origin] = max(number, self.applied.get(origin, 0))
@@ -63,10 +62,7 @@ class Peer:
 
 
 class ReplicationRouter:
-    """Decides which writes to send to each peer, following the replication topology.
-
-    Writes that a peer still lacks after ``relay_after`` are sent regardless of the topology.
-    """
+    """Decides which writes to send to each peer, following the replication topology."""
 
     def __init__(self, membership: Membership, settings: MultiLeaderSettings) -> None:
         members, node = membership.members, membership.node
@@ -116,7 +112,6 @@ class ReplicationRouter:
         return batch, False
 
     def schedule_retransmission(self, now_ns: int, peer: Peer) -> None:
-        """Schedule the retransmission of records that are overdue for acknowledgement."""
         for origin, number in peer.sent.items():
             applied = peer.applied.get(origin, 0)
             late_ns = now_ns - peer.last_progress_ns.get(origin, now_ns)

@@ -26,8 +26,6 @@ from replication.values.versions import Siblings, decode, encode
 
 @dataclass(slots=True)
 class IncomingSnapshot:
-    """A partly received snapshot."""
-
     sender: NodeId
     number: int  # snapshot number, increasing per sender
     upto: Positions  # the writes that the snapshot covers
@@ -57,7 +55,6 @@ class SnapshotTransfers:
         return now_ns - peer.heard_ns > self._suspect_after_ns
 
     def begin_transfer(self, now_ns: int, peer: Peer, number: int) -> None:
-        """Start sending a snapshot to ``peer``, unless the peer is suspected to be down."""
         if self._is_suspected(now_ns, peer):
             return
         pages: list[list[tuple[str, Siblings]]] = [[]]
@@ -91,7 +88,6 @@ class SnapshotTransfers:
     def on_page_acknowledged(
         self, now_ns: int, peer: Peer, acknowledgement: messages.PageTaken
     ) -> None:
-        """Handle the acknowledgement in which ``peer`` reports how many pages it has."""
         copying = peer.outgoing_snapshot
         if copying is None or acknowledgement.copy != copying.number:
             return

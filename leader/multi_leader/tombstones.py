@@ -12,8 +12,6 @@ from replication.values.versions import Dot
 
 
 class TombstoneCollector:
-    """Tracks tombstones until every leader has them, after which they can be purged."""
-
     def __init__(self, peers: int) -> None:
         self._peers = peers
         self._next_round: dict[str, set[Dot]] = {}
@@ -25,7 +23,6 @@ class TombstoneCollector:
         self._peer_last_writes: dict[NodeId, tuple[Origin, int]] = {}
 
     def add_tombstones(self, key: str, tombstones: set[Dot]) -> None:
-        """Queue a key's tombstones for the next round of garbage collection."""
         self._next_round[key] = tombstones
 
     def record_peer_progress(self, peer: Peer) -> None:

@@ -1,13 +1,9 @@
 """The state machine of a primary-backup node, which acts as either a standby or the primary.
 
-It passes each input to the code for the node's current role, and switches between the roles:
-
 - A standby becomes the primary when a monitor with a majority of votes promotes it. With fencing,
   the new primary serves only after a majority has answered it, and is a "candidate" until then.
 - The primary becomes a standby when it learns of a newer epoch. With fencing, it also steps down
   when its lease expires because no majority has answered in time.
-
-Every node also runs a monitor, which detects a failed primary and votes on the failover.
 """
 
 from collections.abc import Iterable
@@ -102,7 +98,6 @@ class PrimaryBackupCore:
         return self.monitor.wake_at() if self.primary is None else self.primary.due_ns()
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Finish a batch of inputs: a primary sends its new records and heartbeats here."""
         self._now_ns = now.monotonic_ns
         if self.primary is not None:
             self.primary.flush(self._now_ns)
@@ -190,7 +185,6 @@ class PrimaryBackupCore:
     def _handle_command(
         self, body: control_pb2.CommandRequest
     ) -> control_pb2.CommandResponse | OperationError:
-        """Handle an operator's command for a manual failover; return the response."""
         self._check_lease()  # it may have been replaced while it was paused
         node, state = self.replica.node, self.replica.state
         if body.WhichOneof("command") != "transfer_leadership":
@@ -363,7 +357,6 @@ class PrimaryBackupCore:
         return event_pb2.ROLE_FOLLOWER
 
     def _collect_effects(self) -> list[Effect]:
-        """Emit an event if the role, epoch or known primary changed; return the effects."""
         current = (self._role(), self.replica.state.config_epoch, self._known_primary())
         if current != self._reported_role:
             self._reported_role = current

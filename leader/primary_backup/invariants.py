@@ -6,7 +6,6 @@
   sees every write that was acknowledged before the read began.
 
 A node's decision counts once other nodes can see it (see ``replication.node.invariants``).
-A violation raises AssertionError.
 """
 
 from collections.abc import Sequence
@@ -47,7 +46,6 @@ class PrimaryBackupInvariants(Invariants[PrimaryBackupCore]):
         self._disk_wiped = False
 
     def started(self, node: NodeId, core: PrimaryBackupCore) -> None:
-        """Check that a restarted node has not forgotten an epoch that it had exposed to others."""
         self._checked[node] = (0, 0)
         assert self._disk_wiped or core.replica.state.epoch >= self._epochs[node], (
             f"Epochs do not go back: {node} had announced epoch {self._epochs[node]}, but "
@@ -55,7 +53,6 @@ class PrimaryBackupInvariants(Invariants[PrimaryBackupCore]):
         )
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
-        """Record the lowest index that a read at a primary must observe."""
         if isinstance(body, control_pb2.CommandRequest) or not is_read(body):
             return
         if body.consistency == storage_pb2.CONSISTENCY_LEASE or (
@@ -80,7 +77,6 @@ class PrimaryBackupInvariants(Invariants[PrimaryBackupCore]):
         return (core.replica.state.epoch, 0 if primary is None else primary.epoch)
 
     def released(self, node: NodeId, core: PrimaryBackupCore, token: Token) -> None:
-        """Check that a node's epoch never decreases, and that each epoch has only one primary."""
         if self._disk_wiped:
             return
         epoch, leads = token
@@ -98,7 +94,6 @@ class PrimaryBackupInvariants(Invariants[PrimaryBackupCore]):
             self._check_has_acknowledged_writes(node, core, leads)
 
     def replied(self, node: NodeId, body: RequestBody, result: Result) -> None:
-        """Record an acknowledged write, or check that a read at the primary is not stale."""
         if self._disk_wiped or isinstance(result, OperationError) or not self._lossless:
             return
         if isinstance(body, control_pb2.CommandRequest):
@@ -125,7 +120,6 @@ class PrimaryBackupInvariants(Invariants[PrimaryBackupCore]):
             self._disk_wiped = True
 
     def _check_log_matching(self, node: NodeId, core: PrimaryBackupCore) -> None:
-        """Check that records with the same index and epoch are identical on all nodes."""
         log = core.replica.log
         last_index, last_epoch = self._checked[node]
         if not log.matches(last_index, last_epoch):

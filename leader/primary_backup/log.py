@@ -63,7 +63,6 @@ class Log(raft.Log):
         return super().append(term, data)
 
     def truncate(self, from_index: Index) -> list[bytes]:
-        """Drop the records from ``from_index`` on, and return them."""
         while self._starts and self._starts[-1] >= from_index:
             del self._starts[-1], self._epochs[-1]
         return super().truncate(from_index)
@@ -135,7 +134,6 @@ class Database:
                     del self._versions[key]
 
     def drop_undo_records(self, records: int) -> None:
-        """Drop the undo information of the oldest ``records`` records."""
         for _ in range(records):
             self._undo.popleft()
 

@@ -205,7 +205,6 @@ class Monitor:
     # O_DOWN.
 
     def on_down_report(self, now_ns: int, sender: NodeId, down: bool) -> None:
-        """Record whether another monitor considers the primary down."""
         if self.suspects_primary and down:
             self._agreeing_nodes.add(sender)
             self._start_failover_if_agreed(now_ns)
@@ -272,11 +271,7 @@ class Monitor:
     def record_vote(
         self, now_ns: int, voter: NodeId, epoch: int, position: Position | None
     ) -> None:
-        """Record a response to a vote request, and choose the new primary once enough have voted.
-
-        ``position`` is the (epoch, index) of the voter's last log record, or None if the voter
-        refused.
-        """
+        """Record a voter's log ``position``, or its refusal if that is None."""
         failover = self.failover
         if failover is None or failover.epoch != epoch or failover.target:
             return
@@ -339,7 +334,6 @@ class Monitor:
         return True
 
     def _abandon_failover(self, now_ns: int, failover: Failover) -> None:
-        """Give up an attempt that has timed out, and set the earliest time for the next one."""
         self.failover = None
         self._quiet_until_ns = now_ns + self._jitter_ns()
         if self._has_no_live_primary:

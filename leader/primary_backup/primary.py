@@ -118,11 +118,7 @@ class Primary:
     def _reply_when_committed(
         self, request_id: RequestId, based_on: Index, answer: Keys | Conflict, deadline_ns: int
     ) -> None:
-        """Reply to a request once the log record at index ``based_on`` is committed.
-
-        Until then, the record may still be lost. ``answer`` is either the keys to read or the
-        conflict error to return.
-        """
+        """Reply once the record ``based_on`` is committed: until then, it may still be lost."""
         if based_on <= self.replica.commit_index:
             self._reply(request_id, answer)
             return
@@ -140,8 +136,7 @@ class Primary:
 
         The lease is valid while a majority has responded to messages sent less than ``lease`` ago.
         Those nodes do not vote within ``detection_timeout`` of receiving such a message, a period
-        that starts later than the lease and lasts longer. Without fencing, the result is always
-        True.
+        that starts later than the lease and lasts longer.
         """
         if not self.replica.settings.fencing:
             return True
@@ -167,7 +162,6 @@ class Primary:
         return contact_ns + self.replica.settings.lease_ns
 
     def flush(self, now_ns: int) -> None:
-        """Send new records to the standbys, write them to disk, and acknowledge finished writes."""
         replica = self.replica
         heartbeat = now_ns >= self._heartbeat_due_ns
         if heartbeat:
@@ -207,7 +201,6 @@ class Primary:
                 self._report_required_standbys(reason)
 
     def due_ns(self) -> int | None:
-        """Return the time of this primary's next timer."""
         due = [self._write_deadlines.next_ns(), self._reply_deadlines.next_ns()]
         settings = self.replica.settings
         if not self.confirmed and self._needs_no_confirmation:
@@ -243,7 +236,6 @@ class Primary:
     def on_resync_acknowledged(
         self, now_ns: int, sender: NodeId, taken: primary_backup_pb2.ResyncTaken
     ) -> None:
-        """Handle the acknowledgement of a resync chunk."""
         standby = self.standbys[sender]
         standby.heard_ns = now_ns
         transfer = standby.transfer
@@ -378,7 +370,6 @@ class Primary:
                 replica.reply(waiting[0], build_write_response(waiting[1], outcome, replica.node))
 
     def _check_standbys(self, now_ns: int) -> None:
-        """Report lagging standbys, and update which standbys a write has to wait for."""
         replica = self.replica
         for standby in self.standbys.values():
             standby.report_state(replica, now_ns)

@@ -122,12 +122,10 @@ class Standby:
         return False
 
     def record_contact(self, now_ns: int, sent_ns: int) -> None:
-        """Record that the standby has responded to a message that was sent at ``sent_ns``."""
         self.heard_ns = now_ns
         self.confirmed_ns = max(self.confirmed_ns, sent_ns)
 
     def retry_overdue_chunk(self, now_ns: int, after_ns: int) -> None:
-        """Mark the in-flight resync chunk for resending if unanswered for ``after_ns``."""
         if self.chunk_sent_ns is not None and now_ns - self.chunk_sent_ns >= after_ns:
             self.chunk_sent_ns = None
 
@@ -136,7 +134,6 @@ class Standby:
         return 0 if self.match_index >= last_index else now_ns - self.caught_up_ns
 
     def report_state(self, replica: Replica, now_ns: int) -> None:
-        """Emit an event if the replication state has changed."""
         last_index = replica.log.last_index
         lag_ns = self.lag_ns(now_ns, last_index)
         if self.match_index >= last_index:

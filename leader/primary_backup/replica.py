@@ -111,10 +111,7 @@ class Replica:
         self.commit(max(commit_index, checkpoint.index))
 
     def save_state(self, **changes: str | int) -> None:
-        """Update the given fields of the node's epoch and vote state, and persist it.
-
-        The host makes the state durable before it performs any later effect.
-        """
+        """Update fields of the epoch and vote state, which is durable before any later effect."""
         for name, value in changes.items():
             setattr(self.state, name, value)
         assert self.state.config_epoch <= self.state.epoch, "config_epoch must not exceed epoch"
@@ -142,10 +139,7 @@ class Replica:
         self.effects.append(Persist(writes))
 
     def _trim(self) -> list[Write]:
-        """Move old records from the log into the checkpoint; return the disk writes for that.
-
-        Nothing is moved until the log exceeds ``log_records_max`` by a quarter.
-        """
+        """Move old records from the log into the checkpoint; return the disk writes for that."""
         log, kept = self.log, self.settings.log_records_max
         until = self.database.applied_index - kept
         if until - log.start_index < max(1, kept // TRIM_DIVISOR):
@@ -163,7 +157,6 @@ class Replica:
         return writes
 
     def commit(self, index: Index) -> None:
-        """Apply the records up to ``index``."""
         assert self.commit_index <= index <= self.log.handed_index, (
             "the commit index must not decrease or pass the last record sent to disk"
         )
@@ -225,7 +218,6 @@ class Replica:
             self.emit_event(event)
 
     def read(self, keys: Keys) -> ReadResponse:
-        """Read one key or several from this node's applied state, and return the response."""
         self.counters.reads += 1
         response = build_read_response(self.database.get, keys)
         served = response.served

@@ -16,14 +16,10 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 @dataclass(slots=True)
 class Transfer:
-    """A leadership transfer in progress.
-
-    ``request_id`` is None if the leader started the transfer itself, because it was removed from
-    the cluster.
-    """
+    """A leadership transfer in progress."""
 
     to: NodeId
-    request_id: RequestId | None
+    request_id: RequestId | None  # None if the leader started it because it was removed
     due_ns: int  # when it is given up
     repeat_due_ns: int = 0
 
@@ -65,11 +61,7 @@ class OperatorCommands:
         deadline_ns: int,
         ready: bool,
     ) -> None:
-        """Start an operator's command, or reply with an error if it cannot start now.
-
-        ``ready`` says whether the leader has committed an entry of its own term, which every
-        command requires.
-        """
+        """Start or refuse a command. A leader is ``ready`` once it has committed in its term."""
         kind = request.WhichOneof("command")
         changing = self.change is not None or self._replica.is_reconfiguring
         if kind == "split_range":

@@ -168,7 +168,6 @@ class RaftCore:
         return self.replica.take_effects()
 
     def wake(self, now: Instant) -> list[Effect]:
-        """Handle the timers that are due: elections, check-quorum and request deadlines."""
         self._set_time(now)
         if self.leader is not None:
             self.leader.expire_requests(self._now_ns)
@@ -195,7 +194,6 @@ class RaftCore:
         return earliest(waiting_ns, compaction_ns, self._election_due_ns)
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Send a leader's new entries and heartbeats, and run a compaction step if one is due."""
         if now is not self.replica.now:
             self._set_time(now)
         if self.leader is not None:
@@ -462,7 +460,6 @@ class RaftCore:
         self._election_due_ns = self._now_ns + self._election_timeout_ns
 
     def _report_role(self) -> None:
-        """Emit an event if the role, the term or the known leader changed."""
         role = role_of(self.replica, self.leader, self.candidacy)
         state = event_pb2.RoleChanged(role=role, term=self.replica.term, leader=self._known_leader)
         if state != self._reported_role:

@@ -52,7 +52,6 @@ class Deadlines(Generic[Key]):
         return None
 
     def take_expired(self, now_ns: int) -> list[Key]:
-        """Return the waiting keys whose deadline has passed."""
         due: list[Key] = []
         heap = self._heap
         while heap and heap[0] * GRANULARITY_NS <= now_ns:

@@ -77,10 +77,7 @@ def may_vote(replica: Replica, candidate: NodeId, request: raft_pb2.RequestVote)
 def send_vote(
     replica: Replica, candidate: NodeId, request: raft_pb2.RequestVote, granted: bool
 ) -> None:
-    """Reply to a candidate's vote request, granting or refusing the vote.
-
-    A granted vote must already have been persisted with ``Replica.set_term``.
-    """
+    """Reply to a vote request. A granted vote must have been persisted (``Replica.set_term``)."""
     if granted:
         replica.counters.votes_granted += 1
     else:

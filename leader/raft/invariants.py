@@ -9,8 +9,6 @@ equals the committed entries it covers (§5).
 Only what a step changed is checked, so simulations stay fast. A decision that waits for the disk
 may be lost in a crash without harm. So votes, leaderships and commits count from the moment they
 are *released* to others, entries from the moment they are in memory.
-
-A violation raises AssertionError with the property's name, the nodes and the log positions.
 """
 
 from bisect import bisect_right
@@ -53,7 +51,6 @@ class CommittedState:
         self._session_counts: list[tuple[Index, int]] = [(0, 0)]  # each from its index on
 
     def commit(self, index: Index, data: bytes) -> None:
-        """Apply the serialised committed entry at ``index`` to the expected state."""
         entry = raft_pb2.Entry.FromString(data)
         self._machine.apply(index, entry)
         if self._machine.sessions != self._session_counts[-1][1]:
@@ -67,7 +64,6 @@ class CommittedState:
                 history.append((index, version))
 
     def _keys_changed_by(self, entry: raft_pb2.Entry) -> Iterable[str]:
-        """Return the keys that an entry may have changed."""
         kind = entry.WhichOneof("command")
         return () if kind in (None, "configuration") else request_keys(getattr(entry, kind))
 
@@ -94,7 +90,6 @@ class CommittedState:
         return versions[-1] if versions else None
 
     def check_snapshot(self, node: NodeId, snapshot: CompleteSnapshot) -> None:
-        """Compare a snapshot with the committed entries that it covers."""
         index = snapshot.header.index
         machine = StateMachine(RaftSettings())
         for data in snapshot.chunks:
@@ -212,7 +207,6 @@ class RaftInvariants(Invariants[RaftCore]):
             self._leases_hold = False
 
     def on_core_replaced(self, node: NodeId) -> None:
-        """Reset the observed in-memory state of a node whose core object has been replaced."""
         self._seen[node] = _VolatileState()
 
     def check_missing_log(self, node: NodeId) -> None:
@@ -266,7 +260,6 @@ class RaftInvariants(Invariants[RaftCore]):
         )
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
-        """When a linearizable read is submitted, record the log index that it must observe."""
         if isinstance(body, control_pb2.CommandRequest) or not is_read(body):
             return
         if self._read_level(body) is not DefaultRead.LOCAL:

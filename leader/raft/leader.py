@@ -134,21 +134,14 @@ class Leader:
         return None
 
     def append_extension(self, command: bytes) -> None:
-        """Append a log entry with an internal command for a subclass of the state machine.
-
-        No client waits for the outcome of such an entry.
-        """
+        """Append a command for a subclass of the state machine. No client awaits its outcome."""
         self._append(raft_pb2.Entry(term=self.term, extension=command))
 
     def submit_read(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
-        """Queue a linearizable read until leadership is confirmed."""
         self.reads.add(request_id, keys, deadline_ns)
 
     def submit_lease_read(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
-        """Serve a read locally if the leader lease is valid (dissertation §6.4.1).
-
-        Without a valid lease, the read waits until a majority confirms the leadership.
-        """
+        """Serve a read under the lease (dissertation §6.4.1), or else like a linearizable one."""
         replica = self.replica
         if self.has_committed_in_term and self.lease.invalid_reason() is None:
             replica.counters.lease_reads += 1
@@ -178,10 +171,7 @@ class Leader:
     # Time.
 
     def flush(self, now_ns: int) -> None:
-        """Send new entries and heartbeats to the followers, and write new entries to disk.
-
-        If reads are waiting, this also starts a round of leadership confirmation.
-        """
+        """Send new entries and heartbeats to the followers, and write new entries to disk."""
         replica = self.replica
         self.commands.advance_command()
         readable = self.has_committed_in_term
@@ -282,7 +272,6 @@ class Leader:
     def on_snapshot_response(
         self, now_ns: int, sender: NodeId, result: raft_pb2.InstallSnapshotResult
     ) -> None:
-        """Handle a follower's response to a snapshot chunk or to a progress query."""
         follower = self.followers.get(sender)
         if follower is None:
             return
@@ -328,11 +317,7 @@ class Leader:
             self._redirect(request_id, successor, term)
 
     def process_committed_removals(self) -> bool:
-        """Act on a committed removal of members; return whether this leader must step down.
-
-        The leader stops replicating to removed followers. If the leader itself was removed, it
-        starts a leadership transfer.
-        """
+        """Act on a committed removal of members; return whether this leader must step down."""
         replica = self.replica
         configuration = replica.configuration
         if configuration is self._checked_configuration:

@@ -71,11 +71,7 @@ class Lease:
             self._rounds.pop(number - ROUNDS_REMEMBERED, None)
 
     def record_follower_clock(self, follower: NodeId, number: int, clock_ns: int) -> None:
-        """Check a follower's clock for drift, using its response to heartbeat round ``number``.
-
-        ``clock_ns`` is the follower's clock reading in that response. A follower whose clock runs
-        too fast does not count towards the lease for a while.
-        """
+        """Check for drift, given the clock reading in a follower's response to round ``number``."""
         began = self._rounds.get(number)
         if began is None or not clock_ns:
             return

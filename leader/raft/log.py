@@ -81,7 +81,6 @@ class Log:
         return self.start_index + bisect_right(self._terms, term, 0, end)
 
     def append(self, term: Term, data: bytes) -> Index:
-        """Add an entry and return its index."""
         assert term >= self.last_term, "terms in a log never decrease (Raft §5.3)"
         self._data.append(data)
         self._terms.append(term)

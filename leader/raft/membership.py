@@ -18,8 +18,6 @@ from replication.v1 import control_pb2
 
 
 class Tally(Enum):
-    """The outcome of an election so far."""
-
     PENDING = "pending"
     WON = "won"
     LOST = "lost"
@@ -44,11 +42,7 @@ def highest_value_reached_by_majority(
 
 
 def tally(votes: Mapping[NodeId, bool], voters: Sequence[NodeId]) -> Tally:
-    """Return whether an election among ``voters`` is won, lost or still pending.
-
-    A voter that is missing from ``votes`` has not responded yet. Votes of nodes outside ``voters``
-    do not count (Raft §5.2).
-    """
+    """Count the votes of ``voters`` only (Raft §5.2). A missing one has not responded yet."""
     needed = majority(len(voters))
     granted = sum(votes.get(voter, False) for voter in voters)
     if granted >= needed:
@@ -93,7 +87,6 @@ class Configuration:
 
     @cached_property
     def members(self) -> tuple[NodeId, ...]:
-        """All voters and learners, without duplicates."""
         return tuple(dict.fromkeys((*self.voters, *self.outgoing, *self.learners)))
 
     def highest_value_reached_by_quorum(self, levels: Mapping[NodeId, int]) -> int:
@@ -107,10 +100,7 @@ class Configuration:
         return min(level, highest_value_reached_by_majority(levels, self.outgoing))
 
     def tally(self, votes: Mapping[NodeId, bool]) -> Tally:
-        """Return whether an election with these votes is won, lost or still pending.
-
-        In joint consensus, winning takes majorities of both the old and the new voters.
-        """
+        """Count the votes. In joint consensus, winning takes the old and the new majority."""
         result = tally(votes, self.voters)
         if not self.outgoing or result is Tally.LOST:
             return result
@@ -141,7 +131,6 @@ class ConfigurationHistory:
         return next(members for since, members in reversed(self._known) if since <= index)
 
     def append(self, index: Index, configuration: Configuration) -> None:
-        """Make ``configuration``, from the log entry at ``index``, the current configuration."""
         assert index > self.latest_index, "entries are appended in order"
         self._set_known([*self._known, (index, configuration)])
 
@@ -158,7 +147,6 @@ class ConfigurationHistory:
             self._set_known(self._known[1:])
 
     def restart(self, index: Index, configuration: Configuration) -> None:
-        """Replace all known configurations with that of the snapshot at ``index``."""
         self._set_known([(index, configuration)])
 
     def possibly_active(self) -> list[Configuration]:

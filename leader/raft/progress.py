@@ -114,7 +114,6 @@ class Progress:
         return self.match_index if self.install is None else self.install.snapshot.header.index
 
     def may_send(self) -> bool:
-        """Return whether flow control allows sending more entries to this follower now."""
         if self.state is State.PROBE:
             return not self._probing
         if self.state is State.SNAPSHOT:
@@ -177,7 +176,6 @@ class Progress:
         return self.install
 
     def end_snapshot_transfer(self, match_index: Index) -> None:
-        """End the snapshot transfer, and resume log replication after ``match_index``."""
         self._enter_probe_state()
         self.install = None
         self.match_index = max(self.match_index, match_index)

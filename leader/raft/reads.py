@@ -81,9 +81,8 @@ class ReadRounds:
     def needs_confirmation_round(self) -> bool:
         """Return whether a new round of leadership confirmation should start.
 
-        That is the case if reads are queued and no round with reads is in progress. Running one
-        round at a time batches the reads that arrive in the meantime. If the messages of a round
-        are lost, the next heartbeat starts another round.
+        Running one round at a time batches the reads that arrive in the meantime. If the messages
+        of a round are lost, the next heartbeat starts another round.
         """
         return bool(self._waiting) and not self._rounds
 
@@ -117,7 +116,6 @@ class ReadRounds:
         return [request_id for request_id in expired if request_id > 0]
 
     def next_deadline_ns(self) -> int | None:
-        """Return the earliest deadline of a pending read, or None if no read is pending."""
         return self._deadlines.next_ns()
 
     def abandon(self) -> list[RequestId]:
@@ -152,7 +150,6 @@ class FollowerReads:
         return not (self._keys or self._awaiting_index or self._awaiting_apply)
 
     def add(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
-        """Queue a read until the leader has said which log index it must observe."""
         self._keys[request_id] = keys
         self._new.append(request_id)
         self._deadlines.add(deadline_ns, request_id)
@@ -191,24 +188,19 @@ class FollowerReads:
                     yield request_id, keys
 
     def expire(self, now_ns: int) -> list[RequestId]:
-        """Drop the reads whose deadline has passed, and return them."""
         expired = self._deadlines.take_expired(now_ns)
         for request_id in expired:
             del self._keys[request_id]
         return expired
 
     def due_ns(self, leader_known: bool) -> int | None:
-        """Return when the next read expires or the ReadIndex request must be repeated.
-
-        The request is repeated only if ``leader_known`` is true. Return None if no read is pending.
-        """
+        """Return when the next read expires or the ReadIndex request must be repeated."""
         due_ns = self._deadlines.next_ns() if self._keys else None
         if due_ns is None or not self._awaiting_index or not leader_known:
             return due_ns
         return min(due_ns, self._repeat_due_ns)
 
     def abandon(self) -> list[RequestId]:
-        """Drop all pending reads, and return their request IDs."""
         abandoned = list(self._keys)
         self._keys.clear()
         self._new.clear()

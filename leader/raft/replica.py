@@ -179,10 +179,7 @@ class Replica:
         self.log.restore(start, entries)
 
     def set_term(self, term: Term, vote: NodeId) -> None:
-        """Set the current term and this node's vote in it, and persist both.
-
-        The host makes them durable before it performs any later effect.
-        """
+        """Set the term and this node's vote in it. Both are durable before any later effect."""
         assert term > self.term or (term == self.term and self.vote in ("", vote)), (
             "terms do not go back and a vote is cast once (Raft §5.2)"
         )
@@ -302,10 +299,7 @@ class Replica:
         self.emit_event(event_pb2.Event(configuration_changed=event))
 
     def read(self, keys: Keys) -> ReadResponse:
-        """Read one key or several from this node's applied state, and return the response.
-
-        Each key yields a value, a tombstone or no version. All keys are read at the same log index.
-        """
+        """Read one key or several, all at the same log index, from this node's applied state."""
         self.counters.reads += 1
         response = build_read_response(self.machine.get, keys)
         served = response.served

@@ -48,7 +48,6 @@ class NodeRequests:
             self._replica.reply(request_id, NotLeader(leader, self._replica.term))
 
     def process_follower_reads(self, leader: NodeId) -> None:
-        """Send ``leader`` a ReadIndex request if one is due, and serve the reads that are ready."""
         if self.reads.idle:
             return
         replica = self._replica
@@ -67,7 +66,6 @@ class NodeRequests:
             replica.reply(request_id, replica.read(keys))
 
     def expire(self) -> None:
-        """Fail the follower reads and the leadership transfer whose deadline has passed."""
         replica, now_ns = self._replica, self._replica.now_ns
         for request_id in self.reads.expire(now_ns):
             replica.reply(request_id, QuorumTimeout(0, 1))
@@ -78,6 +76,5 @@ class NodeRequests:
             replica.reply(transfer.request_id, Indefinite("TRANSFER_TIMEOUT", message))
 
     def due_ns(self, leader_known: bool) -> int | None:
-        """Return the time of the next request deadline or ReadIndex retry, or None if idle."""
         due_ns = self.reads.due_ns(leader_known)
         return due_ns if self._transfer is None else earliest(due_ns, self._transfer.due_ns)

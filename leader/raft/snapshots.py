@@ -167,7 +167,6 @@ class Snapshots:
     # Receiving a snapshot.
 
     def chunks_received(self, header: raft_pb2.Snapshot) -> int:
-        """Return how many chunks of this snapshot have arrived."""
         incoming = self.incoming
         return len(incoming.chunks) if incoming is not None and incoming.header == header else 0
 

@@ -87,7 +87,7 @@ class StateMachine:
 
     @property
     def sessions(self) -> int:
-        """The number of client sessions that are kept to deduplicate retried writes."""
+        """The number of client sessions."""
         return len(self._sessions)
 
     def get(self, key: str) -> storage_pb2.Version | None:
@@ -173,7 +173,6 @@ class StateMachine:
             self._sessions[session.client_id] = last
 
     def finish_restore(self, snapshot: raft_pb2.Snapshot) -> None:
-        """Complete a restore by taking the applied index and the time from the snapshot header."""
         self.applied_index = snapshot.index
         self.time_ms = snapshot.cluster_time_ms
         self._expiry_due_ms = 0
@@ -260,7 +259,6 @@ class StateMachine:
 def build_write_response(
     command: type[Command], outcome: Outcome, node: NodeId
 ) -> StorageResponse | OperationError:
-    """Build the response or error for the outcome of a write of the type ``command``."""
     if outcome.refusal is not None:
         return outcome.refusal
     if outcome.conflict:

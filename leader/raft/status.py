@@ -79,7 +79,6 @@ def role_of(
 
 
 def list_key_contents(replica: Replica) -> Iterator[control_pb2.KeyContents]:
-    """Yield each applied key with its version and the nodes that should store it."""
     owners = replica.configuration.members
     for key, version in replica.machine.items():
         bare = storage_pb2.Version(tombstone=version.tombstone, write_id=version.write_id)

@@ -220,7 +220,6 @@ class RaftosCore:
         return None
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Return no effects: nothing is buffered."""
         return []
 
     def status(self) -> control_pb2.NodeStatus:
@@ -323,7 +322,6 @@ class RaftosCore:
         return _ROLES[name], term, str(leader or "").partition(":")[0]
 
     def _report_role_change(self) -> None:
-        """Emit events if the role, the term or the leader has changed."""
         state = self._role()
         if state == self._reported_role:
             return

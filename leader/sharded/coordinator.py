@@ -103,7 +103,6 @@ class PendingTransaction:
         return [key for key in needed if key not in keys and key not in self.locks]
 
     def build_message_for_participants(self, kind: Transaction.Step.ValueType) -> Transaction:
-        """Build a two-phase commit message for all the transaction's keys in other ranges."""
         missing = (Lock(key=key) for key in self.unlocked_keys)
         return make_transaction_message(self.name, kind, [*self.locks.values(), *missing])
 
@@ -152,7 +151,6 @@ class Coordinator:
         self._groups.collect_effects(group, [Reply(request_id, _not_leader_error(group))])
 
     def _advance_transaction(self, attempt: PendingTransaction, broadcast: bool = False) -> None:
-        """Request the transaction's next lock or, once no more are needed, submit its decision."""
         request_id, body = attempt.name[2], attempt.body
         if attempt.is_submitted:
             return
@@ -235,7 +233,6 @@ class Coordinator:
     # Messages from participants.
 
     def on_prepare_response(self, step: Transaction) -> None:
-        """Handle a participant's response to PREPARE."""
         attempt = self._pending.get(step.number)
         if attempt is None or attempt.name != transaction_id_of(step) or attempt.is_submitted:
             return
@@ -269,13 +266,11 @@ class Coordinator:
         self._outbox.send_to_node(sender, answer)
 
     def on_commit_applied(self, step: Transaction) -> None:
-        """Record that a participant has applied the commit."""
         group = self._groups.find_by_name(step.group)
         if group is not None and transaction_id_of(step) in group.machine.transactions.decided:
             self._outbox.append_to_log(group, step)
 
     def on_heartbeat(self) -> None:
-        """On every heartbeat, expire transactions and resend prepares and decisions."""
         late_ns = self._groups.now.monotonic_ns + self._heartbeat_ns
         for request_id, attempt in [*self._pending.items()]:
             if attempt.is_submitted:
@@ -317,11 +312,7 @@ def _merge_reads(
     answer: storage_pb2.TransactResponse,
     others: Mapping[str, storage_pb2.Version],
 ) -> storage_pb2.TransactResponse:
-    """Combine the reads from all ranges into one response, in the order of the request.
-
-    ``answer`` holds the results for ``own``, the keys in the coordinator's range. ``others`` holds
-    the versions that were read in the other ranges.
-    """
+    """Combine the ``answer`` for the coordinator's ``own`` keys with the other ranges' reads."""
     read = dict(zip(own, answer.reads, strict=True))
     joined = storage_pb2.TransactResponse(served=answer.served)
     for key in body.reads:

@@ -76,10 +76,7 @@ class ShardedCore:
     # The ``Core`` interface.
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        """Restore all Raft groups from disk and start them.
-
-        Raises CorruptStore if the saved state of a group is inconsistent.
-        """
+        """Start all Raft groups; raise CorruptStore if the saved state of one is inconsistent."""
         groups, settings = self.groups, self._settings
         groups.now = now
         life = begin_lifetime(saved, now.wall_ns)
@@ -153,7 +150,6 @@ class ShardedCore:
         return []
 
     def wake(self, now: Instant) -> list[Effect]:
-        """Run the timers that are due: group timers, lock retries and periodic maintenance."""
         self.groups.now = now
         self.groups.run_due_timers()
         for step in self._transaction_outbox.take_local_steps():
@@ -201,11 +197,7 @@ class ShardedCore:
         return effects + merged
 
     def status(self) -> control_pb2.NodeStatus:
-        """Return this node's status, aggregated over all its Raft groups.
-
-        The reported leader is that of the first range, and the reported term is the highest term of
-        any group.
-        """
+        """Aggregate over all groups, with the first range's leader and the highest term."""
         groups = [*self.groups]
         replicas = [group.core.replica for group in groups]
         counters = {"ranges": len(groups), "splits": self.groups.splits}
@@ -237,10 +229,7 @@ class ShardedCore:
         return {name: (replica.term, replica.commit_index) for name, replica in replicas}
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        """Yield the keys that this node has applied, with their versions and their replica nodes.
-
-        The leader of a key's range is listed first among its replicas.
-        """
+        """Yield the applied keys. The leader of a key's range is the first of its owners."""
         groups = [*self.groups]
         for group, following in zip_longest(groups, groups[1:]):
             if not group.is_member:
@@ -266,7 +255,6 @@ class ShardedCore:
     # Client requests.
 
     def _route_request(self, request_id: RequestId) -> None:
-        """Route a pending request to the group for its key, or to the transaction coordinator."""
         request = self._requests.get(request_id)
         if request is None:
             return
@@ -379,11 +367,7 @@ class ShardedCore:
         return result
 
     def _redirect_target(self, group: Group, refusal: NotLeader) -> NodeId:
-        """Return the node to which a client should resend a request that this group rejected.
-
-        This is the group's leader or, if this node is not a member of the group, a live replica. It
-        is empty if no such node is known.
-        """
+        """Return the group's leader or, outside the group, a live replica; empty if unknown."""
         if group.is_member:
             return refusal.leader
         owners = self._members.placement_of(group).voters
@@ -418,7 +402,6 @@ class ShardedCore:
     def _submit_internal_command(
         self, group: Group, command: control_pb2.CommandRequest, number: RequestId | None = None
     ) -> None:
-        """Submit an internal command to a group that this node leads."""
         deadline_ns = self.groups.now.monotonic_ns + COMMAND_TIMEOUT_NS
         number = next(self._internal_ids) if number is None else number
         self._submit_to_group(group, number, Request(command, deadline_ns))

@@ -46,16 +46,11 @@ class RangeLoad:
     keys: deque[str] = field(default_factory=lambda: deque(maxlen=KEY_SAMPLE_SIZE))
 
     def record_request(self, key: str) -> None:
-        """Count a request to the range, and add its key to the sample used to choose a split."""
         self.requests += 1
         self.keys.append(key)
 
     def median_key(self, keys: KeyRange) -> str | None:
-        """Return the median of the recently requested keys, as the point at which to split.
-
-        Return None if no key would divide the load, for example because all requests were for the
-        same key.
-        """
+        """Return the median of the recently requested keys; None if no key divides the load."""
         requested = sorted(key for key in self.keys if key in keys)
         upper = [key for key in requested[len(requested) // 2 :] if key > requested[0]]
         return upper[0] if upper else None
@@ -79,7 +74,6 @@ class Group:
 
     @property
     def machine(self) -> RangeMachine:
-        """The state of the range as this node has applied it."""
         machine = self.core.replica.machine
         assert isinstance(machine, RangeMachine), "a group must have a RangeMachine"
         return machine
@@ -97,7 +91,6 @@ class Group:
 
     @property
     def is_asleep(self) -> bool:
-        """Whether this idle Raft group has paused its clock, so that none of its timers fire."""
         return self._asleep_since_ns is not None
 
     def now(self, node_now: Instant) -> Instant:
@@ -121,7 +114,6 @@ class Group:
         return None if due_ns is None or self.is_asleep else due_ns + self._clock_lag_ns
 
     def sleep(self, now_ns: int) -> None:
-        """Pause the group's clock, so that none of its timers fire."""
         self._asleep_since_ns = now_ns
 
     def wake(self, now_ns: int, silent_ns: int = 0) -> None:
@@ -142,10 +134,7 @@ class Group:
             self.core.leader.schedule_heartbeat()
 
     def is_caught_up(self, silent: set[NodeId]) -> bool:
-        """Return whether this node leads the group, is idle, and its followers have all entries.
-
-        The followers in ``silent`` are suspected to be down, and are ignored.
-        """
+        """Return whether this node leads an idle group in which only ``silent`` followers lag."""
         leader, replica = self.core.leader, self.core.replica
         if leader is None or self.pending_requests or leader.commands.transfer is not None:
             return False
@@ -158,7 +147,6 @@ class Group:
         )
 
     def sleep_notice(self) -> sharded_pb2.Sleep:
-        """Return the notice that a leader sends to its followers when it goes to sleep."""
         replica = self.core.replica
         return sharded_pb2.Sleep(
             group=self.name, term=replica.term, commit_index=replica.commit_index

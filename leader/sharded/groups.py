@@ -87,7 +87,6 @@ class Groups:
 
     @property
     def led_groups(self) -> list[Group]:
-        """The groups that this node leads."""
         return [*self._led.values()]
 
     @property
@@ -97,7 +96,6 @@ class Groups:
 
     @property
     def due_ns(self) -> int | None:
-        """The time of the earliest timer of any group, or None if no timer is set."""
         return min(self._timers_ns.values(), default=None)
 
     def group_for_key(self, key: str) -> Group:
@@ -122,7 +120,6 @@ class Groups:
         return group
 
     def start(self, saved: Saved, first_keys: list[str]) -> None:
-        """Start the groups that are on disk and those of the initial ranges."""
         stored = load_group_states(saved)
         ranges = map(KeyRange, first_keys, [*first_keys[1:], None])
         initial = dict(zip(first_keys, ranges, strict=True))
@@ -209,13 +206,11 @@ class Groups:
             self._unflushed[group.name] = group
 
     def wake_groups_led_by(self, node: NodeId, silent_ns: int = 0) -> None:
-        """Wake the sleeping groups whose last known leader is ``node``."""
         for group in self._by_name.values():
             if group.is_asleep and group.core.known_leader == node:
                 self.wake(group, silent_ns)
 
     def put_to_sleep(self, group: Group) -> None:
-        """Put a group to sleep until a request or a message wakes it."""
         group.sleep(self.now.monotonic_ns)
         self._timers_ns.pop(group.name, None)
 

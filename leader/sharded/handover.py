@@ -55,7 +55,6 @@ class LeadershipHandover:
             self._reply_to_operator(self._pending)
 
     def on_transfer_result(self, number: RequestId, result: Response | OperationError) -> None:
-        """Record the result of one group's transfer; reply to the operator after the last one."""
         pending = self._pending
         if pending is None or number not in pending.waiting:
             return  # an internal command for leader balancing or membership

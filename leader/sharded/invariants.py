@@ -3,8 +3,6 @@
 The groups' logs define the ranges. A new group's log continues from the index of the split, so its
 history starts with that of its parent. Two-phase commit is atomic: a participant applies the writes
 under a lock if and only if the coordinator's decision lists that lock.
-
-A violation raises AssertionError with the name of the property, the nodes and the positions.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -250,7 +248,6 @@ class ShardedInvariants(Invariants[ShardedCore]):
             checker.clock_runs(node, ppm)
 
     def started(self, node: NodeId, core: ShardedCore) -> None:
-        """Check that a starting node has lost nothing that it had exposed to others."""
         groups = [*core.groups]
         for name in sorted(self._checkers.keys() - {group.name for group in groups}):
             self._checkers[name].check_missing_log(node)
@@ -292,7 +289,6 @@ class ShardedInvariants(Invariants[ShardedCore]):
         return token or None
 
     def released(self, node: NodeId, core: ShardedCore, token: Token) -> None:
-        """Check the votes, commits and splits of a step whose effects have left the node."""
         for name, group_core, step in token:
             self._checkers[name].released(node, group_core, step)
             self._check_splits(name)

@@ -37,7 +37,6 @@ class KeyLocked(Overloaded):
     """
 
     def __init__(self, key: str, writes: bool) -> None:
-        """Create the error for ``key``; ``writes`` says whether the blocked request is a write."""
         super().__init__(f"a transaction has locked {key}: try again")
         self.key = key
         self.writes = writes
@@ -55,7 +54,6 @@ def make_transaction_message(
 
 
 def sorted_transaction_keys(body: storage_pb2.TransactRequest) -> list[str]:
-    """Return the distinct keys of a transaction, sorted."""
     return sorted({*request_keys(body), *(check.key for check in body.checks)})
 
 
@@ -117,12 +115,10 @@ class Transactions:
         return answers
 
     def snapshot_steps(self) -> Iterator[Transaction]:
-        """Yield the prepared transactions and commit decisions that a snapshot must contain."""
         yield from (txn.step for txn in self.prepared.values())
         yield from self.decided.values()
 
     def restore(self, step: Transaction) -> None:
-        """Restore a prepared transaction or a commit decision from a snapshot."""
         if step.step == Transaction.STEP_PREPARE:
             self.prepared[transaction_id_of(step)] = PreparedTransaction(step)
         else:
@@ -135,7 +131,6 @@ class Transactions:
         return copied
 
     def prepared_in_range(self, keys: KeyContainer) -> dict[TransactionId, PreparedTransaction]:
-        """Return the transactions that have locked some of ``keys``."""
         prepared = self.prepared.items()
         return {name: txn for name, txn in prepared if any(key in keys for key in txn.keys)}
 
@@ -187,10 +182,7 @@ class Transactions:
                     versions[key] = version
 
     def acknowledge_commit(self, step: Transaction) -> None:
-        """Record that a participant has applied the commit and released the locks in ``step``.
-
-        The commit decision is deleted once all of its locks have been released.
-        """
+        """Remove the locks that a participant has released, and the decision with the last one."""
         name = transaction_id_of(step)
         decision = self.decided.pop(name, None)
         if decision is None:

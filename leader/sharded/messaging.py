@@ -24,15 +24,11 @@ class TransactionOutbox:
         self._outgoing.append((node, step))
 
     def send_to_leaders(self, step: Transaction, broadcast: bool = False) -> None:
-        """Queue a two-phase commit message for the leaders of the ranges that hold its keys.
-
-        The message goes to all nodes if ``broadcast`` is true or one of those leaders is unknown.
-        """
+        """Queue a step for the leaders of its keys, or for all nodes if one leader is unknown."""
         leaders = {self._known_leader(self._groups.group_for_key(lock.key)) for lock in step.locks}
         self._send_to_nodes(leaders, step, broadcast)
 
     def send_to_coordinator(self, step: Transaction) -> None:
-        """Queue a two-phase commit message for the leader of the coordinating range."""
         group = self._groups.find_by_name(step.group)
         self._send_to_nodes({"" if group is None else self._known_leader(group)}, step)
 

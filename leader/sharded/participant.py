@@ -73,7 +73,6 @@ class Participant:
                 self._outbox.send_to_node(sender, done)
 
     def on_heartbeat(self) -> None:
-        """On every heartbeat, ask the coordinators for the outcome of prepared transactions."""
         for group in self._groups.led_groups:
             for name, prepared in group.machine.transactions.prepared.items():
                 query = make_transaction_message(name, Transaction.STEP_ASK, prepared.step.locks)
@@ -91,7 +90,6 @@ class Participant:
 
 
 def _restrict_message_to_locks(step: Transaction, locks: Iterable[Lock]) -> Transaction:
-    """Return a copy of a two-phase commit message that contains only the given ``locks``."""
     part = make_transaction_message(transaction_id_of(step), step.step, locks)
     part.node = step.node
     if step.HasField("request"):

@@ -50,7 +50,6 @@ class FailureDetector:
             self._by_node[node].ranges_led = ranges
 
     def ranges_led_by(self, node: NodeId) -> int:
-        """Return how many ranges a peer last reported leading."""
         return self._by_node[node].ranges_led if node in self._by_node else 0
 
     def detect_failures(self, now_ns: int) -> list[NodeId]:

@@ -100,7 +100,6 @@ class RangeMachine(StateMachine):
         return self.keys
 
     def shallow_copy(self) -> "RangeMachine":
-        """Return a shallow copy of the keys, sessions and transactions, for taking a snapshot."""
         image = super().shallow_copy()
         assert isinstance(image, RangeMachine), "the copy must be a RangeMachine"
         image.transactions = self.transactions.copy()
@@ -145,7 +144,6 @@ class RangeMachine(StateMachine):
     def _access_error(
         self, keys: list[str], command: storage_pb2.TransactRequest, term: Term
     ) -> NotLeader | KeyLocked | None:
-        """Return an error if one of ``keys`` is locked or outside this range; otherwise None."""
         if any(key not in self._key_range for key in keys):
             return NotLeader("", term)
         written = {write.key for write in command.writes}

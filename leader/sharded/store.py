@@ -32,7 +32,6 @@ class InMemoryState:
 
 
 def prefix_writes_with_group(group: str, writes: Iterable[Write]) -> list[Write]:
-    """Translate the writes of a group into writes to the shared store."""
     name = group.encode()
     prefix = len(name).to_bytes(2, "big") + name
     result: list[Write] = []
@@ -47,7 +46,6 @@ def prefix_writes_with_group(group: str, writes: Iterable[Write]) -> list[Write]
 
 
 def load_group_states(saved: Saved) -> dict[str, InMemoryState]:
-    """Return the saved state of each group, by group name."""
     by_group: dict[str, InMemoryState] = {}
     for space in (log.META, log.SPACE, snapshots.SPACE):
         for key, value in saved.scan(SHARED_SPACE_PREFIX + space):

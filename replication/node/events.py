@@ -36,10 +36,7 @@ def _message_to_dict(message: Message) -> dict[str, Any]:
 
 @cache
 def _field_converters(descriptor: Any) -> list[tuple[str, bool, bool, Callable[[Any], Any]]]:
-    """Return (name, is_repeated, is_message, JSON converter) for each protobuf field.
-
-    The result is cached because descriptor access is slow.
-    """
+    """Return (name, is_repeated, is_message, converter) per field; descriptor access is slow."""
     return [
         (field.name, field.is_repeated, field.message_type is not None, _value_converter(field))
         for field in descriptor.fields

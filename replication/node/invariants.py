@@ -133,10 +133,8 @@ class ReadFloors:
 
 
 def is_majority(nodes: Collection[NodeId], voters: Collection[NodeId]) -> bool:
-    """Return whether ``nodes`` include more than half of ``voters``."""
     return 2 * sum(voter in nodes for voter in voters) > len(voters)
 
 
 def nodes_reaching(levels: Mapping[NodeId, int], level: int) -> set[NodeId]:
-    """Return the nodes whose value in ``levels`` is at least ``level``."""
     return {node for node, reached in levels.items() if reached >= level}

@@ -56,7 +56,6 @@ class ReportsProgress(Protocol):
 
 
 def get_progress_reporter(core: Core) -> ReportsProgress | None:
-    """Return the ``replication_progress`` method of ``core``, None if it has none."""
     return getattr(core, "replication_progress", None)
 
 

@@ -79,11 +79,7 @@ def find_applied_update(
 
 
 def updated_value(stored: Siblings, body: storage_pb2.PutRequest, actor: str) -> bytes:
-    """Return the value to store for a counter or set update coordinated by ``actor``.
-
-    This is the element for an addition, the actor's serialized tally for an increment, and empty
-    for a removal.
-    """
+    """Return the value to store for a counter or set update coordinated by ``actor``."""
     if body.update == ADD:
         return body.value
     if body.update == INCREMENT:
@@ -138,7 +134,6 @@ def update_replaces_version(
 
 
 def _is_later_write_of_same_client(version: Version, other: Version) -> bool:
-    """Return whether the same client wrote both versions, and wrote ``version`` last."""
     mine, theirs = version.write_id, other.write_id
     return mine.client_id == theirs.client_id and mine.sequence > theirs.sequence
 

@@ -153,11 +153,7 @@ def _single_dot_vector(actor: str, counter: int) -> VersionVector:
 
 
 def _intersect_missing_counter_ranges(one: Bounds, other: Bounds) -> list[int]:
-    """Return the intersection of two sets of missing counters.
-
-    Each set is given as an odd number of ascending bounds: the counters from the first bound up to
-    but excluding the second are missing, and so on, as are all from the last bound on.
-    """
+    """Intersect two sets of missing counters, each an odd number of ascending bounds."""
     if len(one) == len(other) == 1:
         return [max(one[0], other[0])]
     bounds: list[int] = []
@@ -401,7 +397,6 @@ class PlainVersionVectors(DottedVersionVectors):
         return stored, stored.vector if len(stored.versions) == 1 else context
 
     def count_surviving_siblings(self, stored: Siblings, context: VersionVector) -> int:
-        """Return none if the context covers the key's whole vector, and otherwise all of them."""
         return 0 if context.includes(stored.vector) else len(stored.versions)
 
 
@@ -440,14 +435,12 @@ class HybridClockLastWriteWins(LastWriteWins):
     """
 
     def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
-        """Keep the version with the later timestamp, and advance the hybrid clock to it."""
         for version in incoming.versions.values():
             if version.timestamp_ns > self._last_ns:
                 self._last_ns = version.timestamp_ns
         return super().merge(stored, incoming)
 
     def timestamp_ns(self, wall_ns: int, read_ns: int) -> int:
-        """Return a timestamp for a new write: the wall clock, but above all timestamps seen."""
         self._last_ns = max(self._last_ns, read_ns)
         return super().timestamp_ns(wall_ns, read_ns)
 

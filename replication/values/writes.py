@@ -25,7 +25,6 @@ WRITE_RESPONSES: Final[Mapping[type[Command], type[StorageResponse]]] = {
 
 
 def preconditions_of(command: Command) -> Iterable[Check]:
-    """Return the preconditions of a command; most commands have none."""
     if isinstance(command, storage_pb2.TransactRequest):
         return command.checks
     return (command,) if isinstance(command, storage_pb2.CompareAndSetRequest) else ()

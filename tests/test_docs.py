@@ -120,6 +120,7 @@ def test_every_file_of_a_run_is_documented(run: Path) -> None:
     assert undocumented(names_of_files(run.parent)) == []
 
 
+@pytest.mark.long
 @pytest.mark.processes
 def test_every_file_of_a_real_run_is_documented(tmp_path: Path) -> None:
     short = ["run.duration=1s", "run.warmup=0s", "run.settle=0s", "cluster.nodes=3"]

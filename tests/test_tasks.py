@@ -147,6 +147,7 @@ def test_a_node_that_is_released_while_starting_stays_down(tmp_path: Path) -> No
     asyncio.run(run())
 
 
+@pytest.mark.long
 @pytest.mark.processes
 def test_the_one_node_that_fails_to_restart_is_named(tmp_path: Path) -> None:
     back = []

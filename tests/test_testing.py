@@ -391,6 +391,7 @@ def test_a_cluster_that_is_up_is_not_started_again(tmp_path: Path) -> None:
         cluster.start()
 
 
+@pytest.mark.long
 def test_an_unsupported_request_raises_a_clear_error(tmp_path: Path) -> None:
     for cluster, message in (
         (Cluster("node:leader:/bin/true"), "expected a built-in protocol or a database"),

@@ -266,6 +266,7 @@ def test_simulate_is_deterministic_and_reports_like_compare(tmp_path: Path) -> N
     assert histories[0] == histories[1]
 
 
+@pytest.mark.long
 def test_a_simulated_write_with_one_replica_is_durable_when_it_is_acknowledged(
     tmp_path: Path,
 ) -> None:

@@ -29,6 +29,7 @@ def writes_during_the_fault(*changes: str) -> list[Operation]:
     ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("changes", [(), ("cluster.nodes=3",), ("workload.clients=120",)], ids=str)
 def test_no_client_loses_more_than_two_writes_to_the_slow_node(changes: tuple[str, ...]) -> None:
     failures = Counter(

@@ -311,6 +311,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
 def test_no_node_survives_its_runner(tmp_path: Path, number: signal.Signals) -> None:
     """This includes a paused node, which only the kernel can kill."""

@@ -13,6 +13,7 @@ from replication.simulation.execute import simulate
 FILES = sorted(Path(__file__).with_name("regressions").glob("*.toml"))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 @pytest.mark.parametrize("tracks_timeouts", [False, True])
 def test_the_scenario_passes(path, tracks_timeouts):

@@ -189,6 +189,7 @@ def test_correct_clusters_meet_their_guarantees(family: Family) -> None:
     assert acknowledged > 0.8 * sum(result.operations for result in results)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("family", Family)
 def test_unusual_partitions_and_link_faults_violate_no_guarantee(family: Family) -> None:
     tables = {**SHORT, "swarm": {**SHORT["swarm"], "fault_kinds": MORE_KINDS}}
@@ -294,6 +295,7 @@ def test_an_interrupted_search_keeps_the_smallest_so_far() -> None:
     assert (shrunk.faults, shrunk.operations) == reported[-1][1:]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("family", "seed"),
     [

@@ -357,6 +357,7 @@ def test_one_way_partition_drops_and_counts_messages_until_healed(
     asyncio.run(run())
 
 
+@pytest.mark.long
 def test_delayed_messages_have_their_own_due_times(tmp_path: Path) -> None:
     """Latency does not limit bandwidth: sequential delays would take minutes."""
 

@@ -81,6 +81,7 @@ def test_time_in_buffers_counts_as_waiting_and_against_the_timeout(tmp_path: Pat
     run_on_one_node(tmp_path, scenario)
 
 
+@pytest.mark.long
 def test_pipeline_applies_backpressure_to_a_client_that_does_not_read(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -259,6 +259,7 @@ def test_seeds_differ_by_student_and_by_grader_key() -> None:
     assert ada.seeds(2, part, "word")[part.seeds :] != ada.seeds(2, part, "other")[part.seeds :]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [800549, 389653])
 def test_client_that_waited_until_the_end_is_not_tampering(seed: int, tmp_path: Path) -> None:
     election = find_lab("election")

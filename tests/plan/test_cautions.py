@@ -37,6 +37,7 @@ def test_an_election_timeout_of_a_few_round_trips_causes_a_warning() -> None:
     assert load_scenario("steady", [*WAN, *enough]).plan.cautions == ()
 
 
+@pytest.mark.long
 def test_no_shipped_scenario_has_too_short_an_election_timeout() -> None:
     for summary in list_scenarios():
         cautions = load_scenario(summary.name).plan.cautions

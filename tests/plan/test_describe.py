@@ -1,5 +1,7 @@
 """Descriptions of expectations."""
 
+import pytest
+
 from replication.analysis.metrics.lookup import measure_problem
 from replication.plan.describe import describe_expectation
 from replication.plan.load import list_scenarios, load_scenario
@@ -8,6 +10,7 @@ from replication.plan.model import Expectation
 from replication.protocol import Family
 
 
+@pytest.mark.long
 def test_every_metric_in_a_shipped_expectation_has_a_label() -> None:
     for summary in list_scenarios():
         for expectation in load_scenario(summary.name).plan.expectations:

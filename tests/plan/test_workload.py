@@ -93,6 +93,7 @@ GOLDEN = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("hash_seed", ["0", "4711"])
 def test_another_process_with_another_hash_seed_makes_the_same_plan(hash_seed: str) -> None:
     script = (

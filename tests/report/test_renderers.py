@@ -113,6 +113,7 @@ def test_the_terminal_shows_guarantees_verdicts_witness_and_next_steps() -> None
     assert text.endswith("\nReproduce: uv run replication compare split-writers --seed 7\n")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("width", [60, 80, 120, 200])
 def test_no_line_is_wider_than_the_terminal(width: int, run: RunFindings) -> None:
     lines = terminal(run, width).splitlines()

@@ -300,6 +300,7 @@ def test_ctrl_c_heals_stops_and_keeps_what_was_recorded(
     assert fault.effective
 
 
+@pytest.mark.long
 def test_the_garbage_is_collected_before_the_start_of_the_load_is_fixed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

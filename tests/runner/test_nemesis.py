@@ -42,6 +42,7 @@ class SlowCluster:
         }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("answer_s", "from_s", "lasts", "found"),
     [(0.4, 0, "1s", ["n2"]), (0, 0.3, "1s", ["n2"]), (0, 0.3, "100ms", None)],

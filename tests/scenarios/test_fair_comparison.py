@@ -65,6 +65,7 @@ def test_with_five_copies_on_both_sides_dynamo_sends_no_less_than_raft():
     assert dynamo.bytes_per_operation > raft.bytes_per_operation
 
 
+@pytest.mark.long
 def test_a_scenario_with_its_own_costs_keeps_its_result_and_says_that_it_is_assumed():
     settings = [
         "simulation.processor.request=20ms",

@@ -20,6 +20,7 @@ SEEDS_MAX = 100
 PROTOCOLS = ["raft", "sharded", "primary_backup", "multi_leader", "dynamo", "epaxos"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_the_checks_do_not_change_a_run(protocol):
     family = load_backend(protocol).family

@@ -32,6 +32,7 @@ def simulate_sides(plan_arguments: dict[str, object]) -> dict[Family, Simulation
     }
 
 
+@pytest.mark.long
 def test_equal_seeds_give_equal_histories_whatever_the_hash_seed() -> None:
     command = [sys.executable, "-m", "tests.support.history_digests", "1", "8"]
     processes = [

@@ -20,6 +20,7 @@ def test_a_database_is_not_simulated_and_says_so(suite_file):
     assert case.unavailable == "etcd cannot be simulated: it is a real database"
 
 
+@pytest.mark.long
 def test_another_system_runs_only_the_first_variant_that_needs_dynamo():
     cases = cases_of(find_suite("conflicts"), leaderless="tests.support.abd:backend")
     assert cases["cart.siblings"].generic

@@ -46,6 +46,7 @@ def compare(suite_file, monkeypatch, change=lambda side: None):
     return invoke("compare", suite_file, "--out", suite_file.parent / "runs"), started
 
 
+@pytest.mark.long
 def test_a_measured_value_is_labelled_and_has_the_simulated_one_next_to_it(suite_file, monkeypatch):
     result, started = compare(suite_file, monkeypatch)
     assert (result.exit_code, started) == (0, ["Raft", "Dynamo"] * 2), "with their control runs"
@@ -53,6 +54,7 @@ def test_a_measured_value_is_labelled_and_has_the_simulated_one_next_to_it(suite
     assert "s left: measuring crash on Raft" in result.stderr
 
 
+@pytest.mark.long
 def test_a_busy_machine_gives_simulated_results_and_one_line(suite_file, monkeypatch):
     def overload(side):
         monkeypatch.setattr(type(side.machine), "too_busy", property(lambda m: m is side.machine))

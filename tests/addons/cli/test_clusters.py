@@ -23,6 +23,7 @@ CLIENT, TRANSACTIONS = re.findall(
 )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("backend", "script"),
     [("raft", CLIENT + TRANSACTIONS), ("dynamo", CLIENT)],

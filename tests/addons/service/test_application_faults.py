@@ -203,6 +203,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     return lambda scenario: uvloop.run(run_scenario(scenario))
 
 
+@pytest.mark.long
 def test_a_client_hangs_on_a_silent_host_unless_it_has_a_tcp_user_timeout(run: Run) -> None:
     async def scenario(daemon: Daemon) -> None:
         plain, cured = await daemon.connect("n1"), await daemon.connect("n1", user_timeout_ms=100)

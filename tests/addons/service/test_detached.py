@@ -73,6 +73,7 @@ def perform(state: ClusterState, planned: PlannedOperation) -> StorageResponse |
     return asyncio.run(run_operation())
 
 
+@pytest.mark.long
 @pytest.mark.processes
 def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
     tmp_path: Path,

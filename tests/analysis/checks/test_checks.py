@@ -68,6 +68,7 @@ def defect_cases(
     return [(name, defect) for name, of_check in defects.items() for defect in of_check]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("name", "defect"), defect_cases(REGISTER_DEFECTS))
 def test_a_defect_in_a_register_is_found_and_named(name: str, defect: Defect) -> None:
     for seed in range(10):

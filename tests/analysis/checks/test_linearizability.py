@@ -86,6 +86,7 @@ def test_zones_agree_with_the_search() -> None:
     assert min(verdicts.values()) > 60, verdicts
 
 
+@pytest.mark.long
 def test_the_search_agrees_with_brute_force() -> None:
     rng, verdicts = Random(7), {True: 0, False: 0}
     for _ in range(3_000):

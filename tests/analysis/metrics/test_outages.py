@@ -25,6 +25,7 @@ def write_availability(script):
     return analyse(script.history).availability["writes"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rate", [2, 15, 150, 600])
 @pytest.mark.parametrize("latency_ms", [1, 300])
 def test_neither_idle_time_nor_normal_latency_is_an_outage(rate, latency_ms):
@@ -34,6 +35,7 @@ def test_neither_idle_time_nor_normal_latency_is_an_outage(rate, latency_ms):
     assert write_availability(script).longest_outage_ns == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rate", [40, 150, 600])
 def test_an_outage_lasts_from_the_fault_until_a_request_is_served(rate):
     script = Script(load_ms=4_000)

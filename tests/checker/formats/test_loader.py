@@ -211,6 +211,7 @@ def test_a_process_has_one_pending_operation_and_all_errors_are_reported() -> No
     ) in raised.value.problems
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("form", sorted(FORMATS))
 def test_an_exported_history_gets_the_same_verdict(form: str, tmp_path: Path) -> None:
     path, verdicts = tmp_path / f"history.{form}", {True: 0, False: 0}

@@ -318,6 +318,7 @@ def test_standby_that_is_ahead_or_too_far_behind_is_rebuilt(tmp_path: Path) -> N
     asyncio.run(scenario())
 
 
+@pytest.mark.long
 @pytest.mark.engines
 @pytest.mark.processes
 @pytest.mark.skipif(

@@ -35,6 +35,7 @@ def test_restarted_redis_master_rejoins_as_a_replica(tmp_path: Path) -> None:
         assert not engine.commands(hosts["n2"])[0][2:]
 
 
+@pytest.mark.long
 def test_sentinels_start_monitoring_after_the_replicas_connect(tmp_path: Path) -> None:
     """They query the master for its replicas at once, and then only every 10 s."""
     hosts = {node: Host(node, node, node, tmp_path) for node in ("n1", "n2")}

@@ -48,6 +48,7 @@ def primary_crash_plan(cluster: dict[str, Any], **settings: str) -> Plan:
     return read_scenario(raw, "split-vote", "test").plan
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seeds", [3, pytest.param(50, marks=pytest.mark.long)])
 @pytest.mark.parametrize("cluster", CLUSTERS)
 def test_failover_across_regions_ends_within_three_detection_timeouts(

@@ -31,6 +31,7 @@ def test_each_half_answers_for_its_own_keys_alone() -> None:
         assert [item.key for item in answer.reads] == [key]
 
 
+@pytest.mark.long
 def test_the_fuzzer_seed_that_found_the_bug_passes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

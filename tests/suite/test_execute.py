@@ -96,7 +96,11 @@ def test_several_scenarios_give_one_report(suite_file):
     headings = [
         line for line in (runs / "latest/report.md").read_text().splitlines() if "## " in line
     ]
-    assert headings == ["## What does a crash cost?", "## What does a pause cost?", "## Runs"]
+    assert headings == [
+        "## What does a crash cost?",
+        "## What does a pause cost?",
+        "## Every run, and the command that reproduces it",
+    ]
 
 
 @pytest.mark.long

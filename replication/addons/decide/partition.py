@@ -73,5 +73,5 @@ def _side_availability(needs: Needs, run: Trial, *, isolated: bool) -> SideAvail
 
 def _median(runs: Sequence[SideAvailability]) -> SideAvailability:
     return SideAvailability(
-        round(median(run.outage_ns for run in runs)), median(run.success_rate for run in runs)
+        median(run.outage_ns for run in runs), median(run.success_rate for run in runs)
     )

@@ -20,7 +20,7 @@ from replication.report.documents.model import (
     lines_of,
     spans_of,
 )
-from replication.report.formats import escape_unprintable
+from replication.report.formats import NO_BREAK_SPACE, escape_unprintable
 
 RECORDS_MAX = 20  # per table, to keep pull requests short
 # Backslash escapes work for every ASCII punctuation sign (CommonMark §2.4).
@@ -89,7 +89,7 @@ def _line(text: Text, code_bar: str = "|") -> str:
 def _span(span: Span, code_bar: str) -> str:
     if span.style == "markdown":
         return span.text
-    text = escape_unprintable(span.text)
+    text = escape_unprintable(span.text).replace(NO_BREAK_SPACE, " ")
     if span.style == "code":
         fence, padding = _fence(text, "`"), " " * ("`" in text)
         return f"{fence}{padding}{text}{padding}{fence}".replace("|", code_bar)

@@ -115,7 +115,12 @@ def _print_table(console: Console, table: Table) -> None:
 
 
 def _cell(cell: Cell) -> rich.text.Text:
-    return rich.text.Text("\n").join(map(_styled, lines_of(cell)))
+    """Return the lines of a cell. A note after a value, such as its range, gets its own line."""
+    lines: list[Text] = []
+    for *spans, last in lines_of(cell):
+        has_note = last.style == "note" and last.text.startswith(" ")
+        lines += [spans, Span(last.text.lstrip(), "note")] if has_note else [[*spans, last]]
+    return rich.text.Text("\n").join(map(_styled, lines))
 
 
 def _styled(text: Text) -> rich.text.Text:

@@ -87,4 +87,4 @@ def test_explain_chooses_the_variant_that_lost_a_write(
     assert "shopping-cart-lww-1, one of 2 in this comparison" in output
     assert "Last-write-wins kept" in output
     page = Path(output.split("Report: ")[1].strip()).read_text()
-    assert page.index('id="short"') < page.index('id="trace"')
+    assert page.index("<table") < page.index('id="trace"')

@@ -180,6 +180,7 @@ if __name__ == "__main__":
     folder, *names = sys.argv[1:]
     os.makedirs(folder)
     os.chdir(folder)
-    os.environ["COLUMNS"] = "100"
+    # Wider than any output, because a Windows console has one usable column less.
+    os.environ["COLUMNS"] = "120"
     for name in GROUPS if names == ["all"] else names or ["core"]:
         GROUPS[name]()

@@ -25,7 +25,7 @@ import uvloop
 
 from replication.addons.engines.attach.run import AttachedCluster
 from replication.addons.engines.reuse import ReusedCluster, left_cluster_healthy
-from replication.addons.engines.sandbox.namespaces import isolation_prefix
+from replication.addons.engines.sandbox.namespaces import enable_loopback, isolation_prefix
 from replication.addons.engines.system import DatabaseCluster
 from replication.addons.engines.transaction import TransferMode
 from replication.backends.registry import load_backend
@@ -240,4 +240,5 @@ class _Server:
 
 
 if __name__ == "__main__":
+    enable_loopback()
     uvloop.run(_Server(Path(sys.argv[1]) if sys.argv[1:] else None).serve())

@@ -102,6 +102,13 @@ def isolation_prefix() -> tuple[str, ...]:
     return (*_export_prefix(DECISION_VARIABLE, "0"), *(DROP_ROOT_PREFIX if can_drop_root else ()))
 
 
+def enable_loopback() -> None:
+    """Let a process under ``isolation_prefix`` run built-in nodes, which listen on loopback."""
+    if supports_namespaces():
+        require_own_namespaces()
+        subprocess.run(("ip", "link", "set", "lo", "up"), check=True)
+
+
 def command_succeeds(*command: str, env: Mapping[str, str] | None = None) -> bool:
     """Run a command, and return whether it exists and exits with code 0."""
     try:

@@ -4,6 +4,7 @@ Each folder is named after the commit that its files were written for, or by.
 """
 
 import csv
+import io
 import json
 import sqlite3
 import tomllib
@@ -304,7 +305,7 @@ def test_files_of_a_later_release_are_rejected_with_their_format(tmp_path: Path)
         with pytest.raises(ConfigError, match="written by a newer version in format 9"):
             read(run)
     with pytest.raises(CorruptStore, match="written by a newer version in format 9"):
-        recover_log(MAGIC[:-1] + b"\x09" + bytes(range(20)))
+        recover_log(io.BytesIO(MAGIC[:-1] + b"\x09" + bytes(range(20))))
 
 
 def test_modules_that_moved_are_found_at_their_old_names() -> None:

@@ -9,6 +9,7 @@ from leader.raft.log import LOG_START, META, SPACE, Index, Log, Term
 from leader.raft.membership import Configuration, ConfigurationHistory
 from leader.raft.reads import Keys, ReadResponse, build_read_response
 from leader.raft.settings import RaftSettings
+from leader.raft.shared_values import SHARED_BYTES_MIN
 from leader.raft.snapshots import Snapshots
 from leader.raft.state_machine import MakeMachine, Outcome, StateMachine
 from leader.v1 import raft_pb2
@@ -219,7 +220,10 @@ class Replica:
             data = log.data_at(entry_index)
             size = len(data)
             total_size += size
-            yield entry_index, size, machine.apply(entry_index, raft_pb2.Entry.FromString(data))
+            outcome = machine.apply(entry_index, raft_pb2.Entry.FromString(data))
+            if size >= SHARED_BYTES_MIN:
+                machine.share_memory(outcome.written_key, data)
+            yield entry_index, size, outcome
         self.applied_bytes += total_size
         if before < self.configurations.latest_index <= index:
             self.report_configuration()

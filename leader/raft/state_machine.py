@@ -30,6 +30,7 @@ from typing import TypeAlias
 
 from leader.raft.log import Index, Term
 from leader.raft.settings import RaftSettings
+from leader.raft.shared_values import SHARED_BYTES_MIN, StoredVersion, as_message, share_value
 from leader.v1 import raft_pb2
 from replication.errors import Indefinite, OperationError
 from replication.protocol import NodeId, StorageResponse
@@ -74,7 +75,7 @@ class StateMachine:
     def __init__(self, settings: RaftSettings) -> None:
         self.applied_index: Index = 0
         self.time_ms = 0  # the cluster's time at the last applied entry
-        self._versions: dict[str, storage_pb2.Version] = {}  # tombstones included
+        self._versions: dict[str, StoredVersion] = {}  # tombstones included
         self._sessions: OrderedDict[str, Session] = OrderedDict()  # in order of the last write
         self._deduplicates = settings.sessions
         self._timeout_ms = settings.session_timeout_ns // 1_000_000
@@ -92,12 +93,18 @@ class StateMachine:
 
     def get(self, key: str) -> storage_pb2.Version | None:
         """Return the version of ``key``, possibly a tombstone; None if it was never written."""
-        return self._versions.get(key)
+        stored = self._versions.get(key)
+        return None if stored is None else as_message(stored)
 
     def items(self) -> Iterator[tuple[str, storage_pb2.Version]]:
         """Yield every key and its version, tombstones included, in order of keys."""
         for key in sorted(self._versions):
-            yield key, self._versions[key]
+            yield key, as_message(self._versions[key])
+
+    def share_memory(self, key: str, data: bytes) -> None:
+        """Let the value of ``key`` be a view of ``data``, if it is large and ``data`` has it."""
+        if (stored := self._versions.get(key)) is not None:
+            self._versions[key] = share_value(stored, data)
 
     def apply(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
         outcome = self._advance_to_entry(index, entry)
@@ -136,11 +143,11 @@ class StateMachine:
         At least one chunk is yielded, so that an empty state can be sent too.
         """
         chunk, size = raft_pb2.SnapshotChunk(), 0
-        for key, version in self._versions.items():
-            chunk.keys.append(raft_pb2.KeyVersion(key=key, version=version))
-            size += CHUNK_OVERHEAD_BYTES + len(key) + len(version.value)
+        for key, stored in self._versions.items():
+            chunk.keys.add(key=key, version=as_message(stored))
+            size += CHUNK_OVERHEAD_BYTES + len(key) + len(stored.value)
             if size >= chunk_bytes:
-                yield chunk.SerializeToString()
+                yield self._encode_chunk(chunk)
                 chunk, size = raft_pb2.SnapshotChunk(), 0
         for client_id, (sequence, outcome, time_ms) in self._sessions.items():
             chunk.sessions.add(
@@ -154,12 +161,24 @@ class StateMachine:
             )
             size += CHUNK_OVERHEAD_BYTES + len(client_id)
             if size >= chunk_bytes:
-                yield chunk.SerializeToString()
+                yield self._encode_chunk(chunk)
                 chunk, size = raft_pb2.SnapshotChunk(), 0
-        yield chunk.SerializeToString()
+        yield self._encode_chunk(chunk)
+
+    def _encode_chunk(self, chunk: raft_pb2.SnapshotChunk) -> bytes:
+        data = chunk.SerializeToString()
+        self._share_with_chunk(chunk, data)
+        return data
 
     def restore_chunk(self, data: bytes) -> None:
-        self._load_chunk(raft_pb2.SnapshotChunk.FromString(data))
+        chunk = raft_pb2.SnapshotChunk.FromString(data)
+        self._load_chunk(chunk)
+        self._share_with_chunk(chunk, data)
+
+    def _share_with_chunk(self, chunk: raft_pb2.SnapshotChunk, data: bytes) -> None:
+        if len(data) >= len(chunk.keys) * SHARED_BYTES_MIN:
+            for item in chunk.keys:
+                self.share_memory(item.key, data)
 
     def _load_chunk(self, chunk: raft_pb2.SnapshotChunk) -> None:
         for item in chunk.keys:
@@ -216,7 +235,7 @@ class StateMachine:
         last_sequence, last_outcome, _ = session
         was_applied = command.write_id.sequence == last_sequence and not last_outcome.conflict
         for key, version in writes:
-            stored = self._versions.get(key)
+            stored = self.get(key)
             if stored is None:
                 if was_applied:
                     return True  # The original wrote other keys: even a delete leaves a version.
@@ -230,7 +249,7 @@ class StateMachine:
         holders = [
             key
             for key in (first_key, last_outcome.written_key)
-            if key in self._versions and self._versions[key].write_id == command.write_id
+            if (stored := self.get(key)) is not None and stored.write_id == command.write_id
         ]
         return bool(holders) and first_key not in holders
 
@@ -251,7 +270,7 @@ class StateMachine:
         if isinstance(command, storage_pb2.PutRequest):
             return None  # fast path: puts have no checks
         for check in preconditions_of(command):
-            if not passes_check(check, self._versions.get(check.key)):
+            if not passes_check(check, self.get(check.key)):
                 return check.key
         return None
 

@@ -11,6 +11,7 @@ from typing import TypeAlias
 from leader.raft import RaftCore
 from leader.raft.invariants import CommittedState, RaftInvariants, Step
 from leader.raft.log import Index
+from leader.raft.shared_values import StoredVersion
 from leader.sharded.core import ShardedCore
 from leader.sharded.group import Group
 from leader.sharded.locks import (
@@ -138,7 +139,7 @@ class RangeState(CommittedState):
     def _check_locks(
         self,
         before: Mapping[TransactionId, PreparedTransaction],
-        versions: Mapping[str, storage_pb2.Version | None],
+        versions: Mapping[str, StoredVersion | None],
     ) -> None:
         """Check that the keys that were locked ``before`` an entry keep their ``versions``."""
         machine = self._machine
@@ -148,7 +149,7 @@ class RangeState(CommittedState):
             for key, is_exclusive in transaction.keys.items():
                 if key not in machine.keys:
                     continue
-                assert name not in before or machine.get(key) is versions[key], (
+                assert name not in before or machine._versions.get(key) is versions[key], (
                     f"Locks exclude writes: {key} changed while transaction {name} had locked it"
                 )
                 holders = sum(key in other.keys for other in prepared.values())

@@ -12,7 +12,7 @@ from collections.abc import Container, Iterable, Iterator
 from typing import Protocol, TypeAlias
 
 from leader.raft.log import Index
-from leader.v1 import raft_pb2
+from leader.raft.shared_values import StoredVersion, as_message
 from leader.v1.sharded_pb2 import Lock, Transaction
 from replication.errors import Overloaded
 from replication.protocol import StorageRequest, request_keys
@@ -20,7 +20,7 @@ from replication.v1 import storage_pb2
 from replication.values.writes import passes_check, versions_written_by
 
 TransactionId: TypeAlias = tuple[str, int, int]
-Versions: TypeAlias = dict[str, storage_pb2.Version]
+Versions: TypeAlias = dict[str, StoredVersion]
 
 
 class KeyContainer(Protocol):
@@ -151,7 +151,8 @@ class Transactions:
                 self._prepare_results.append(step)
                 return
             for check in step.request.checks:
-                if check.key in local_keys and not passes_check(check, versions.get(check.key)):
+                version = as_message(versions[check.key]) if check.key in versions else None
+                if check.key in local_keys and not passes_check(check, version):
                     refusal = make_transaction_message(name, Transaction.STEP_REFUSED)
                     refusal.node, refusal.conflict_key = step.node, check.key
                     self._prepare_results.append(refusal)
@@ -167,7 +168,7 @@ class Transactions:
         answer.node = step.node
         for key in step.request.reads:
             if key in prepared.keys and key in versions:
-                answer.reads.append(raft_pb2.KeyVersion(key=key, version=versions[key]))
+                answer.reads.add(key=key, version=as_message(versions[key]))
         self._prepare_results.append(answer)
 
     def commit_or_abort(self, step: Transaction, keys: KeyContainer, versions: Versions) -> None:

@@ -27,6 +27,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
 from threading import Condition, Lock
+from typing import BinaryIO
 from zlib import crc32
 
 from replication.errors import ConfigError, CorruptStore
@@ -181,7 +182,7 @@ def encode_space_record(space: int, name: str) -> bytes:
     return _RECORD.pack(_DEFINE_SPACE, space, len(encoded), 0) + encoded
 
 
-def _checksum(salt: bytes, offset: int, payload: bytes | memoryview) -> int:
+def _checksum(salt: bytes, offset: int, payload: bytes) -> int:
     return crc32(payload, crc32(_CHECKSUM_PREFIX.pack(salt, offset, len(payload))))
 
 
@@ -197,8 +198,8 @@ class RecoveredLog:
     torn_bytes: int = 0  # after ``end_offset``: a commit that a crash interrupted
 
 
-def recover_log(data: bytes) -> RecoveredLog:
-    """Parse the bytes of a store log file, and return the key-value maps that it holds.
+def recover_log(file: BinaryIO) -> RecoveredLog:
+    """Read a store log file frame by frame, and return the key-value maps that it holds.
 
     A commit is written only after the previous one was synced, so a crash can tear only the last
     frame: it is skipped and counted in ``torn_bytes``. A bad frame followed by a good one means
@@ -206,22 +207,14 @@ def recover_log(data: bytes) -> RecoveredLog:
     same; acknowledged data is lost then too.) Damage to the very last frame looks like a torn write
     and is treated as one.
     """
-    salt = data[len(MAGIC) : len(MAGIC) + 8]
-    if len(data) < HEADER_BYTES or data.count(0) == len(data):
-        # A crash while the file was being created, before anything was acknowledged.
-        if data.count(0) < len(data) and not MAGIC.startswith(data[: len(MAGIC)]):
-            raise CorruptStore("invalid header: the file is not a store log")
-        return RecoveredLog(torn_bytes=len(data))
-    if data.startswith(MAGIC[:-1]) and data[len(MAGIC) - 1] > MAGIC[-1]:
-        raise CorruptStore(
-            f"the store was written by a newer version in format {data[len(MAGIC) - 1]}: "
-            "upgrade this program to read it"
-        )
-    if not data.startswith(encode_file_header(salt)):
-        raise CorruptStore("invalid header: the file is damaged or is not a store log")
+    file_bytes = file.seek(0, os.SEEK_END)
+    file.seek(0)
+    salt = _read_salt(file)
+    if not salt:
+        return RecoveredLog(torn_bytes=file_bytes)
     recovered = RecoveredLog(salt=salt, end_offset=HEADER_BYTES)
     names: dict[int, str] = {}
-    while (payload := _payload_at(data, recovered.salt, recovered.end_offset)) is not None:
+    while (payload := _read_frame(file, file_bytes, salt, recovered.end_offset)) is not None:
         try:
             _apply_records(payload, recovered, names)
         except _MALFORMED_RECORD_ERRORS:
@@ -230,36 +223,61 @@ def recover_log(data: bytes) -> RecoveredLog:
                 "malformed record"
             ) from None
         recovered.end_offset += _FRAME.size + len(payload)
-    recovered.torn_bytes = len(data) - recovered.end_offset
+    recovered.torn_bytes = file_bytes - recovered.end_offset
     if recovered.torn_bytes:
-        _raise_if_valid_frame_follows_damage(data, recovered)
+        _raise_if_valid_frame_follows_damage(file, file_bytes, recovered)
     return recovered
 
 
-def _payload_at(data: bytes, salt: bytes, offset: int) -> memoryview | None:
+def _read_salt(file: BinaryIO) -> bytes:
+    """Check the file's header and return its salt; empty if a crash interrupted its creation."""
+    header = file.read(HEADER_BYTES)
+    if not any(header) and not file.read().strip(b"\0"):
+        return b""
+    if len(header) < HEADER_BYTES:
+        if not MAGIC.startswith(header[: len(MAGIC)]):
+            raise CorruptStore("invalid header: the file is not a store log")
+        return b""
+    if header.startswith(MAGIC[:-1]) and header[len(MAGIC) - 1] > MAGIC[-1]:
+        raise CorruptStore(
+            f"the store was written by a newer version in format {header[len(MAGIC) - 1]}: "
+            "upgrade this program to read it"
+        )
+    salt = header[len(MAGIC) : len(MAGIC) + 8]
+    if header != encode_file_header(salt):
+        raise CorruptStore("invalid header: the file is damaged or is not a store log")
+    return salt
+
+
+def _read_frame(file: BinaryIO, file_bytes: int, salt: bytes, offset: int) -> bytes | None:
     """Return the payload of the frame at ``offset``, or None if it is truncated or corrupt."""
-    if offset + _FRAME.size > len(data):
+    if offset + _FRAME.size > file_bytes:
         return None
-    marker, length, checksum = _FRAME.unpack_from(data, offset)
-    start = offset + _FRAME.size
-    if marker != MARKER or start + length > len(data):
+    file.seek(offset)
+    marker, length, checksum = _FRAME.unpack(file.read(_FRAME.size))
+    if marker != MARKER or offset + _FRAME.size + length > file_bytes:
         return None
-    payload = memoryview(data)[start : start + length]
+    payload = file.read(length)
     return payload if _checksum(salt, offset, payload) == checksum else None
 
 
-def _raise_if_valid_frame_follows_damage(data: bytes, recovered: RecoveredLog) -> None:
-    candidate = data.find(MARKER, recovered.end_offset + 1)
-    while candidate != -1:
-        if _payload_at(data, recovered.salt, candidate) is not None:
+def _raise_if_valid_frame_follows_damage(
+    file: BinaryIO, file_bytes: int, recovered: RecoveredLog
+) -> None:
+    file.seek(recovered.end_offset)
+    rest = file.read()
+    found = rest.find(MARKER, 1)
+    while found != -1:
+        candidate = recovered.end_offset + found
+        if _read_frame(file, file_bytes, recovered.salt, candidate) is not None:
             raise CorruptStore(
                 f"the frame at offset {recovered.end_offset} is corrupt, but the one at "
                 f"{candidate} is valid, so data that was already synced is damaged"
             )
-        candidate = data.find(MARKER, candidate + 1)
+        found = rest.find(MARKER, found + 1)
 
 
-def _apply_records(payload: memoryview, recovered: RecoveredLog, names: dict[int, str]) -> None:
+def _apply_records(payload: bytes, recovered: RecoveredLog, names: dict[int, str]) -> None:
     """Replay the records of one log frame into ``recovered``.
 
     Raises one of ``_MALFORMED_RECORD_ERRORS`` if the frame has something other than records.
@@ -268,14 +286,14 @@ def _apply_records(payload: memoryview, recovered: RecoveredLog, names: dict[int
     while offset < size:
         kind, number, a_size, b_size = _RECORD.unpack_from(payload, offset)
         middle = offset + _RECORD.size + a_size
-        a = bytes(payload[offset + _RECORD.size : middle])
+        a = payload[offset + _RECORD.size : middle]
         offset = middle + b_size
         if offset > size:
             raise ValueError("the record is longer than its frame")
         if kind == _PUT:
-            recovered.spaces[names[number]].put(a, bytes(payload[middle:offset]))
+            recovered.spaces[names[number]].put(a, payload[middle:offset])
         elif kind == _ERASE:
-            recovered.spaces[names[number]].erase(a, bytes(payload[middle:offset]))
+            recovered.spaces[names[number]].erase(a, payload[middle:offset])
         elif kind == _ERASE_TO_LAST:
             recovered.spaces[names[number]].erase(a, None)
         elif kind == _DEFINE_SPACE:
@@ -402,9 +420,9 @@ class Store:
 
     def _recover(self) -> None:
         self._path.with_suffix(".new").unlink(missing_ok=True)  # from an unfinished compaction
-        data = self._path.read_bytes()
         try:
-            recovered = recover_log(data)
+            with self._path.open("rb") as file:
+                recovered = recover_log(file)
         except CorruptStore as error:
             raise CorruptStore(f"{self._path}: {error}") from None
         self.torn_bytes = recovered.torn_bytes

@@ -50,8 +50,6 @@ def versions_written_by(command: Command) -> Sequence[tuple[str, storage_pb2.Ver
     A delete leaves a tombstone: a read must be able to say which delete it saw.
     """
     first = command.write_id
-    if isinstance(command, storage_pb2.PutRequest):
-        return ((command.key, storage_pb2.Version(value=command.value, write_id=first)),)
     if isinstance(command, storage_pb2.TransactRequest):
         return [
             (
@@ -64,6 +62,10 @@ def versions_written_by(command: Command) -> Sequence[tuple[str, storage_pb2.Ver
             )
             for sequence, write in enumerate(command.writes, first.sequence)
         ]
+    version = storage_pb2.Version()
+    version.write_id.CopyFrom(first)
     if isinstance(command, storage_pb2.DeleteRequest):
-        return ((command.key, storage_pb2.Version(tombstone=True, write_id=first)),)
-    return ((command.key, storage_pb2.Version(value=command.value, write_id=first)),)
+        version.tombstone = True
+    else:
+        version.value = command.value
+    return ((command.key, version),)

@@ -1,5 +1,6 @@
 """Any store log is recovered to a prefix of its commits, or is reported as corrupt."""
 
+from io import BytesIO
 from random import Random
 
 from replication.errors import CorruptStore
@@ -43,7 +44,7 @@ def encode_log(salt: bytes, payloads: list[bytes]) -> bytes:
 
 
 def recover(data: bytes) -> Contents:
-    recovered = store.recover_log(data)
+    recovered = store.recover_log(BytesIO(data))
     assert recovered.end_offset + recovered.torn_bytes == len(data)
     return {name: dict(space.scan()) for name, space in recovered.spaces.items()}
 

@@ -27,7 +27,8 @@ from replication.errors import ConfigError
 from replication.history import LinkTotals, NodeEvent
 from replication.history.delays import Spans, probe_spans_by_leg
 from replication.host.config import EVENTS_FILE, PROGRESS_FILE
-from replication.node.progress import ProgressReport, decode_reports
+from replication.node.progress import ProgressReport
+from replication.node.progress_file import decode_reports
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
 from replication.plan.workload import named_rng

@@ -4,6 +4,9 @@ The rule (duty 1 of ``replication.protocol``): effects are performed in the orde
 listed them, across calls, and none before the persists that precede it are durable. So an effect
 after an unsynced persist is queued, as is every later one; a completed sync releases the queue up
 to the last batch it covered. While one sync is in flight, new writes accumulate for the next.
+
+A fast disk is synced on the event loop's thread, since two thread switches would cost more than the
+wait. Inputs then accumulate in the sockets. A slow disk is synced by ``DiskThread``.
 """
 
 import asyncio
@@ -19,11 +22,15 @@ from replication.protocol import Effect, Observe, Persist, Reply, Send
 
 QueuedEffect: TypeAlias = Send | Reply | Observe | Callable[[], None]
 
+FAST_SYNC_NS_MAX = 1_000_000  # after a longer sync, the next one runs on the disk thread
+
 
 class EffectTarget(Protocol):
     """Carries out the effects that no longer wait for the disk; ``node.HostNode`` implements it."""
 
     def send(self, effect: Send) -> None: ...
+
+    def flush_links(self) -> None: ...
 
     def reply(self, effect: Reply) -> None: ...
 
@@ -77,15 +84,19 @@ class EffectExecutor:
 
     def commit(self) -> None:
         """Start a disk sync of the writes appended since the last one, unless one is running."""
-        if self._appended_batch == self._durable_batch:
+        if self._appended_batch == self._durable_batch or self._syncing:
             return
-        if self._disk_thread is None:
-            self._sync_begin_ns = monotonic_ns()
+        # The peers write in parallel with this node.
+        self._node.flush_links()
+        self._sync_begin_ns = monotonic_ns()
+        disk = self._disk_thread
+        if disk is None:
             self.on_synced(self._store.sync())
-        elif not self._syncing:
+        elif disk.is_fast:
+            self.on_synced(disk.sync_now())
+        else:
             self._syncing = True
-            self._sync_begin_ns = monotonic_ns()
-            self._disk_thread.request_sync()
+            disk.request_sync()
 
     def on_synced(self, sequence: int) -> None:
         """Perform the effects that waited for the batches up to ``sequence``; sync the rest."""
@@ -139,8 +150,28 @@ class DiskThread:
         self._requests: SimpleQueue[object] = SimpleQueue()
         self.syncs = 0
         self.compactions = 0
+        self._compactions_requested = 0
+        self._last_sync_ns = 0
         self._thread = Thread(target=self._run, name="disk", daemon=True)
         self._thread.start()
+
+    @property
+    def is_fast(self) -> bool:
+        """Whether a sync is expected to be short, and cannot overlap a compaction."""
+        fault = self._store.fault
+        return (
+            self._last_sync_ns <= FAST_SYNC_NS_MAX
+            and self.compactions == self._compactions_requested
+            and not (fault.slow_ns or fault.stalled or fault.full)
+        )
+
+    def sync_now(self) -> int:
+        """Sync all appended writes on the calling thread; return the last batch's number."""
+        begin_ns = monotonic_ns()
+        sequence = self._store.sync()
+        self._last_sync_ns = monotonic_ns() - begin_ns
+        self.syncs += 1
+        return sequence
 
     def request_sync(self) -> None:
         """Sync all appended writes, then call ``on_synced``. One request may be outstanding."""
@@ -148,6 +179,7 @@ class DiskThread:
 
     def request_compaction(self) -> None:
         """Ask the thread to finish the compaction that the store has begun. Syncs go first."""
+        self._compactions_requested += 1
         self._requests.put(_COMPACT)
 
     def stop(self) -> None:
@@ -170,8 +202,6 @@ class DiskThread:
                 if request is _COMPACT:
                     compacting = True
                 else:
-                    sequence = self._store.sync()
-                    self.syncs += 1
-                    self._loop.call_soon_threadsafe(self._on_synced, sequence)
+                    self._loop.call_soon_threadsafe(self._on_synced, self.sync_now())
         except Exception as error:
             self._loop.call_soon_threadsafe(self._on_error, error)

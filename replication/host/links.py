@@ -1,6 +1,8 @@
 """TCP links between nodes, which send messages in batches (frames).
 
-Each link has one frame in flight. Messages queued meanwhile form the next frame.
+The messages of one turn form one frame, and TCP does the flow control. A few frames per second ask
+for an acknowledgement, which shows that the peer's process still runs. Acknowledging every frame
+would double the system calls and wake-ups of both nodes.
 
 ``protos/replication/v1/peer.proto`` defines the wire format.
 
@@ -38,6 +40,7 @@ PROBES_MAX = 10_000
 PROBE_INTERVAL_S = 0.02  # mean interval between a node's probes
 RETRY_SECONDS = 0.08  # between attempts to connect
 CONNECT_TIMEOUT_SECONDS = 1.0
+ACK_INTERVAL_SECONDS = 0.1  # at least, between two requests for an acknowledgement
 STALL_SECONDS = 0.5  # without an answer for this long the peer counts as unreachable
 # Reconnect if the peer's machine is silent for this long.
 TCP_USER_TIMEOUT_MS = 20_000
@@ -91,6 +94,22 @@ class _FramedConnection(asyncio.Protocol):
             self.ended.set_result(reason)
 
 
+class _OutboundConnection(_FramedConnection):
+    """A connection to a peer, which reports when its socket accepts data again."""
+
+    def __init__(self, on_frame: Callable[[bytes], None], on_writable: Callable[[], None]) -> None:
+        super().__init__(on_frame)
+        self.is_writable = True
+        self._on_writable = on_writable
+
+    def pause_writing(self) -> None:
+        self.is_writable = False
+
+    def resume_writing(self) -> None:
+        self.is_writable = True
+        self._on_writable()
+
+
 class InboundConnection(_FramedConnection):
     """A connection from a peer: checks the cluster secret, then delivers the peer's messages."""
 
@@ -117,7 +136,8 @@ class InboundConnection(_FramedConnection):
     def _on_batch(self, frame: bytes) -> None:
         batch = peer_pb2.Batch.FromString(frame)
         self._link.deliver_inbound(batch.messages, batch.probes)
-        self.write(b"")
+        if batch.wants_ack:
+            self.write(b"")
 
     def end(self, reason: str) -> None:
         """Send the reason to the peer, if it is still connected, and close the connection."""
@@ -155,10 +175,9 @@ class Link:
         self._queued_probes: list[peer_pb2.Probe] = []  # go with the next frame
         self._has_output = asyncio.Event()  # set once there is something to send
         self._incoming: InboundConnection | None = None
-        self._outgoing: _FramedConnection | None = None
-        self._unacked_frame: list[bytes] = []  # sent and not yet acknowledged
-        self._can_send = False  # the peer has acknowledged every frame
-        self._ack_timer: asyncio.TimerHandle | None = None  # acknowledgement timeout
+        self._outgoing: _OutboundConnection | None = None
+        self._ack_timer: asyncio.TimerHandle | None = None  # while an acknowledgement is awaited
+        self._acked_at_s = 0.0
         self._is_frame_scheduled = False
         self._unreachable = False  # messages are dropped at once
         self._task: asyncio.Task[None] | None = None
@@ -212,6 +231,15 @@ class Link:
             self._enqueue(message)
         else:
             _apply_link_fault(self.outbound, self._enqueue, message, len(message))
+
+    def flush(self) -> None:
+        """Write the queued messages to the connection now, as far as it accepts them."""
+        outgoing = self._outgoing
+        while (self._queue or self._queued_probes) and self.connected:
+            assert outgoing is not None, "a connected link has a connection"
+            if not outgoing.is_writable:
+                return
+            self._write_frame(outgoing)
 
     def send_probe(self, probe: peer_pb2.Probe) -> None:
         """Queue a latency probe for the peer, after the link's simulated delay, if any."""
@@ -286,9 +314,13 @@ class Link:
 
     def _schedule_frame(self) -> None:
         self._has_output.set()
-        if self._can_send and not self._is_frame_scheduled:
+        if not self._is_frame_scheduled:
             self._is_frame_scheduled = True
-            asyncio.get_running_loop().call_soon(self._send_frame)
+            asyncio.get_running_loop().call_soon(self._flush_scheduled)
+
+    def _flush_scheduled(self) -> None:
+        self._is_frame_scheduled = False
+        self.flush()
 
     def _clear_queues(self) -> None:
         self._queue.clear()
@@ -319,7 +351,8 @@ class Link:
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
                     transport, self._outgoing = await loop.create_connection(
-                        partial(_FramedConnection, self._on_ack), *split_address(self._address)
+                        partial(_OutboundConnection, self._on_ack, self._schedule_frame),
+                        *split_address(self._address),
                     )
                 transport.get_extra_info("socket").setsockopt(
                     socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, TCP_USER_TIMEOUT_MS
@@ -330,57 +363,57 @@ class Link:
                 try:
                     # A connection alone proves nothing: the kernel accepts it for a process that is
                     # stopped.
-                    self._write_and_expect_ack(self._hello)
+                    self._expect_ack()
+                    self._outgoing.write(self._hello.SerializeToString())
                     self._on_connection_lost(await self._outgoing.ended)
                 finally:
                     transport.abort()
             await asyncio.sleep(RETRY_SECONDS)
 
-    def _write_and_expect_ack(self, frame: Message) -> None:
-        assert self._outgoing is not None
-        self._can_send = False
-        loop = asyncio.get_running_loop()
-        self._ack_timer = loop.call_later(
+    def _expect_ack(self) -> None:
+        self._ack_timer = asyncio.get_running_loop().call_later(
             STALL_SECONDS, self._mark_unreachable, "stalled", "no answer"
         )
-        self._outgoing.write(frame.SerializeToString())
 
-    def _send_frame(self) -> None:
-        self._is_frame_scheduled = False
-        if self._can_send and (self._queue or self._queued_probes):
-            self._unacked_frame = self._dequeue_frame()
-            probes, self._queued_probes = self._queued_probes, []
-            for probe in probes:
-                probe.sent_ns = time.monotonic_ns()
-            self._write_and_expect_ack(peer_pb2.Batch(messages=self._unacked_frame, probes=probes))
+    def _write_frame(self, outgoing: _OutboundConnection) -> None:
+        queued_bytes = self._queued_bytes
+        messages = self._dequeue_frame()
+        self.frames_sent += bool(messages)
+        self.messages_sent += len(messages)
+        self.bytes_sent += queued_bytes - self._queued_bytes
+        batch = peer_pb2.Batch(messages=messages)
+        for probe in self._queued_probes:
+            probe.sent_ns = time.monotonic_ns()
+            batch.probes.append(probe)
+        self._queued_probes.clear()
+        if self._ack_timer is None and time.monotonic() >= self._acked_at_s + ACK_INTERVAL_SECONDS:
+            batch.wants_ack = True
+            self._expect_ack()
+        outgoing.write(batch.SerializeToString())
 
     def _on_ack(self, refusal: bytes) -> None:
-        """Handle the answer to the handshake or the last frame: empty, or the peer's error."""
+        """Handle the answer to the handshake or a frame: empty, or the peer's error."""
         if refusal:
             raise ConnectionError(refusal.decode(errors="replace"))
-        assert self._ack_timer is not None
-        self._ack_timer.cancel()
-        if self._unacked_frame:
-            self.frames_sent += 1
-            self.messages_sent += len(self._unacked_frame)
-            self.bytes_sent += sum(map(len, self._unacked_frame))
-            self._unacked_frame = []
+        self._cancel_ack_timer()
+        self._acked_at_s = time.monotonic()
         if self._unreachable:
             log.info("link=up peer=%s", self.peer)
         self._unreachable = False
-        self.connected = self._can_send = True
-        self._send_frame()
+        self.connected = True
+        self.flush()
+
+    def _cancel_ack_timer(self) -> None:
+        if self._ack_timer is not None:
+            self._ack_timer.cancel()
+            self._ack_timer = None
 
     def _record_probe(self, probe: peer_pb2.Probe) -> None:
         probe.taken_ns = time.monotonic_ns()
         self.probes.append(probe)
 
     def _on_connection_lost(self, reason: str) -> None:
-        if self._ack_timer is not None:
-            self._ack_timer.cancel()
-        self._can_send = False
-        self.queue_dropped += len(self._unacked_frame)
-        self._unacked_frame = []
+        self._cancel_ack_timer()
         self._mark_unreachable("down", reason)
 
     def _mark_unreachable(self, state: str, reason: str) -> None:

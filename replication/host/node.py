@@ -8,7 +8,6 @@ crowd out the cluster's heartbeats.
 """
 
 import asyncio
-import json
 import logging
 import os
 from collections.abc import Mapping
@@ -16,6 +15,7 @@ from pathlib import Path
 from time import monotonic_ns, process_time_ns
 from typing import Any, Protocol
 
+import msgspec
 from google.protobuf.message import Message
 
 from replication.errors import NotLeader, OperationError, Overloaded
@@ -77,8 +77,7 @@ class EventLog:
         """Write an event so that it survives a kill of the process; return its name and fields."""
         name, fields = event_record(event)
         record = {"t": event.monotonic_ns, "node": self._node, "event": name, **fields}
-        line = json.dumps(record, separators=(",", ":"), ensure_ascii=False) + "\n"
-        os.write(self._fd, line.encode())
+        os.write(self._fd, msgspec.json.encode(record) + b"\n")
         return name, fields
 
     def close(self) -> None:
@@ -373,6 +372,10 @@ class HostNode:
             data = effect.message.SerializeToString()
             self._last_sent = (effect.message, data)
         link.send(data)
+
+    def flush_links(self) -> None:
+        for link in self.links.values():
+            link.flush()
 
     def reply(self, effect: Reply) -> None:
         waiting = self._sinks.pop(effect.request_id, None)

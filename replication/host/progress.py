@@ -7,7 +7,8 @@ from pathlib import Path
 from time import monotonic_ns
 
 from replication.host.effects import EffectExecutor
-from replication.node.progress import Progress, ReportsProgress, encode_report
+from replication.node.progress import Progress, ReportsProgress
+from replication.node.progress_file import encode_report
 
 
 class ProgressLog:

@@ -5,8 +5,7 @@ every turn that wrote to disk and records the result when the write is durable. 
 events or messages: they change nothing in the run, and only the lags enter the history.
 """
 
-import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple, Protocol, TypeAlias
 
 from replication.protocol import Core, NodeId
@@ -71,26 +70,3 @@ def key_progress(
         timestamp_ns = version.timestamp_ns if lww else 0
     vector = siblings.vector
     return KeyProgress(replicas, key, vector.tops, vector.holes, timestamp_ns, only_version)
-
-
-_KINDS: Mapping[str, type[Progress]] = {"log": LogProgress, "key": KeyProgress}
-_NAMES = {kind: name for name, kind in _KINDS.items()}
-_to_json = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
-
-
-def encode_report(time_ns: int, progress: Sequence[Progress]) -> bytes:
-    """Encode a progress report as one JSON line. All items must have the same type."""
-    return _to_json((time_ns, _NAMES[type(progress[0])], progress)).encode() + b"\n"
-
-
-def decode_reports(lines: bytes, node: NodeId, zero_ns: int) -> Iterator[ProgressReport]:
-    """Yield (time_ns, node, progress) for each line of a node's progress file.
-
-    Times are relative to ``zero_ns``. Lines that a crash left incomplete are skipped.
-    """
-    for line in lines.splitlines():
-        try:
-            time_ns, name, rows = json.loads(line)
-        except ValueError:
-            continue
-        yield time_ns - zero_ns, node, [_KINDS[name](*row) for row in rows]

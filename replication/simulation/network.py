@@ -77,7 +77,11 @@ class NetworkRoute:
 
 
 class VirtualLink(NetworkRoute):
-    """The simulated connection from one node to another, which sends messages in batches."""
+    """The simulated connection from one node to another, which sends messages in batches.
+
+    A batch leaves at most once per round trip. That stands in for the batching of a real link,
+    whose sender and receiver are busy between two turns.
+    """
 
     def __init__(
         self,

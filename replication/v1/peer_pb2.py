@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19replication/v1/peer.proto\x12\x0ereplication.v1\"\'\n\x05Hello\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x0e\n\x06secret\x18\x02 \x01(\t\"@\n\x05\x42\x61tch\x12\x10\n\x08messages\x18\x01 \x03(\x0c\x12%\n\x06probes\x18\x02 \x03(\x0b\x32\x15.replication.v1.Probe\"{\n\x05Probe\x12\x12\n\ndecided_ns\x18\x01 \x01(\x03\x12\x0f\n\x07left_ns\x18\x02 \x01(\x03\x12\x0f\n\x07sent_ns\x18\x03 \x01(\x03\x12\x10\n\x08taken_ns\x18\x04 \x01(\x03\x12\x15\n\rsync_begin_ns\x18\x05 \x01(\x03\x12\x13\n\x0bsync_end_ns\x18\x06 \x01(\x03\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19replication/v1/peer.proto\x12\x0ereplication.v1\"\'\n\x05Hello\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x0e\n\x06secret\x18\x02 \x01(\t\"S\n\x05\x42\x61tch\x12\x10\n\x08messages\x18\x01 \x03(\x0c\x12%\n\x06probes\x18\x02 \x03(\x0b\x32\x15.replication.v1.Probe\x12\x11\n\twants_ack\x18\x03 \x01(\x08\"{\n\x05Probe\x12\x12\n\ndecided_ns\x18\x01 \x01(\x03\x12\x0f\n\x07left_ns\x18\x02 \x01(\x03\x12\x0f\n\x07sent_ns\x18\x03 \x01(\x03\x12\x10\n\x08taken_ns\x18\x04 \x01(\x03\x12\x15\n\rsync_begin_ns\x18\x05 \x01(\x03\x12\x13\n\x0bsync_end_ns\x18\x06 \x01(\x03\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -34,7 +34,7 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_HELLO']._serialized_start=45
   _globals['_HELLO']._serialized_end=84
   _globals['_BATCH']._serialized_start=86
-  _globals['_BATCH']._serialized_end=150
-  _globals['_PROBE']._serialized_start=152
-  _globals['_PROBE']._serialized_end=275
+  _globals['_BATCH']._serialized_end=169
+  _globals['_PROBE']._serialized_start=171
+  _globals['_PROBE']._serialized_end=294
 # @@protoc_insertion_point(module_scope)

@@ -3,9 +3,9 @@
 isort:skip_file
 The node-to-node protocol, over TCP. Each direction has its own connection, opened by the sender.
 A frame is a 4-byte big-endian length followed by the payload. The sender writes a Hello and then
-Batches, one at a time; messages queued in the meantime form the next Batch. The receiver
-acknowledges each frame with an empty frame, which confirms only receipt. A non-empty response is
-an error message and closes the connection.
+Batches. The receiver acknowledges the Hello, and each Batch that asks for it, with an empty
+frame, which confirms only receipt. A non-empty response is an error message and closes the
+connection.
 """
 
 from collections import abc as _abc
@@ -52,6 +52,8 @@ class Batch(_message.Message):
 
     MESSAGES_FIELD_NUMBER: _builtins.int
     PROBES_FIELD_NUMBER: _builtins.int
+    WANTS_ACK_FIELD_NUMBER: _builtins.int
+    wants_ack: _builtins.bool
     @_builtins.property
     def messages(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
         """each one message of the backend's type"""
@@ -65,10 +67,11 @@ class Batch(_message.Message):
         *,
         messages: _abc.Iterable[_builtins.bytes] | None = ...,
         probes: _abc.Iterable[Global___Probe] | None = ...,
+        wants_ack: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["messages", b"messages", "probes", b"probes"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["messages", b"messages", "probes", b"probes", "wants_ack", b"wants_ack"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
+from queue import SimpleQueue
 from random import Random
 from types import SimpleNamespace
 from typing import Any, Protocol
@@ -17,7 +18,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from replication.errors import Overloaded
-from replication.host.effects import EffectExecutor
+from replication.host import effects as effects_module
+from replication.host.effects import DiskThread, EffectExecutor
 from replication.host.store import Store
 from replication.plan.hardware import ConstantDelay, DiskSettings
 from replication.protocol import Effect, Observe, Persist, Put, Reply, Send
@@ -47,6 +49,7 @@ class RealHarness:
     performed: list[Any] = field(default_factory=list)
     asked: int = 0
     ended: int = 0
+    is_fast: bool = False
 
     def __post_init__(self) -> None:
         self.performer = EffectExecutor(self.store, self, self)  # type: ignore[arg-type]
@@ -68,6 +71,9 @@ class RealHarness:
         durable = self.store.sync()
         self.performer.on_synced(durable)
         return durable
+
+    def flush_links(self) -> None:
+        pass
 
     def send(self, effect: Send) -> None:
         self.performed.append(effect.message)
@@ -278,3 +284,48 @@ def test_effects_wait_only_for_the_write_call_when_sync_is_off(
     world.turn(persist(), answer)
     assert world.performed == payloads(answer)
     assert path.stat().st_size == world.store.stored_bytes > world.store.synced_bytes
+
+
+@pytest.fixture
+def with_disk_thread(tmp_path, monkeypatch):
+    """A harness with a real ``DiskThread``, whose callbacks go to the queue ``callbacks``."""
+    monkeypatch.setattr(effects_module, "FAST_SYNC_NS_MAX", 10**12)
+    world = RealHarness(Store(tmp_path / "store.log"))
+    world.callbacks = SimpleQueue()
+    loop = SimpleNamespace(call_soon_threadsafe=lambda *call: world.callbacks.put(call))
+    world.disk = DiskThread(
+        world.store, loop, lambda batch: world.performer.on_synced(batch), print
+    )
+    world.performer = EffectExecutor(world.store, world, world.disk)
+    yield world
+    world.disk.stop()
+    world.store.abandon()
+
+
+def test_a_fast_sync_comes_after_earlier_messages_and_before_later_ones(
+    with_disk_thread, monkeypatch
+):
+    world, early, late = with_disk_thread, send(1), reply(2)
+    monkeypatch.setattr("os.fdatasync", lambda _: world.performed.append("synced"))
+    world.flush_links = lambda: world.performed.append("flushed")
+    world.turn(early, persist(), late)
+    assert world.performed == [early.message, "flushed", "synced", late.result]
+    assert world.callbacks.empty()
+
+
+@pytest.mark.parametrize("cause", ["disk fault", "slow sync", "compaction"])
+def test_a_sync_that_may_block_runs_on_the_disk_thread(with_disk_thread, monkeypatch, cause):
+    world, late = with_disk_thread, reply(1)
+    if cause == "disk fault":
+        world.store.fault.set(slow_ns=1, stalled=False, full=False)
+    elif cause == "slow sync":
+        world.turn(persist())
+        monkeypatch.setattr(effects_module, "FAST_SYNC_NS_MAX", 0)
+    else:
+        world.store.compact_step = lambda: False
+        world.disk.request_compaction()
+    world.turn(persist(), late)
+    assert world.performed == []
+    callback, batch = world.callbacks.get(timeout=60)
+    callback(batch)
+    assert world.performed == [late.result]

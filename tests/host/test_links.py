@@ -1,4 +1,4 @@
-"""Peer links: one frame in flight, faults per direction, and reconnection."""
+"""Peer links: batching, flow control, faults per direction, and reconnection."""
 
 import asyncio
 import socket
@@ -40,7 +40,6 @@ class FakePeer(asyncio.Protocol):
         self.hellos: list[peer_pb2.Hello] = []
         self.frames: list[peer_pb2.Batch] = []
         self.unanswered = 0
-        self.most_unanswered = 0
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         assert isinstance(transport, asyncio.Transport)
@@ -54,8 +53,7 @@ class FakePeer(asyncio.Protocol):
             frame, self.data = self.data[4 : 4 + size], self.data[4 + size :]
             if self.has_hello:
                 self.frames.append(peer_pb2.Batch.FromString(frame))
-                self.unanswered += 1
-                self.most_unanswered = max(self.most_unanswered, self.unanswered)
+                self.unanswered += self.frames[-1].wants_ack
             else:
                 self.has_hello = True
                 self.hellos.append(peer_pb2.Hello.FromString(frame))
@@ -65,7 +63,7 @@ class FakePeer(asyncio.Protocol):
         self.transport.write(len(frame).to_bytes(4) + frame)
 
     def answer(self) -> None:
-        """Acknowledge the last frame."""
+        """Acknowledge the frame that asked for it."""
         self.unanswered -= 1
         self.send_frame(b"")
 
@@ -105,43 +103,25 @@ async def wait_for_messages(peer: FakePeer, count: int) -> None:
     await eventually(all_here, "everything arrives")
 
 
-def test_messages_queued_before_the_ack_form_the_next_frame() -> None:
+def test_messages_of_one_turn_form_one_frame_and_do_not_wait_for_an_acknowledgement(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(links_module, "ACK_INTERVAL_SECONDS", 0)
+    monkeypatch.setattr(links_module, "STALL_SECONDS", 60)
+
     async def scenario(peer: FakePeer, link: Link) -> None:
         link.send(b"0")
         await eventually(lambda: len(peer.frames) == 1, "the first frame")
         for number in range(1, 50):
             link.send(b"%d" % number)
-            await asyncio.sleep(0)
-        assert len(peer.frames) == 1
-        peer.answer()
         await eventually(lambda: len(peer.frames) == 2, "the second frame")
-        peer.answer()
-        await eventually(lambda: link.frames_sent == 2, "both are answered")
         assert [list(frame.messages) for frame in peer.frames] == [
             [b"0"],
             [b"%d" % number for number in range(1, 50)],
         ]
+        assert [frame.wants_ack for frame in peer.frames] == [True, False]
         assert peer.hellos == [peer_pb2.Hello(sender="n1", secret=SECRET)]
-        assert (link.messages_sent, link.bytes_sent) == (50, 10 + 2 * 40)
-
-    with_peer(scenario)
-
-
-def test_exactly_one_frame_is_outstanding_under_load() -> None:
-    async def scenario(peer: FakePeer, link: Link) -> None:
-        sent = 0
-        for _ in range(200):
-            for _ in range(3):
-                link.send(b"%d" % sent)
-                sent += 1
-            if peer.unanswered:
-                peer.answer()
-            await asyncio.sleep(0)
-        await wait_for_messages(peer, sent)
-        assert peer.most_unanswered == 1
-        messages = [message for frame in peer.frames for message in frame.messages]
-        assert messages == [b"%d" % number for number in range(sent)]
-        assert len(peer.frames) < 200
+        assert (link.frames_sent, link.messages_sent, link.bytes_sent) == (2, 50, 10 + 2 * 40)
 
     with_peer(scenario)
 
@@ -152,30 +132,40 @@ def test_frames_are_bounded_by_bytes_and_a_larger_message_goes_alone(
     monkeypatch.setattr(links_module, "FRAME_BYTES", 100)
 
     async def scenario(peer: FakePeer, link: Link) -> None:
-        link.send(b"first")
-        await eventually(lambda: len(peer.frames) == 1, "the first frame")
-        sizes = [40, 40, 40, 250, 60, 40, 1, 300]
-        for size in sizes:
+        for size in [40, 40, 40, 250, 60, 40, 1, 300, 101]:
             link.send(bytes(size))
         await wait_for_messages(peer, 9)
-        frames = [[len(message) for message in frame.messages] for frame in peer.frames[1:]]
-        assert frames == [[40, 40], [40], [250], [60, 40], [1], [300]]
+        frames = [[len(message) for message in frame.messages] for frame in peer.frames]
+        assert frames == [[40, 40], [40], [250], [60, 40], [1], [300], [101]]
 
     with_peer(scenario)
 
 
-def test_oversized_message_at_the_end_of_the_queue_is_sent_alone(
+async def fill_socket(peer: FakePeer, link: Link) -> int:
+    """Stop reading, and send until messages have to be queued; return how many were sent."""
+    await eventually(lambda: link.connected, "the link is up")
+    peer.transport.pause_reading()
+    while link._outgoing.is_writable:
+        link.send(bytes(50_000))
+        link.flush()
+    return link.messages_sent
+
+
+def test_messages_wait_in_a_bounded_queue_while_the_socket_is_full(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(links_module, "FRAME_BYTES", 100)
+    monkeypatch.setattr(links_module, "QUEUE_BYTES_MAX", 100_000)
+    monkeypatch.setattr(links_module, "STALL_SECONDS", 60)
 
     async def scenario(peer: FakePeer, link: Link) -> None:
-        link.send(bytes(101))
-        await eventually(lambda: len(peer.frames) == 1, "the first frame")
-        link.send(bytes(102))
-        peer.answer()
-        await eventually(lambda: len(peer.frames) == 2, "the second frame")
-        assert [len(frame.messages[0]) for frame in peer.frames] == [101, 102]
+        sent = await fill_socket(peer, link)
+        for number in range(15):
+            link.send(bytes([number]) * 10_000)
+            link.flush()
+        assert (link.messages_sent, link.queue_dropped) == (sent, 5)
+        peer.transport.resume_reading()
+        await wait_for_messages(peer, sent + 10)
+        assert [message[0] for message in peer.frames[-1].messages] == list(range(10))
 
     with_peer(scenario)
 
@@ -195,25 +185,21 @@ def test_throttled_link_delivers_a_burst_in_order() -> None:
     with_peer(scenario)
 
 
-def test_queue_for_an_unresponsive_peer_is_bounded_and_drops_the_newest_messages(
+def test_messages_for_an_unresponsive_peer_are_dropped_until_it_acknowledges(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(links_module, "QUEUE_BYTES_MAX", 1000)
-    monkeypatch.setattr(links_module, "STALL_SECONDS", 0.2)
+    monkeypatch.setattr(links_module, "ACK_INTERVAL_SECONDS", 0)
 
     async def scenario(peer: FakePeer, link: Link) -> None:
+        await eventually(lambda: link.connected, "the link is up")
+        monkeypatch.setattr(links_module, "STALL_SECONDS", 0.02)
         link.send(b"first")
-        await eventually(lambda: len(peer.frames) == 1, "the first frame")
-        for _ in range(15):
-            link.send(bytes(100))
-        assert link.queue_dropped == 5
-        await eventually(lambda: link.queue_dropped == 15, "the stale queue is dropped")
-        assert not link.connected
+        await eventually(lambda: peer.frames and not link.connected, "the link stalls")
         link.send(b"dropped at once")
-        assert link.queue_dropped == 16
+        assert link.queue_dropped == 1
         # The peer was only slow: after its acknowledgement the same connection is used.
         peer.answer()
-        await eventually(lambda: link.frames_sent == 1, "the answer")
+        await eventually(lambda: link.connected, "the answer")
         link.send(b"again")
         await eventually(lambda: len(peer.frames) == 2, "the next frame")
         assert list(peer.frames[1].messages) == [b"again"]
@@ -232,7 +218,6 @@ def test_link_reconnects_after_the_peer_closes_the_connection(last: bytes) -> No
         else:
             peer.transport.close()
         await eventually(lambda: len(peer.hellos) == 2, "another connection")
-        assert link.queue_dropped == 1
         await eventually(lambda: link.connected, "the link is up")
         link.send(b"again")
         await eventually(lambda: len(peer.frames) == 2, "the next frame")
@@ -459,8 +444,6 @@ def test_partition_also_drops_queued_messages() -> None:
         link.set_faults(MessageFault(loss=1), None)
         link.send(b"later")
         assert link.outbound.dropped == 2
-        peer.answer()
-        await eventually(lambda: link.frames_sent == 1, "the answer")
         link.set_faults(None, None)
         link.send(b"healed")
         await eventually(lambda: len(peer.frames) == 2, "the second frame")
@@ -491,8 +474,7 @@ def test_link_reconnects_to_a_restarted_peer(tmp_path: Path) -> None:
                 await n2.stop("test")
             assert all(heard_by)
             (link,) = (await client.status()).host.links
-            # A frame that a stopping peer received but did not acknowledge counts as dropped.
-            assert link.messages_sent + link.queue_dropped >= sum(heard_by)
+            assert link.messages_sent >= sum(heard_by)
             await client.channel.close()
             await n1.stop("test")
 

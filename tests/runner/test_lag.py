@@ -13,7 +13,8 @@ from replication.analysis.metrics.replication_lag import replication_lag
 from replication.analysis.records.data import ReplicationLag
 from replication.checker.findings import Verdict
 from replication.history import History, LagSamples, Operation, OperationKind, Outcome, Phase
-from replication.node.progress import KeyProgress, LogProgress, decode_reports, encode_report
+from replication.node.progress import KeyProgress, LogProgress
+from replication.node.progress_file import decode_reports, encode_report
 from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family

@@ -82,7 +82,7 @@ Differences from the paper (DeCandia et al., SOSP 2007):
   R.
 - Quorums are strict unless ``quorum = "sloppy"`` (§4.6); hints are kept in both cases. The members
   agree on the ring; in the paper their views converge by gossip (§4.8).
-- Merkle trees (§4.7) are updated with every write and rebuilt from the store at a start. One tree
+- Merkle trees (§4.7) are updated incrementally and rebuilt from the store at a start. One tree
   per partition serves all its replicas, since they should have the same keys.
 - Tombstones are versions, and are kept unless ``purge`` says otherwise. The paper says nothing of
   deletes.

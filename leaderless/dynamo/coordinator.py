@@ -19,6 +19,7 @@ from leaderless.dynamo.quorum import (
     PendingForward,
     PendingRead,
     PendingWrite,
+    QuorumCache,
     QuorumRequirement,
     allows_fallback_nodes,
     counts_toward_owner_quorum,
@@ -58,6 +59,7 @@ class Coordinator:
     ) -> None:
         self._node = node
         self._proposers = proposers
+        self._quorums = QuorumCache(node.settings)
         self.reads = ReadCoordinator(node, handoff)
         self.writes = writes
 
@@ -82,7 +84,7 @@ class Coordinator:
             assert not isinstance(body, storage_pb2.CompareAndSetRequest), (
                 "compare-and-set uses Paxos"
             )
-            quorum = required_quorum(body, self._node.settings)
+            quorum = self._quorums.get(body)
             targets = self._choose_targets(body)
             quorum, targets = restrict_to_regions(self._node, body, quorum, targets)
             dead = self._require_live_quorum(targets, quorum)

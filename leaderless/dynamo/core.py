@@ -211,6 +211,8 @@ class DynamoCore:
             self._node.reply_with_error(request_id, Overloaded(text))
         else:
             body = as_single_key_request(body)
+            if body.HasField("ring_version"):
+                self._node.outbox.update_client_ring(request_id, body.ring_version, self._node.ring)
             replicas = self._node.ring.preference_list(body.key)
             deadline_ns = request.deadline_ns
             if self._node.name in replicas:
@@ -332,25 +334,30 @@ class DynamoCore:
         self._leftover_cleanup.on_ring_changed()
         self._tombstones.on_ring_changed(now)
 
-    def _on_store_request(self, now: Instant, sender: NodeId, store: dynamo_pb2.Store) -> None:
-        if store.hint_for and (sender, store.number) in self._refused_hints:
-            return  # retransmitted: the refusal is reported once
-        if self._apply_store(now, store):
-            self._node.outbox.batch_after_sync(sender).stored.append(store.number)
-        else:
-            self._refused_hints.append((sender, store.number))
+    def _on_store_requests(
+        self, now: Instant, sender: NodeId, stores: Iterable[dynamo_pb2.Store]
+    ) -> None:
+        stored = []
+        for store in stores:
+            if store.hint_for and (sender, store.number) in self._refused_hints:
+                continue  # retransmitted: the refusal is reported once
+            if self._apply_store(now, store):
+                stored.append(store.number)
+            else:
+                self._refused_hints.append((sender, store.number))
+        if stored:
+            self._node.outbox.batch_after_sync(sender).stored.extend(stored)
 
     def _apply_store(self, now: Instant, store: dynamo_pb2.Store) -> bool:
         """Store a write; return False if this node is a fallback and cannot store its hint."""
-        siblings = decode(store.siblings)
+        encoded = store.siblings
+        siblings = decode(encoded)
         if not store.hint_for:
-            self._node.merge(store.key, siblings, store.siblings)
+            self._node.merge(store.key, siblings, encoded)
             if store.HasField("chosen"):
                 self._acceptors.learn(store.key, store.chosen)
             return True
-        return self._handoff.store_as_fallback(
-            now, store.hint_for, store.key, siblings, store.siblings
-        )
+        return self._handoff.store_as_fallback(now, store.hint_for, store.key, siblings, encoded)
 
     def _apply_read_repair(self, now: Instant, repair: dynamo_pb2.Store) -> bool | None:
         """Return whether a repair changed anything, or None if a fallback cannot store its hint."""
@@ -405,8 +412,7 @@ class DynamoCore:
                 case "stores" | "loads" | "repairs" | "purges" if stale:
                     continue
                 case "stores":
-                    for store in items:
-                        self._on_store_request(now, sender, store)
+                    self._on_store_requests(now, sender, items)
                 case "stored":
                     for number in items:
                         self._on_store_ack(now, sender, number)

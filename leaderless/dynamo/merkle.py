@@ -1,4 +1,4 @@
-"""Merkle trees that are updated with every write (Dynamo §4.7).
+"""Merkle trees that are updated incrementally (Dynamo §4.7).
 
 There is one tree per partition of the ring. All N replicas of a partition should have the same
 keys, so a replica can compare the same tree with each of the others. A key's position within its
@@ -6,7 +6,8 @@ partition selects a leaf, which holds a digest of the key and its versions.
 
 Every tree node is the XOR of the digests below it, as in Riak's "tictac" trees. XOR can replace one
 digest without reading the others, so a change costs one operation per level, however many keys the
-leaf has. Two different sets of keys have the same digest with probability 2**-64.
+leaf has. Two different sets of keys have the same digest with probability 2**-64. Changes
+are buffered until a tree is read, so a key that is written often is hashed only once.
 
 The trees are rebuilt at startup instead of being persisted. A replica reads its whole store at
 startup anyway, and building the trees takes 3 microseconds per key. Persisting them would turn
@@ -23,7 +24,7 @@ from hashlib import blake2b
 from operator import xor
 from typing import Final
 
-from leaderless.dynamo.ring import HASH_BITS, cached_position, hash_position
+from replication.values.tokens import HASH_BITS, cached_position, hash_position
 
 FANOUT_BITS: Final = 3
 FANOUT: Final = 1 << FANOUT_BITS
@@ -31,6 +32,8 @@ LEVELS: Final = 3  # below the root
 LEAF_COUNT: Final = FANOUT**LEVELS
 FIRST_LEAF: Final = (LEAF_COUNT - 1) // (FANOUT - 1)
 NODE_COUNT: Final = FIRST_LEAF + LEAF_COUNT
+
+BUFFERED_KEYS_MAX: Final = 1024  # bounds the pause in which they are applied
 
 Digest = int  # 64 bits; 0: no data
 
@@ -116,6 +119,7 @@ class MerkleForest:
     def __init__(self, partitions: int) -> None:
         self._partitions = partitions
         self._trees: defaultdict[int, MerkleTree] = defaultdict(MerkleTree)
+        self._buffered: dict[str, bytes] = {}
 
     def load(self, stored: Mapping[str, bytes]) -> None:
         """Build the Merkle trees from all stored keys and their encoded versions in one pass."""
@@ -127,10 +131,17 @@ class MerkleForest:
             tree.recompute_digests()
 
     def update(self, key: str, encoded: bytes) -> None:
-        """Record the new versions of ``key``, for two hashes and one step per tree level."""
-        where = cached_position(key)
-        partition, leaf = self._partition_and_leaf(where)
-        self._trees[partition].update(leaf, key, key_digest(where, encoded))
+        """Record the new versions of ``key``; empty if it was removed."""
+        self._buffered[key] = encoded
+        if len(self._buffered) >= BUFFERED_KEYS_MAX:
+            self._apply_buffered()
+
+    def _apply_buffered(self) -> None:
+        for key, encoded in self._buffered.items():
+            where = cached_position(key)
+            partition, leaf = self._partition_and_leaf(where)
+            self._trees[partition].update(leaf, key, key_digest(where, encoded))
+        self._buffered.clear()
 
     def _partition_and_leaf(self, key_position: int) -> tuple[int, int]:
         # The partition is the integer part of position * Q, the leaf the first bits after it.
@@ -139,6 +150,7 @@ class MerkleForest:
 
     def tree(self, partition: int) -> MerkleTree:
         """Return the tree of ``partition``, an empty one if no key is held."""
+        self._apply_buffered()
         return self._trees.get(partition, _EMPTY_TREE)
 
     def digest(self, key: str) -> Digest:

@@ -2,6 +2,7 @@
 
 from collections import Counter, OrderedDict
 from collections.abc import Iterable, Iterator
+from copy import deepcopy
 from dataclasses import dataclass, field
 from heapq import heappush
 from typing import Final, Protocol
@@ -35,6 +36,7 @@ from replication.values.versions import (
     Versioning,
     VersionVector,
     encode,
+    is_plain_overwrite,
     sibling_change_events,
     version_dropped_event,
     without_value,
@@ -140,6 +142,7 @@ class Outbox:
         self._sends: list[Effect] = []
         self._replies: list[Effect] = []
         self._observations: list[Effect] = []
+        self._rings_by_request: dict[RequestId, storage_pb2.Ring] = {}
 
     def batch_after_sync(self, peer: NodeId, payload_bytes: int = 0) -> dynamo_pb2.Batch:
         """Like ``request_batch``, for items that may be sent only after the disk sync."""
@@ -173,8 +176,17 @@ class Outbox:
         if peer not in self._open_messages:
             self.send(peer, dynamo_pb2.DynamoMessage(heartbeat=dynamo_pb2.Heartbeat()))
 
+    def update_client_ring(self, request_id: RequestId, known_version: int, ring: Ring) -> None:
+        """Add the current ``ring`` to a request's response if the client's is older (§6.4)."""
+        if known_version <= self.epoch:
+            self._rings_by_request[request_id] = ring.to_message(self.epoch + 1)
+
     def reply(self, request_id: RequestId, result: Response | OperationError) -> None:
         """Answer a client of this node."""
+        ring = self._rings_by_request.pop(request_id, None)
+        if ring is not None and not isinstance(result, OperationError):
+            result = deepcopy(result)  # it may be part of a received message
+            result.served.ring.CopyFrom(ring)
         self._replies.append(Reply(request_id, result))
 
     def observe(self, event: event_pb2.Event) -> None:
@@ -326,7 +338,7 @@ class Node:
         if not before.versions and into is self.replica and self.name not in self.ring.owners(key):
             # It arrived late, for instance as a read repair under an earlier ring.
             self.cleanup_queue[key] = None
-        if before.versions or len(after.versions) > 1:
+        if not is_plain_overwrite(before, after):
             for event in sibling_change_events(key, before, after):
                 self.record_event(event)
             warn = self.settings.siblings_warn

@@ -1,6 +1,6 @@
 """Quorum sizes, and the coordinator's pending requests with their deadlines, as plain data."""
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from typing import Any, TypeAlias, TypeGuard, TypeVar
@@ -79,12 +79,13 @@ class QuorumRequirement:
             )
         return self._is_met_in_group(answered, targets)
 
-    def _is_met_in_group(self, answered: Iterable[NodeId], targets: TargetReplicas) -> bool:
-        replicas = primaries = 0
-        for node in answered:
-            replicas += 1
-            primaries += node not in targets.primary_by_fallback
-        return replicas >= self.replicas and primaries >= self.primaries
+    def _is_met_in_group(self, answered: Collection[NodeId], targets: TargetReplicas) -> bool:
+        if len(answered) < self.replicas:
+            return False
+        fallbacks = targets.primary_by_fallback
+        return (
+            not self.primaries or sum(node not in fallbacks for node in answered) >= self.primaries
+        )
 
 
 def requires_paxos(body: KeyRequestBody) -> TypeGuard[ConditionalBody]:
@@ -142,6 +143,23 @@ def required_quorum(body: KeyRequestBody, settings: DynamoSettings) -> QuorumReq
             raise InvalidRequest(f"{parameter} is {count}, expected 1 to {settings.replicas_text}")
     replicas = explicit or _replicas_for_level(body, settings, default)
     return QuorumRequirement(max(replicas, primaries), primaries)
+
+
+class QuorumCache:
+    """Remembers the ``required_quorum`` of plain reads and writes."""
+
+    def __init__(self, settings: DynamoSettings) -> None:
+        self._settings = settings
+        self._quorums: dict[tuple[bool, int, int, int], QuorumRequirement] = {}
+
+    def get(self, body: ReadOrWriteBody) -> QuorumRequirement:
+        if isinstance(body, storage_pb2.GetRequest):
+            asked = True, body.consistency, body.r, body.pr
+        else:
+            asked = False, body.consistency, body.w, body.pw
+        if asked not in self._quorums:
+            self._quorums[asked] = required_quorum(body, self._settings)
+        return self._quorums[asked]
 
 
 def _replicas_for_level(body: ReadOrWriteBody, settings: DynamoSettings, default: int) -> int:

@@ -114,19 +114,16 @@ class ReplicaStore:
 
         The writes must be durable before messages that depend on them are sent.
         """
-        if not self.changed:
-            return []
-        if self._forest is not None:
-            for key in self.changed:
-                self._forest.update(key, self.encoded_versions(key))
-        names = [(key, key.encode()) for key in self.changed]
         writes: list[Write] = []
-        if self._dropped:
-            erased = [name for key, name in names if key in self._dropped]
-            writes += [Erase(self._space, name, name + b"\0") for name in erased]
-            self._dropped = set()
-            names = [(key, name) for key, name in names if key in self._encoded]
-        writes += [Put(self._space, name, self.encoded_versions(key)) for key, name in names]
+        for key in self.changed:
+            name, encoded = key.encode(), self.encoded_versions(key)
+            if self._forest is not None:
+                self._forest.update(key, encoded)
+            if key in self._dropped:
+                writes.append(Erase(self._space, name, name + b"\0"))
+            if key in self._encoded:
+                writes.append(Put(self._space, name, encoded))
+        self._dropped.clear()
         self.changed = {}
         if len(self._decoded) > DECODED_MAX:
             self._evict_decoded()

@@ -8,29 +8,20 @@ Cassandra's NetworkTopologyStrategy.
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache
-from hashlib import blake2b
 from types import MappingProxyType
 from typing import Final, TypeAlias
 
 from leaderless.v1 import dynamo_pb2
 from replication.errors import InvalidRequest, NoMember, Overloaded
 from replication.protocol import NodeId
+from replication.v1 import storage_pb2
+from replication.values.tokens import cached_position, partition_of
 
-HASH_BITS = 64
-POSITION_CACHE_SIZE = 16_384  # cache size: every step of an operation needs its key's position
 RING_CACHE_SIZE = 8  # cached, since all nodes of a simulation share a few
 
 Regions: TypeAlias = tuple[tuple[NodeId, ...], ...]  # the nodes of each region
-
-
-def hash_position(key: str) -> int:
-    """Return the position of ``key`` on the ring, 0 to 2**64 - 1, the same on every node."""
-    return int.from_bytes(blake2b(key.encode(), digest_size=HASH_BITS // 8).digest(), "big")
-
-
-cached_position = lru_cache(maxsize=POSITION_CACHE_SIZE)(hash_position)  # cached for keys in use
 
 
 def assign_partitions(members: Iterable[NodeId], partitions: int) -> tuple[NodeId, ...]:
@@ -69,14 +60,21 @@ class Ring:
     preferences: tuple[tuple[NodeId, ...], ...]  # by partition: its N primaries
     fallbacks: tuple[tuple[NodeId, ...], ...]  # by partition: all other nodes, in order
     next_preferences: tuple[tuple[NodeId, ...], ...] = ()  # by partition, while data moves
+    # A cache, by partition.
+    _targets: dict[int, "TargetReplicas"] = field(default_factory=dict, compare=False, repr=False)
 
     def partition(self, key: str) -> int:
         """Return the zero-based number of the partition that contains ``key``."""
-        return cached_position(key) * len(self.preferences) >> HASH_BITS
+        return partition_of(key, len(self.preferences))
 
     def preference_list(self, key: str) -> tuple[NodeId, ...]:
         """Return the preference list of ``key``: its N primaries, in ring order."""
-        return self.preferences[cached_position(key) * len(self.preferences) >> HASH_BITS]
+        return self.preferences[partition_of(key, len(self.preferences))]
+
+    def to_message(self, version: int) -> storage_pb2.Ring:
+        """Return the ring as token-aware clients get it."""
+        partitions = (storage_pb2.Partition(replicas=replicas) for replicas in self.preferences)
+        return storage_pb2.Ring(version=version, partitions=partitions)
 
     def shared_partitions(self, one: NodeId, other: NodeId) -> list[int]:
         return [
@@ -100,10 +98,13 @@ class Ring:
 
     def targets(self, key: str) -> "TargetReplicas":
         """Return the targets of an operation on ``key``: its ``owners``, and no fallback nodes."""
-        old_owners, new_owners = self.preference_list(key), self.next_owners(key)
-        owners = self.owners(key)
-        joint = (old_owners, new_owners) if new_owners and new_owners != old_owners else ()
-        return TargetReplicas(owners, owners, NO_FALLBACKS, joint)
+        partition = partition_of(key, len(self.preferences))
+        if partition not in self._targets:
+            old_owners, new_owners = self.preference_list(key), self.next_owners(key)
+            owners = self.owners(key)
+            joint = (old_owners, new_owners) if new_owners and new_owners != old_owners else ()
+            self._targets[partition] = TargetReplicas(owners, owners, NO_FALLBACKS, joint)
+        return self._targets[partition]
 
 
 def make_ring(members: Iterable[NodeId], partitions: int, n: int, regions: Regions = ()) -> Ring:

@@ -24,6 +24,7 @@ from replication.values.versions import (
     VersionVector,
     context_timestamp_ns,
     decode_context,
+    dot_of,
     encode,
     encode_context,
 )
@@ -45,6 +46,7 @@ class WriteCoordinator:
     def __init__(self, node: Node, handoff: HintedHandoff) -> None:
         self._node = node
         self._handoff = handoff
+        self._has_hybrid_clock = node.settings.versions is Versions.HLC
 
     def start_write(
         self,
@@ -161,10 +163,9 @@ class WriteCoordinator:
         else:
             self._enforce_sibling_limit(body.key, stored, context)
             version = self._new_version(now, body, stored, context)
-        dot = (version.dot.actor, version.dot.counter)
-        is_delete = isinstance(body, storage_pb2.DeleteRequest)
         write, seen = node.versioning.accept_write(stored, version, context)
-        return AcceptedWrite(body.key, dot, write, seen, is_delete)
+        is_delete = not isinstance(body, storage_pb2.PutRequest)
+        return AcceptedWrite(body.key, dot_of(version), write, seen, is_delete)
 
     def _accept_update(
         self,
@@ -193,7 +194,7 @@ class WriteCoordinator:
             version.value = counters_and_sets.updated_value(stored, body, node.actor)
             version.tombstone = body.update == counters_and_sets.REMOVE
             version.update = body.update
-        dot = (version.dot.actor, version.dot.counter)
+        dot = dot_of(version)
         write = counters_and_sets.build_update_write(stored, version, body.value, context)
         # A counter's version includes increments that this writer has not read.
         seen = context if body.update == counters_and_sets.INCREMENT else context.with_dot(*dot)
@@ -202,30 +203,31 @@ class WriteCoordinator:
     def _new_version(
         self, now: Instant, body: WriteBody, stored: Siblings, context: VersionVector
     ) -> Version:
-        node = self._node
-        actor, counter = node.next_dot(body.key, context)
-        is_delete = isinstance(body, storage_pb2.DeleteRequest)
-        return Version(
-            value=b"" if isinstance(body, storage_pb2.DeleteRequest) else body.value,
-            tombstone=is_delete,
-            write_id=body.write_id,
-            dot=storage_pb2.Dot(actor=actor, counter=counter),
-            timestamp_ns=self._timestamp_ns(now, body, stored),
-        )
+        # Setting fields takes half as long as passing messages to the constructor.
+        version = Version(timestamp_ns=self._timestamp_ns(now, body, stored))
+        version.write_id.CopyFrom(body.write_id)
+        dot = version.dot
+        dot.actor, dot.counter = self._node.next_dot(body.key, context)
+        if isinstance(body, storage_pb2.PutRequest):
+            version.value = body.value
+        else:
+            version.tombstone = True
+        return version
 
     def _timestamp_ns(self, now: Instant, body: WriteBody, stored: Siblings) -> int:
         settings = self._node.settings
-        read_ns = stored.newest_timestamp_ns()
-        if settings.versions is Versions.HLC:
-            read_ns = max(read_ns, context_timestamp_ns(body.context))
-        timestamp_ns = self._node.versioning.timestamp_ns(now.wall_ns, read_ns)
+        read_ns = 0
+        if self._has_hybrid_clock:
+            read_ns = max(stored.newest_timestamp_ns(), context_timestamp_ns(body.context))
+        if timestamp_ns := self._node.versioning.timestamp_ns(now.wall_ns, read_ns):
+            return timestamp_ns
         # Sibling versioning needs no timestamp, but ``resolve = "lww"`` and tombstone purging do.
         is_delete = (
             isinstance(body, storage_pb2.DeleteRequest) or body.update == storage_pb2.UPDATE_REMOVE
         )
         if settings.resolve is Resolve.LWW or (is_delete and settings.purge is not Purge.NEVER):
-            return timestamp_ns or now.wall_ns
-        return timestamp_ns
+            return now.wall_ns
+        return 0
 
     def _reply(self, pending: PendingWrite) -> None:
         write = pending.write
@@ -237,13 +239,13 @@ class WriteCoordinator:
             self._node.send_reply(pending.origin, write.answer)
             return
         # Return the writer's context: the key's current vector covers more than it has read.
-        hybrid = self._node.settings.versions is Versions.HLC
-        newest_ns = write.siblings.newest_timestamp_ns() if hybrid else 0
-        context = encode_context(write.key, write.seen, newest_ns)
+        newest_ns = write.siblings.newest_timestamp_ns() if self._has_hybrid_clock else 0
+        response = storage_pb2.DeleteResponse() if write.is_delete else storage_pb2.PutResponse()
+        response.context = encode_context(write.key, write.seen, newest_ns)
         served = self._node.build_served_by_message(pending.acknowledged, pending.targets)
-        dot = write.siblings.versions[write.dot].dot
-        kind = storage_pb2.DeleteResponse if write.is_delete else storage_pb2.PutResponse
-        self._node.send_reply(pending.origin, kind(context=context, served=served, dot=dot))
+        response.served.CopyFrom(served)
+        response.dot.CopyFrom(write.siblings.versions[write.dot].dot)
+        self._node.send_reply(pending.origin, response)
 
     def _enforce_sibling_limit(self, key: str, stored: Siblings, context: VersionVector) -> None:
         limit = self._node.settings.siblings_max

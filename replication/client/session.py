@@ -17,6 +17,7 @@ ranges have their own leaders). They follow leader hints unless these are from a
 otherwise try the nodes round-robin. Within one *round* each node is tried once; then the session
 backs off, longer each time, and begins a new round. Clients of a leaderless cluster contact their
 home node, then the next in order; those of Dynamo do not retry if too few replicas are alive.
+Token-aware clients begin with the replicas of the key, once they know the ring (``ring_cache``).
 A pinned client contacts only its home node; a client that reads at home tries it first for every
 read. A node that timed out is suspected for a while: other nodes are tried first, and hints that
 name it count only in a later term. Without a single leader, a node whose responses have become slow
@@ -50,6 +51,7 @@ from replication.client.requests import (
     record_response,
     superseded_write_ids,
 )
+from replication.client.ring_cache import RingCache
 from replication.client.slow_nodes import SlowNodeTracker
 from replication.client.transactions import build_transact_request, copy_outcome, record_reads
 from replication.errors import (
@@ -68,7 +70,14 @@ from replication.errors import (
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
-from replication.protocol import MILLISECOND_NS, Family, NodeId, StorageRequest, StorageResponse
+from replication.protocol import (
+    MILLISECOND_NS,
+    Family,
+    NodeId,
+    StorageRequest,
+    StorageResponse,
+    as_single_key_request,
+)
 from replication.v1 import storage_pb2
 
 
@@ -181,7 +190,7 @@ class Session:
     ) -> None:
         """Create the session of ``client`` for a cluster of ``nodes``.
 
-        Nodes in ``spares`` are contacted only once a redirect names one of them as leader. With
+        Nodes in ``spares`` are contacted only once a redirect or a ring names one of them. With
         ``has_leader``, the node that accepts a write also gets the following ones. It is False for
         a multi-leader cluster, where each client stays with its own leader. ``deduplicates`` is
         ``Promises.any_node_deduplicates``: a leaderless cluster with it gets retries too.
@@ -206,6 +215,8 @@ class Session:
         self._failure_detector = FailureDetector()
         self._slow_nodes = SlowNodeTracker(network_ns)
         self._leader_cache = LeaderCache()
+        self._is_token_aware = client.route is Route.TOKEN_AWARE and family is Family.LEADERLESS
+        self._ring_cache = RingCache(client.name)
         # Of the operation in progress:
         self._first_key = ""  # of its transaction
         self._range_leader = self._leader_cache.range_containing("")  # of that key
@@ -281,6 +292,8 @@ class Session:
             self._request = build_transact_request(parts)
         else:
             self._request = build_request(planned, self._family, self._sent_context.context)
+            if self._is_token_aware:
+                as_single_key_request(self._request).ring_version = self._ring_cache.version
         reads_at_home = self.client.route is Route.READS_AT_HOME and not is_write
         self._stays_open = planned.stays_open
         self._transaction_node = self._last_node if planned.stays_open and is_write else None
@@ -422,7 +435,7 @@ class Session:
         if leader is not None and self._is_hint_usable(now_ns, leader):
             return leader
         if not self._follows_leader and not self._targets_home_node:
-            for candidate in self._order:
+            for candidate in self._ring_cache.replicas_first(self._first_key, self._order):
                 slow = self._slow_nodes.is_slow(now_ns, candidate)
                 if not slow and not self._failure_detector.is_suspected(now_ns, candidate):
                     return candidate
@@ -470,6 +483,12 @@ class Session:
         elif error.term > hinted.term:
             hinted.node = None
         hinted.term = error.term
+
+    def _learn_ring(self, ring: storage_pb2.Ring) -> None:
+        self._ring_cache.update(ring)
+        if self._spares and not self.client.local_nodes:
+            members = {node for partition in ring.partitions for node in partition.replicas}
+            self._order += sorted(members.intersection(self._spares).difference(self._order))
 
     # How an attempt or an operation begins and ends.
 
@@ -614,6 +633,8 @@ class Session:
         operation.complete_ns = now_ns
         record_response(operation, response, node)
         self._record_first_node(operation)
+        if self._is_token_aware and response.served.HasField("ring"):
+            self._learn_ring(response.served.ring)
         if (carried := context_after_response(operation, response, self._sent_context)) is not None:
             self._contexts[operation.key] = carried
         if isinstance(response, storage_pb2.TransactResponse):

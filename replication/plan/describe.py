@@ -118,6 +118,7 @@ def _describe_backend(choice: BackendChoice) -> str:
 
 _ROUTE_DESCRIPTIONS = {
     Route.FOLLOW: "fail over to another node if theirs is unavailable",
+    Route.TOKEN_AWARE: "send each operation to the leader or a replica of its key",
     Route.PINNED: "never fail over to another node",
     Route.ROUND_ROBIN: "send each operation to the next node, as a load balancer does",
     Route.READS_AT_HOME: "read from their own node, and fail over if it is unavailable",

@@ -25,6 +25,7 @@ class Route(StrEnum):
     PINNED = "pinned"  # only its home node
     READS_AT_HOME = "reads-at-home"  # writes as "follow"; reads go to the home node first
     ROUND_ROBIN = "round-robin"  # each operation goes to the next node first
+    TOKEN_AWARE = "token-aware"  # as "follow", but leaderless clients prefer a key's replicas
 
 
 @dataclass(frozen=True, slots=True)

@@ -218,6 +218,7 @@ class Served(_message.Message):
     LOG_INDEX_FIELD_NUMBER: _builtins.int
     REPLICAS_FIELD_NUMBER: _builtins.int
     FIRST_KEY_FIELD_NUMBER: _builtins.int
+    RING_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     term: _builtins.int
     """leader: the node's term"""
@@ -229,6 +230,10 @@ class Served(_message.Message):
     def replicas(self) -> _containers.RepeatedCompositeFieldContainer[Global___Replica]:
         """leaderless: the replicas whose answers were counted"""
 
+    @_builtins.property
+    def ring(self) -> Global___Ring:
+        """leaderless: set if it is newer than the request's `ring_version`"""
+
     def __init__(
         self,
         *,
@@ -237,14 +242,65 @@ class Served(_message.Message):
         log_index: _builtins.int = ...,
         replicas: _abc.Iterable[Global___Replica] | None = ...,
         first_key: _builtins.str = ...,
+        ring: Global___Ring | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["ring", b"ring"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["first_key", b"first_key", "log_index", b"log_index", "node", b"node", "replicas", b"replicas", "term", b"term"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["first_key", b"first_key", "log_index", b"log_index", "node", b"node", "replicas", b"replicas", "ring", b"ring", "term", b"term"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___Served: _TypeAlias = Served  # noqa: Y015
+
+@_typing.final
+class Ring(_message.Message):
+    """The replicas of all keys. A key's token is the BLAKE2b hash of its UTF-8 bytes, with a digest size
+    of 8 bytes, as a big-endian number. Its partition is token * (number of partitions) / 2^64.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    VERSION_FIELD_NUMBER: _builtins.int
+    PARTITIONS_FIELD_NUMBER: _builtins.int
+    version: _builtins.int
+    """from 1; a later ring has a higher one"""
+    @_builtins.property
+    def partitions(self) -> _containers.RepeatedCompositeFieldContainer[Global___Partition]: ...
+    def __init__(
+        self,
+        *,
+        version: _builtins.int = ...,
+        partitions: _abc.Iterable[Global___Partition] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["partitions", b"partitions", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Ring: _TypeAlias = Ring  # noqa: Y015
+
+@_typing.final
+class Partition(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    REPLICAS_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def replicas(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """names of nodes"""
+
+    def __init__(
+        self,
+        *,
+        replicas: _abc.Iterable[_builtins.str] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["replicas", b"replicas"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Partition: _TypeAlias = Partition  # noqa: Y015
 
 @_typing.final
 class Replica(_message.Message):
@@ -277,12 +333,15 @@ class GetRequest(_message.Message):
     CONSISTENCY_FIELD_NUMBER: _builtins.int
     R_FIELD_NUMBER: _builtins.int
     PR_FIELD_NUMBER: _builtins.int
+    RING_VERSION_FIELD_NUMBER: _builtins.int
     key: _builtins.str
     consistency: Global___Consistency.ValueType
     r: _builtins.int
     """leaderless: replicas to wait for, 1 to N; 0 = as `consistency` says"""
     pr: _builtins.int
     """leaderless: how many of them must be primary replicas; 0 = cluster default"""
+    ring_version: _builtins.int
+    """Leaderless, for clients that route by key: the `Ring.version` that they have; 0: none yet."""
     def __init__(
         self,
         *,
@@ -290,12 +349,15 @@ class GetRequest(_message.Message):
         consistency: Global___Consistency.ValueType = ...,
         r: _builtins.int = ...,
         pr: _builtins.int = ...,
+        ring_version: _builtins.int | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "ring_version", b"ring_version"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "key", b"key", "pr", b"pr", "r", b"r"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "consistency", b"consistency", "key", b"key", "pr", b"pr", "r", b"r", "ring_version", b"ring_version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__ring_version: _TypeAlias = _typing.Literal["ring_version"]  # noqa: Y015
+    _WhichOneofArgType__ring_version: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__ring_version) -> _WhichOneofReturnType__ring_version | None: ...
 
 Global___GetRequest: _TypeAlias = GetRequest  # noqa: Y015
 
@@ -351,6 +413,7 @@ class PutRequest(_message.Message):
     W_FIELD_NUMBER: _builtins.int
     PW_FIELD_NUMBER: _builtins.int
     UPDATE_FIELD_NUMBER: _builtins.int
+    RING_VERSION_FIELD_NUMBER: _builtins.int
     key: _builtins.str
     value: _builtins.bytes
     context: _builtins.bytes
@@ -361,6 +424,7 @@ class PutRequest(_message.Message):
     pw: _builtins.int
     """leaderless: how many of them must be primary replicas; 0 = cluster default"""
     update: Global___Update.ValueType
+    ring_version: _builtins.int
     @_builtins.property
     def write_id(self) -> Global___WriteId:
         """required"""
@@ -376,12 +440,15 @@ class PutRequest(_message.Message):
         w: _builtins.int = ...,
         pw: _builtins.int = ...,
         update: Global___Update.ValueType = ...,
+        ring_version: _builtins.int | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["write_id", b"write_id"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "ring_version", b"ring_version", "write_id", b"write_id"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "context", b"context", "key", b"key", "pw", b"pw", "update", b"update", "value", b"value", "w", b"w", "write_id", b"write_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "consistency", b"consistency", "context", b"context", "key", b"key", "pw", b"pw", "ring_version", b"ring_version", "update", b"update", "value", b"value", "w", b"w", "write_id", b"write_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__ring_version: _TypeAlias = _typing.Literal["ring_version"]  # noqa: Y015
+    _WhichOneofArgType__ring_version: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__ring_version) -> _WhichOneofReturnType__ring_version | None: ...
 
 Global___PutRequest: _TypeAlias = PutRequest  # noqa: Y015
 
@@ -427,11 +494,13 @@ class DeleteRequest(_message.Message):
     CONSISTENCY_FIELD_NUMBER: _builtins.int
     W_FIELD_NUMBER: _builtins.int
     PW_FIELD_NUMBER: _builtins.int
+    RING_VERSION_FIELD_NUMBER: _builtins.int
     key: _builtins.str
     context: _builtins.bytes
     consistency: Global___Consistency.ValueType
     w: _builtins.int
     pw: _builtins.int
+    ring_version: _builtins.int
     @_builtins.property
     def write_id(self) -> Global___WriteId: ...
     def __init__(
@@ -443,12 +512,15 @@ class DeleteRequest(_message.Message):
         consistency: Global___Consistency.ValueType = ...,
         w: _builtins.int = ...,
         pw: _builtins.int = ...,
+        ring_version: _builtins.int | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["write_id", b"write_id"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "ring_version", b"ring_version", "write_id", b"write_id"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "context", b"context", "key", b"key", "pw", b"pw", "w", b"w", "write_id", b"write_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "consistency", b"consistency", "context", b"context", "key", b"key", "pw", b"pw", "ring_version", b"ring_version", "w", b"w", "write_id", b"write_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__ring_version: _TypeAlias = _typing.Literal["ring_version"]  # noqa: Y015
+    _WhichOneofArgType__ring_version: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__ring_version) -> _WhichOneofReturnType__ring_version | None: ...
 
 Global___DeleteRequest: _TypeAlias = DeleteRequest  # noqa: Y015
 
@@ -488,11 +560,13 @@ class CompareAndSetRequest(_message.Message):
     VALUE_FIELD_NUMBER: _builtins.int
     WRITE_ID_FIELD_NUMBER: _builtins.int
     CONSISTENCY_FIELD_NUMBER: _builtins.int
+    RING_VERSION_FIELD_NUMBER: _builtins.int
     key: _builtins.str
     expected: _builtins.bytes
     """not set: the key must be missing"""
     value: _builtins.bytes
     consistency: Global___Consistency.ValueType
+    ring_version: _builtins.int
     @_builtins.property
     def write_id(self) -> Global___WriteId: ...
     def __init__(
@@ -503,14 +577,20 @@ class CompareAndSetRequest(_message.Message):
         value: _builtins.bytes = ...,
         write_id: Global___WriteId | None = ...,
         consistency: Global___Consistency.ValueType = ...,
+        ring_version: _builtins.int | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["_expected", b"_expected", "expected", b"expected", "write_id", b"write_id"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_expected", b"_expected", "_ring_version", b"_ring_version", "expected", b"expected", "ring_version", b"ring_version", "write_id", b"write_id"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_expected", b"_expected", "consistency", b"consistency", "expected", b"expected", "key", b"key", "value", b"value", "write_id", b"write_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_expected", b"_expected", "_ring_version", b"_ring_version", "consistency", b"consistency", "expected", b"expected", "key", b"key", "ring_version", b"ring_version", "value", b"value", "write_id", b"write_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__expected: _TypeAlias = _typing.Literal["expected"]  # noqa: Y015
     _WhichOneofArgType__expected: _TypeAlias = _typing.Literal["_expected", b"_expected"]  # noqa: Y015
+    _WhichOneofReturnType__ring_version: _TypeAlias = _typing.Literal["ring_version"]  # noqa: Y015
+    _WhichOneofArgType__ring_version: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version"]  # noqa: Y015
+    @_typing.overload
     def WhichOneof(self, oneof_group: _WhichOneofArgType__expected) -> _WhichOneofReturnType__expected | None: ...
+    @_typing.overload
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__ring_version) -> _WhichOneofReturnType__ring_version | None: ...
 
 Global___CompareAndSetRequest: _TypeAlias = CompareAndSetRequest  # noqa: Y015
 

@@ -116,7 +116,7 @@ class VersionVector:
         Dropping a dot is safe: a version that the client had seen may stay as a sibling. Filling a
         hole would not be: a version that it had not seen would be lost.
         """
-        if all(len(bounds) <= 2 * holes_max for bounds in self.holes.values()):
+        if not self.holes or all(len(bounds) <= 2 * holes_max for bounds in self.holes.values()):
             return self
         # The first hole grows until it ends where the last of the superfluous ones ended.
         holes = {
@@ -181,7 +181,8 @@ def vector_from_message(message: versions_pb2.VersionVector) -> VersionVector:
     """
     tops = {}
     holes = {}
-    for entry in message.entries:
+    # A slice is a list, which is faster to iterate over than a repeated field.
+    for entry in message.entries[:]:
         tops[entry.actor] = entry.top
         if entry.holes:
             bounds = tuple(entry.holes)
@@ -197,6 +198,11 @@ def vector_from_message(message: versions_pb2.VersionVector) -> VersionVector:
 
 Dot: TypeAlias = tuple[str, int]  # actor, counter
 Version: TypeAlias = storage_pb2.Version
+
+
+def dot_of(version: Version) -> Dot:
+    dot = version.dot
+    return dot.actor, dot.counter
 
 
 class Versions(StrEnum):
@@ -279,7 +285,7 @@ EMPTY_SIBLINGS: Final = Siblings({}, EMPTY_VECTOR, EMPTY_VECTOR)
 
 def siblings_from_single_write(version: Version, context: VersionVector) -> Siblings:
     """Return the state that holds only ``version``, written with the causal ``context``."""
-    dot = (version.dot.actor, version.dot.counter)
+    dot = dot_of(version)
     vector = context.with_dot(*dot)
     return Siblings({dot: version}, vector, vector)
 
@@ -388,7 +394,7 @@ class PlainVersionVectors(DottedVersionVectors):
 
         The whole state is replicated, because a plain version vector cannot describe one version.
         """
-        dot = (version.dot.actor, version.dot.counter)
+        dot = dot_of(version)
         if dot not in stored.versions:
             vector = stored.vector.join(context)
             siblings = {} if vector is context else dict(stored.versions)
@@ -412,7 +418,9 @@ class LastWriteWins(Versioning):
 
     def merge(self, stored: Siblings, incoming: Siblings) -> Siblings:
         vector = stored.vector.join(incoming.vector)
-        winner = max(stored, incoming, key=_lww_rank)
+        winner = incoming if _lww_rank(incoming) > _lww_rank(stored) else stored
+        if vector is winner.vector:
+            return winner
         merged = Siblings(winner.versions, vector, winner.seen)
         return _reuse_input_equal_to_merged(stored, incoming, merged)
 
@@ -493,7 +501,7 @@ def decode(data: bytes) -> Siblings:
     if not data:
         return EMPTY_SIBLINGS
     message = versions_pb2.Siblings.FromString(data)
-    versions = {(version.dot.actor, version.dot.counter): version for version in message.versions}
+    versions = {dot_of(version): version for version in message.versions[:]}
     vector = vector_from_message(message.vector)
     seen = vector_from_message(message.seen) if message.HasField("seen") else vector
     return Siblings(versions, vector, seen)
@@ -547,8 +555,9 @@ def decode_context(key: str, context: bytes) -> VersionVector:
         raise InvalidRequest("the context is not one that a read or write returned") from None
     if message.key_check != crc32(key.encode()):
         raise InvalidRequest("the context belongs to another key")
-    if not all(1 <= top <= COUNTER_MAX for top in vector.tops.values()):
-        raise InvalidRequest("the context is not one that a read or write returned")
+    for top in vector.tops.values():
+        if not 1 <= top <= COUNTER_MAX:
+            raise InvalidRequest("the context is not one that a read or write returned")
     return vector
 
 
@@ -558,6 +567,16 @@ def context_timestamp_ns(context: bytes) -> int:
     The result is 0 if the context has no timestamp. The context must already be validated.
     """
     return min(versions_pb2.Context.FromString(context).timestamp_ns, TIMESTAMP_NS_MAX)
+
+
+def is_plain_overwrite(before: Siblings, after: Siblings) -> bool:
+    """Return whether a change replaced at most one version, which its writer had read.
+
+    This is the common case, and has no ``sibling_change_events``.
+    """
+    if len(after.versions) > 1 or len(before.versions) > 1:
+        return False
+    return not before.versions or after.seen.covers(*next(iter(before.versions)))
 
 
 def sibling_change_events(key: str, before: Siblings, after: Siblings) -> Iterator[event_pb2.Event]:

@@ -24,7 +24,7 @@ def _durable_state(
 ) -> dict[str, object]:
     node, rings, forest = core.node_state, core.ring_manager, core.node_state.replica._forest
     hints = ((name, key) for name, target in core._handoff._targets.items() for key in target.hints)
-    trees = () if forest is None else forest._trees.items()
+    trees = () if forest is None else enumerate(map(forest.tree, range(node.settings.partitions)))
     return {
         "versions": _versions(node.replica, purged),
         "versions held as a fallback node": _versions(node.fallback_store, ()),

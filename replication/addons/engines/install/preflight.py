@@ -22,7 +22,7 @@ from replication.addons.engines.install.packages import (
 from replication.addons.engines.sandbox import namespaces
 from replication.backends.packages import install_command
 from replication.backends.registry import load_backend
-from replication.plan.model import FaultKind, PlannedFault
+from replication.plan.model import FaultKind, PlannedFault, Route
 from replication.plan.plan import Plan
 from replication.protocol import Backend, Family
 from replication.wording.phrases import join_names
@@ -82,6 +82,8 @@ def _side_problems(plan: Plan, family: Family, backend: Backend) -> Iterator[str
         )
     elif plan.regions and (why := _namespace_problem()):
         yield f"{backend.title} cannot be placed in regions: {why}"
+    if family is Family.LEADERLESS and plan.clients[0].route is Route.TOKEN_AWARE:
+        yield f'the clients of {backend.title} are not token-aware; use workload.route = "follow"'
     if plan.replica_counts:
         yield f"{backend.title} does not support workload.replicas; use workload.consistency"
 

@@ -4,7 +4,9 @@
     uv run python tests/benchmarks/leaders.py --rounds 1 --kills 0 --only raft etcd
 
 Three members each, 100-byte values, one client process, all on this machine, every system once per
-round in turn; medians, and the ratio to the echo of the same round.
+round in turn; medians, and the ratios to the echo and to etcd in the same round. Failed calls,
+such as those that an overloaded node sheds, are counted and left out of the rate. All of it runs in
+a private network namespace: etcd's members are connected by veth pairs, the others by loopback.
 
 All use the same closed loop: N callers, each with one outstanding call to the leader.
 Ours, raftos behind our API, the echo and etcd are called over gRPC by the same Python client, etcd
@@ -25,6 +27,7 @@ until a write is acknowledged. Every system has the timeouts that it ships with.
 import argparse
 import asyncio
 import contextlib
+import os
 import statistics
 import sys
 import tempfile
@@ -33,7 +36,6 @@ from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from shutil import which
 from typing import Any
 
 import grpc
@@ -47,6 +49,7 @@ from throughput import (
     echo,
     fdatasync,
     pipeline,
+    ratios,
     sample,
 )
 
@@ -54,6 +57,13 @@ from leader.primary_backup import PrimaryBackupSettings
 from leader.primary_backup.settings import Mode
 from leader.raft import RaftSettings
 from leader.raftos import RaftosSettings
+from replication.addons.engines.install.preflight import missing_prerequisites
+from replication.addons.engines.sandbox.namespaces import (
+    DECISION_VARIABLE,
+    enable_loopback,
+    isolation_prefix,
+)
+from replication.backends.registry import load_backend
 from replication.client.grpc_client import open_channel
 from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.plan.model import BackendChoice
@@ -73,14 +83,17 @@ Put = Callable[[int], Awaitable[object]]
 async def closed_loop(put: Put, in_flight: int, seconds: float) -> Sample:
     """Keep ``in_flight`` calls outstanding; only what was acknowledged counts."""
     latencies: list[float] = []
+    failed = 0
     start = time.perf_counter()
     end = start + seconds
 
     async def call(number: int) -> None:
+        nonlocal failed
         while (started := time.perf_counter()) < end:
             try:
                 await put(number)
             except (grpc.RpcError, TimeoutError):
+                failed += 1
                 await asyncio.sleep(0.001)
                 continue
             latencies.append(time.perf_counter() - started)
@@ -88,7 +101,7 @@ async def closed_loop(put: Put, in_flight: int, seconds: float) -> Sample:
     async with asyncio.TaskGroup() as group:
         for number in range(in_flight):
             group.create_task(call(number))
-    return sample(latencies or [end - start], time.perf_counter() - start)
+    return sample(latencies, time.perf_counter() - start, failed)
 
 
 class WriteIds:
@@ -198,7 +211,7 @@ def systems() -> list[Any]:
         BuiltinCluster("raftos", "raftos", RaftosSettings(), probe_timeout_s=1.0),
         PySyncObj(),
     ]
-    if which("etcd"):
+    if not any(missing_prerequisites(load_backend("etcd"), len(NODES))):
         available.append(Etcd(closed_loop, first_write, CALL_TIMEOUT_S, PROBE_TIMEOUT_S))
     return available
 
@@ -212,7 +225,7 @@ async def echo_rates(seconds: float, rates: Rates) -> None:
         sequences = WriteIds()
 
         async def put(caller: int) -> object:
-            return await stub.Put(sequences.put(caller))
+            return await stub.Put(sequences.put(caller), timeout=CALL_TIMEOUT_S)
 
         for in_flight in IN_FLIGHT:
             rates["echo", in_flight].append(await closed_loop(put, in_flight, seconds))
@@ -247,17 +260,18 @@ async def run(options: argparse.Namespace) -> None:
 
 
 def print_tables(rates: Rates, failovers: dict[str, list[float]]) -> None:
-    print(f"{'put/s':27}{'in flight':>10}{'op/s':>9}{'p50 ms':>9}{'p99 ms':>9}{'/ echo':>9}")
+    headings = ("op/s", "p50 ms", "p99 ms", "failed", "/ echo", "/ etcd")
+    print(f"{'put/s':27}{'in flight':>10}" + "".join(f"{heading:>9}" for heading in headings))
     for (label, in_flight), samples in rates.items():
         rate, p50, p99 = (
             statistics.median(getattr(measurement, name) for measurement in samples)
             for name in ("rate", "p50_ms", "p99_ms")
         )
         line = f"{label:27}{in_flight:10}{rate:9.0f}{p50:9.2f}{p99:9.2f}"
-        reference = rates.get(("echo", in_flight))
-        if reference and label not in ("echo", "fdatasync"):
-            pairs = zip(samples, reference, strict=True)
-            line += f"{statistics.median(a.rate / b.rate for a, b in pairs):9.3f}"
+        line += f"{sum(measurement.failed for measurement in samples):9}"
+        for name in () if label in ("echo", "fdatasync") else ("echo", "etcd"):
+            if reference := rates.get((name, in_flight)):
+                line += f"{statistics.median(ratios(samples, reference)):9.3f}"
         print(line)
     if failovers:
         print(f"\n{'failover, s':20}{'median':>10}{'min':>9}{'max':>9}{'kills':>9}")
@@ -272,7 +286,12 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=1.5, help="duration of each measurement")
     parser.add_argument("--kills", type=int, default=10, help="leader kills per system")
     parser.add_argument("--only", nargs="*", help="measure only the systems with these names")
-    uvloop.run(run(parser.parse_args()))
+    options = parser.parse_args()
+    if DECISION_VARIABLE not in os.environ:
+        command = [*isolation_prefix(), sys.executable, *sys.argv]
+        os.execvp(command[0], command)
+    enable_loopback()
+    uvloop.run(run(options))
 
 
 if __name__ == "__main__":

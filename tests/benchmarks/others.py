@@ -1,4 +1,4 @@
-"""Third-party clusters for ``leaders.py``: etcd and PySyncObj on loopback.
+"""Third-party clusters for ``leaders.py``: etcd and PySyncObj.
 
 Run as ``python tests/benchmarks/others.py ADDRESS JOURNAL PEER...`` it is one node of PySyncObj
 that takes commands on its standard input.
@@ -13,12 +13,19 @@ import sys
 import threading
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
+from functools import partial
 from pathlib import Path
+from random import Random
 from typing import Any
 
-import grpc
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
-from throughput import VALUE, Sample, sample
+from throughput import NODES, VALUE, Sample, sample
+
+from leader.databases.etcd import CLIENT_PORT, EtcdSettings
+from leader.v1 import etcd_pb2
+from replication.addons.engines.system import DatabaseCluster
+from replication.client.grpc_client import open_channel
+from replication.plan.model import BackendChoice
+from tests.support.harness.power_cuts import writable_host
 
 MEMBERS = 3
 
@@ -33,40 +40,12 @@ def free_ports(count: int) -> list[int]:
     return ports
 
 
-def etcd_messages() -> dict[str, Any]:
-    """Return the few messages of etcd's API that are used, with only the fields that are used."""
-    file = descriptor_pb2.FileDescriptorProto(
-        name="etcd_subset.proto", package="etcdserverpb", syntax="proto3"
-    )
-    kinds = descriptor_pb2.FieldDescriptorProto
-    for name, fields in {
-        "PutRequest": [("key", 1, kinds.TYPE_BYTES), ("value", 2, kinds.TYPE_BYTES)],
-        "PutResponse": [],
-        "StatusRequest": [],
-        "ResponseHeader": [("member_id", 2, kinds.TYPE_UINT64)],
-        "StatusResponse": [("header", 1, kinds.TYPE_MESSAGE), ("leader", 4, kinds.TYPE_UINT64)],
-    }.items():
-        message = file.message_type.add(name=name)
-        for field, number, kind in fields:
-            added = message.field.add(
-                name=field, number=number, type=kind, label=kinds.LABEL_OPTIONAL
-            )
-            if kind == kinds.TYPE_MESSAGE:
-                added.type_name = ".etcdserverpb.ResponseHeader"
-    pool = descriptor_pool.DescriptorPool()
-    pool.Add(file)
-    return {
-        name: message_factory.GetMessageClass(pool.FindMessageTypeByName(f"etcdserverpb.{name}"))
-        for name in ("PutRequest", "PutResponse", "StatusRequest", "StatusResponse")
-    }
-
-
 LOST_AFTER_S = 1.0  # a call of PySyncObj that was not answered by then
 ANSWER_BYTES_MAX = 64 * 1024 * 1024  # one line with the latency of every call
 
 
 class Etcd:
-    """Three members with the defaults of the binary: heartbeat 100 ms, election 1000 ms."""
+    """Three members of the installed etcd with its defaults. It needs ``isolation_prefix``."""
 
     name = "etcd"
 
@@ -81,93 +60,46 @@ class Etcd:
         self._first_write = first_write
         self._call_timeout_s = call_timeout_s
         self._probe_timeout_s = probe_timeout_s
-        self._messages = etcd_messages()
 
     @contextlib.asynccontextmanager
     async def running(self, folder: Path) -> AsyncIterator["Etcd"]:
-        ports = free_ports(2 * MEMBERS)
-        self._clients, peers = ports[:MEMBERS], ports[MEMBERS:]
-        cluster = ",".join(f"m{n}=http://127.0.0.1:{port}" for n, port in enumerate(peers))
-        self._commands = [
-            [
-                *("etcd", "--name", f"m{n}", "--data-dir", str(folder / f"m{n}")),
-                *("--listen-client-urls", f"http://127.0.0.1:{self._clients[n]}"),
-                *("--advertise-client-urls", f"http://127.0.0.1:{self._clients[n]}"),
-                *("--listen-peer-urls", f"http://127.0.0.1:{peers[n]}"),
-                *("--initial-advertise-peer-urls", f"http://127.0.0.1:{peers[n]}"),
-                *("--initial-cluster", cluster, "--log-level", "fatal"),
-            ]
-            for n in range(MEMBERS)
-        ]
-        self._processes = [await self._start(n) for n in range(MEMBERS)]
-        self._channels = [grpc.aio.insecure_channel(f"127.0.0.1:{p}") for p in self._clients]
-        try:
-            await self._leader()
+        choice = BackendChoice("etcd", "leader.databases.etcd:backend", EtcdSettings())
+        self._cluster = DatabaseCluster(NODES, choice, folder, Random(0))
+        async with contextlib.AsyncExitStack() as stack:
+            stack.push_async_callback(self._cluster.stop)
+            await self._cluster.start()
+            self._puts = {}
+            for node, host in self._cluster.engine.hosts.items():
+                channel = open_channel(f"{host.binds}:{host.port(CLIENT_PORT)}")
+                await stack.enter_async_context(channel)
+                self._puts[node] = channel.unary_unary(
+                    "/etcdserverpb.KV/Put", etcd_pb2.EtcdPutRequest.SerializeToString
+                )
             yield self
-        finally:
-            for channel in self._channels:
-                await channel.close()
-            for process in self._processes:
-                with contextlib.suppress(ProcessLookupError):
-                    process.kill()
-                await process.wait()
 
-    async def _start(self, number: int) -> asyncio.subprocess.Process:
-        quiet = asyncio.subprocess.DEVNULL
-        return await asyncio.create_subprocess_exec(
-            *self._commands[number], stdout=quiet, stderr=quiet
-        )
+    async def _leader(self) -> str:
+        return (await writable_host(self._cluster, NODES)).node
 
-    def _call(self, number: int, method: str, request: str, response: str) -> Any:
-        return self._channels[number].unary_unary(
-            f"/etcdserverpb.{method}",
-            request_serializer=self._messages[request].SerializeToString,
-            response_deserializer=self._messages[response].FromString,
-        )
-
-    async def _leader(self) -> int:
-        """Wait until all members answer and agree on a leader; return its number."""
-        while True:
-            try:
-                answers = [
-                    await self._call(n, "Maintenance/Status", "StatusRequest", "StatusResponse")(
-                        self._messages["StatusRequest"](), timeout=1.0, wait_for_ready=True
-                    )
-                    for n in range(MEMBERS)
-                ]
-            except grpc.RpcError:
-                continue
-            leaders = {answer.leader for answer in answers}
-            if len(leaders) == 1 and 0 not in leaders:
-                return [answer.header.member_id for answer in answers].index(leaders.pop())
-            await asyncio.sleep(0.05)
-
-    def _request(self, caller: int) -> Any:
-        return self._messages["PutRequest"](key=f"k{caller}".encode(), value=VALUE)
+    async def _put(self, node: str, caller: int, timeout_s: float) -> object:
+        request = etcd_pb2.EtcdPutRequest(key=f"k{caller}".encode(), value=VALUE)
+        return await self._puts[node](request, timeout=timeout_s)
 
     async def rate(self, in_flight: int, seconds: float) -> Sample:
-        call = self._call(await self._leader(), "KV/Put", "PutRequest", "PutResponse")
-        await call(self._request(0), timeout=self._call_timeout_s)
-
-        async def put(caller: int) -> object:
-            return await call(self._request(caller), timeout=self._call_timeout_s)
-
+        put = partial(self._put, await self._leader(), timeout_s=self._call_timeout_s)
+        await put(0)
         return await self._closed_loop(put, in_flight, seconds)
 
     async def failover(self) -> float:
         leader = await self._leader()
-        survivors = [n for n in range(MEMBERS) if n != leader]
-        calls = [self._call(n, "KV/Put", "PutRequest", "PutResponse") for n in survivors]
+        survivors = [node for node in NODES if node != leader]
         started = time.perf_counter()
-        self._processes[leader].send_signal(signal.SIGKILL)
+        await self._cluster.kill(leader)
 
         async def put(number: int) -> object:
-            call = calls[number % len(calls)]
-            return await call(self._request(0), timeout=self._probe_timeout_s)
+            return await self._put(survivors[number % len(survivors)], 0, self._probe_timeout_s)
 
         elapsed_s = await self._first_write(put, started)
-        await self._processes[leader].wait()
-        self._processes[leader] = await self._start(leader)
+        await self._cluster.start_node(leader)
         return elapsed_s
 
 

@@ -18,6 +18,7 @@ takes all puts, as Raft's leader does, or all three: its gap to the reference is
 import argparse
 import asyncio
 import contextlib
+import math
 import os
 import statistics
 import sys
@@ -61,18 +62,26 @@ class Sample:
     rate: float  # operations per second
     p50_ms: float
     p99_ms: float
+    failed: int = 0  # operations that were shed or timed out; they are not in the other fields
 
 
 Row = tuple[str, str, str]  # system ("raft, durable"), operation ("put"), mode ("unary 64")
 Operation = Callable[[grpc.aio.Channel, int], Awaitable[object]]
 
 
-def sample(latencies_s: list[float], elapsed_s: float) -> Sample:
+def sample(latencies_s: list[float], elapsed_s: float, failed: int = 0) -> Sample:
     """Return the throughput and latency percentiles of the completed operations."""
     ordered = sorted(latencies_s)
-    assert ordered, "nothing completed"
+    if not ordered:
+        return Sample(0, math.inf, math.inf, failed)
     p50, p99 = (ordered[int(len(ordered) * share)] * 1e3 for share in (0.5, 0.99))
-    return Sample(len(ordered) / elapsed_s, p50, p99)
+    return Sample(len(ordered) / elapsed_s, p50, p99, failed)
+
+
+def ratios(samples: list[Sample], reference: list[Sample]) -> list[float]:
+    """Return the rate of each round, divided by the reference's rate in that round."""
+    pairs = zip(samples, reference, strict=True)
+    return [own.rate / other.rate if other.rate else math.inf for own, other in pairs]
 
 
 @dataclass
@@ -121,6 +130,7 @@ class Target:
 async def unary(target: Target, kind: str, in_flight: int, seconds: float) -> Sample:
     """Keep ``in_flight`` unary calls outstanding for ``seconds``."""
     latencies: list[float] = []
+    failed = 0
     async with contextlib.AsyncExitStack() as stack:
         stubs = [
             storage_pb2_grpc.StorageServiceStub(
@@ -129,26 +139,32 @@ async def unary(target: Target, kind: str, in_flight: int, seconds: float) -> Sa
             for address in target.addresses
         ]
         for stub in stubs:
-            await stub.Get(storage_pb2.GetRequest(key="warm-up"))
+            with contextlib.suppress(grpc.RpcError):
+                await stub.Get(storage_pb2.GetRequest(key="warm-up"))
         start = time.perf_counter()
         end = start + seconds
 
         async def call(number: int) -> None:
+            nonlocal failed
             stub = stubs[number % len(stubs)]
             caller = target.caller(f"unary-{number}")
             while (begun := time.perf_counter()) < end:
-                if kind == "put":
-                    request = caller.put()
-                    response = await stub.Put(request)
-                    caller.contexts[request.key] = response.context
+                try:
+                    if kind == "put":
+                        request = caller.put()
+                        response = await stub.Put(request)
+                        caller.contexts[request.key] = response.context
+                    else:
+                        await stub.Get(caller.get())
+                except grpc.RpcError:
+                    failed += 1
                 else:
-                    await stub.Get(caller.get())
-                latencies.append(time.perf_counter() - begun)
+                    latencies.append(time.perf_counter() - begun)
 
         async with asyncio.TaskGroup() as group:
             for number in range(in_flight):
                 group.create_task(call(number))
-        return sample(latencies, time.perf_counter() - start)
+        return sample(latencies, time.perf_counter() - start, failed)
 
 
 async def pipeline(target: Target, kind: str, in_flight: int, seconds: float) -> Sample:
@@ -158,13 +174,14 @@ async def pipeline(target: Target, kind: str, in_flight: int, seconds: float) ->
     parts = await asyncio.gather(
         *(one_stream(target, address, kind, share, start + seconds) for address in target.addresses)
     )
-    return sample([latency for part in parts for latency in part], time.perf_counter() - start)
+    latencies = [latency for completed, _ in parts for latency in completed]
+    return sample(latencies, time.perf_counter() - start, sum(failed for _, failed in parts))
 
 
 async def one_stream(
     target: Target, address: str, kind: str, in_flight: int, end: float
-) -> list[float]:
-    """Refill the stream with as many operations as each response has answered."""
+) -> tuple[list[float], int]:
+    """Replace each answered operation by a new one; return the latencies and the failure count."""
     latencies: list[float] = []
     begun: dict[int, tuple[float, Caller, str]] = {}
     callers = [target.caller(f"{address}-{number}") for number in range(in_flight)]
@@ -193,18 +210,17 @@ async def one_stream(
             now = time.perf_counter()
             ready = []
             for result in response.results:
-                if result.HasField("failure"):
-                    raise RuntimeError(f"{target.name}: {result.failure.message}")
                 start, caller, key = begun.pop(result.number)
-                latencies.append(now - start)
-                caller.contexts[key] = result.put.context
                 ready.append(caller)
+                if not result.HasField("failure"):
+                    latencies.append(now - start)
+                    caller.contexts[key] = result.put.context
             if now < end:
                 await stream.write(batch(ready))
         await stream.done_writing()
         while await stream.read() is not grpc.aio.EOF:
             pass
-    return latencies
+    return latencies, number - len(latencies)
 
 
 def fdatasync(folder: Path, count: int = 200) -> Sample:
@@ -316,21 +332,18 @@ async def run(
 
 def print_table(results: dict[Row, list[Sample]]) -> None:
     """Print medians, and the ratio to the reference of the same round where there is one."""
-    print(
-        f"{'':34}{'':6}{'':14}{'op/s':>9}{'p50 ms':>9}{'p99 ms':>9}{'/ echo':>8}{'p50 ratio':>11}"
-    )
+    columns = f"{'op/s':>9}{'p50 ms':>9}{'p99 ms':>9}{'failed':>8}{'/ echo':>8}{'p50 ratio':>11}"
+    print(f"{'':54}{columns}")
     for (system, kind, mode), samples in results.items():
         rate, p50, p99 = (
             statistics.median(getattr(measured, name) for measured in samples)
             for name in ("rate", "p50_ms", "p99_ms")
         )
         line = f"{system:34}{kind:6}{mode:14}{rate:9.0f}{p50:9.2f}{p99:9.2f}"
+        line += f"{sum(measured.failed for measured in samples):8}"
         reference = results.get(("echo", "put", mode))
         if reference and system != "echo":
-            ratio = statistics.median(
-                a.rate / b.rate for a, b in zip(samples, reference, strict=True)
-            )
-            line += f"{ratio:8.2f}"
+            line += f"{statistics.median(ratios(samples, reference)):8.2f}"
         if mode == "unary 1" and "durable" in system and kind == "put":
             disk = results["disk", "fdatasync", "1"]
             cost = statistics.median(
@@ -340,7 +353,8 @@ def print_table(results: dict[Row, list[Sample]]) -> None:
             line += f"{cost:11.2f}"
         print(line)
     print_epaxos_ratios(results)
-    print("\n/ echo: rate over the echo's rate in the same round, median of the rounds")
+    print("\nfailed: operations of all rounds that a node shed or that timed out")
+    print("/ echo: rate over the echo's rate in the same round, median of the rounds")
     print("p50 ratio: put p50 over (echo p50 + 2 x fdatasync p50)")
 
 
@@ -349,10 +363,10 @@ def print_epaxos_ratios(results: dict[Row, list[Sample]]) -> None:
     for (system, kind, mode), samples in results.items():
         raft = results.get((system.replace("epaxos", "raft", 1), kind, mode))
         if system.startswith("epaxos") and raft:
-            ratios = [a.rate / b.rate for a, b in zip(samples, raft, strict=True)]
+            rounds = ratios(samples, raft)
             print(
-                f"{system + ' / raft':34}{kind:6}{mode:14}{statistics.median(ratios):9.2f}"
-                f"  ({min(ratios):.2f} to {max(ratios):.2f})"
+                f"{system + ' / raft':34}{kind:6}{mode:14}{statistics.median(rounds):9.2f}"
+                f"  ({min(rounds):.2f} to {max(rounds):.2f})"
             )
 
 

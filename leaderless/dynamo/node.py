@@ -142,6 +142,7 @@ class Outbox:
         self._sends: list[Effect] = []
         self._replies: list[Effect] = []
         self._observations: list[Effect] = []
+        self._client_ring = storage_pb2.Ring()  # a cache
         self._rings_by_request: dict[RequestId, storage_pb2.Ring] = {}
 
     def batch_after_sync(self, peer: NodeId, payload_bytes: int = 0) -> dynamo_pb2.Batch:
@@ -178,8 +179,11 @@ class Outbox:
 
     def update_client_ring(self, request_id: RequestId, known_version: int, ring: Ring) -> None:
         """Add the current ``ring`` to a request's response if the client's is older (§6.4)."""
-        if known_version <= self.epoch:
-            self._rings_by_request[request_id] = ring.to_message(self.epoch + 1)
+        version = self.epoch + 1
+        if known_version < version:
+            if self._client_ring.version != version:
+                self._client_ring = ring.to_message(version)
+            self._rings_by_request[request_id] = self._client_ring
 
     def reply(self, request_id: RequestId, result: Response | OperationError) -> None:
         """Answer a client of this node."""

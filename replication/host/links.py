@@ -1,8 +1,8 @@
 """TCP links between nodes, which send messages in batches (frames).
 
-The messages of one turn form one frame, and TCP does the flow control. A few frames per second ask
-for an acknowledgement, which shows that the peer's process still runs. Acknowledging every frame
-would double the system calls and wake-ups of both nodes.
+The messages of one turn form one frame, and TCP does the flow control. A frame asks for an
+acknowledgement only if the peer has been silent, to learn whether its process still runs.
+Acknowledging every frame would double the system calls and wake-ups of both nodes.
 
 ``protos/replication/v1/peer.proto`` defines the wire format.
 
@@ -40,7 +40,7 @@ PROBES_MAX = 10_000
 PROBE_INTERVAL_S = 0.02  # mean interval between a node's probes
 RETRY_SECONDS = 0.08  # between attempts to connect
 CONNECT_TIMEOUT_SECONDS = 1.0
-ACK_INTERVAL_SECONDS = 0.1  # at least, between two requests for an acknowledgement
+SILENCE_SECONDS = 0.25  # after this long without a frame, the peer is asked to acknowledge one
 STALL_SECONDS = 0.5  # without an answer for this long the peer counts as unreachable
 # Reconnect if the peer's machine is silent for this long.
 TCP_USER_TIMEOUT_MS = 20_000
@@ -177,7 +177,7 @@ class Link:
         self._incoming: InboundConnection | None = None
         self._outgoing: _OutboundConnection | None = None
         self._ack_timer: asyncio.TimerHandle | None = None  # while an acknowledgement is awaited
-        self._acked_at_s = 0.0
+        self._heard_at_s = 0.0
         self._is_frame_scheduled = False
         self._unreachable = False  # messages are dropped at once
         self._task: asyncio.Task[None] | None = None
@@ -257,6 +257,7 @@ class Link:
         Raises DecodeError for a message that the backend cannot parse. The messages before it have
         then been delivered already.
         """
+        self._heard_at_s = time.monotonic()
         for probe in probes:
             # Timestamp the probe after the callbacks already queued on the event loop.
             asyncio.get_running_loop().call_soon(self._record_probe, probe)
@@ -386,7 +387,7 @@ class Link:
             probe.sent_ns = time.monotonic_ns()
             batch.probes.append(probe)
         self._queued_probes.clear()
-        if self._ack_timer is None and time.monotonic() >= self._acked_at_s + ACK_INTERVAL_SECONDS:
+        if self._ack_timer is None and time.monotonic() >= self._heard_at_s + SILENCE_SECONDS:
             batch.wants_ack = True
             self._expect_ack()
         outgoing.write(batch.SerializeToString())
@@ -396,7 +397,7 @@ class Link:
         if refusal:
             raise ConnectionError(refusal.decode(errors="replace"))
         self._cancel_ack_timer()
-        self._acked_at_s = time.monotonic()
+        self._heard_at_s = time.monotonic()
         if self._unreachable:
             log.info("link=up peer=%s", self.peer)
         self._unreachable = False

@@ -196,7 +196,7 @@ def main():
     parser.add_argument("--stored", action="store_true")
     parser.add_argument("--out", type=Path, default=Path("runs/simulator-costs"))
     options = parser.parse_args()
-    seeds, out, stored = range(1, options.rounds + 1), options.out, options.stored
+    seeds, out, stored = [*range(1, options.rounds + 1)], options.out, options.stored
     cases, results, measured = measure(["scaling"], options.set, seeds, out / "scaling", stored)
     costs = default_costs()
     if options.fit:

@@ -106,7 +106,7 @@ async def wait_for_messages(peer: FakePeer, count: int) -> None:
 def test_messages_of_one_turn_form_one_frame_and_do_not_wait_for_an_acknowledgement(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(links_module, "ACK_INTERVAL_SECONDS", 0)
+    monkeypatch.setattr(links_module, "SILENCE_SECONDS", 0)
     monkeypatch.setattr(links_module, "STALL_SECONDS", 60)
 
     async def scenario(peer: FakePeer, link: Link) -> None:
@@ -188,7 +188,7 @@ def test_throttled_link_delivers_a_burst_in_order() -> None:
 def test_messages_for_an_unresponsive_peer_are_dropped_until_it_acknowledges(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(links_module, "ACK_INTERVAL_SECONDS", 0)
+    monkeypatch.setattr(links_module, "SILENCE_SECONDS", 0)
 
     async def scenario(peer: FakePeer, link: Link) -> None:
         await eventually(lambda: link.connected, "the link is up")

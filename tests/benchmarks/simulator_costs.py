@@ -59,7 +59,11 @@ CALIBRATION_RUNS = {
         ["scaling.leader7"],
         [f"workload.clients={FEW_CLIENTS}", f"workload.keys.count={FEW_CLIENTS}"],
     ),
-    "reads": (["scaling.leader7", "scaling.sharded7-hot"], ["workload.mix={get=0.95,put=0.05}"]),
+    # With more clients, a slow machine's reads reach the clients' retry timeout.
+    "reads": (
+        ["scaling.leader7", "scaling.sharded7-hot"],
+        ["workload.mix={get=0.95,put=0.05}", "workload.clients=84"],
+    ),
 }
 SYSTEMS = ("leader", "sharded", "leaderless")
 

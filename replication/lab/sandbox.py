@@ -1,22 +1,37 @@
-"""Subprocesses that run untrusted student code, for simulations and scripts."""
+"""Subprocesses that run untrusted student code, for simulations and scripts.
 
+A browser has no subprocesses. There students check only their own code, which runs in this process.
+"""
+
+import os
 import sys
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections import deque
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, redirect_stderr, redirect_stdout, suppress
 from multiprocessing import get_context
 from multiprocessing.connection import Connection
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import msgspec
 
 from replication.errors import ReplicationError
-from replication.lab.submission import CPU_S, run_with_limits, send
+from replication.lab.submission import (
+    CPU_S,
+    OUTPUT_BUFFER,
+    Server,
+    Work,
+    describe_error,
+    run_with_limits,
+    send,
+    send_error,
+)
 from replication.portability import cpu_ticks, is_linux, system_name
 
 IDLE_S = 20.0  # this long without a response and without CPU use counts as a hang
 POLL_STEPS = 20
 ANSWER_BYTES_MAX = 64 << 20  # a history is under 1 MiB
 BACKENDS = ("leader.raft", "leaderless.dynamo")  # every scenario loads its other side too
+HAS_SUBPROCESSES = sys.platform != "emscripten"
 T = TypeVar("T")
 
 
@@ -66,6 +81,52 @@ class Sandbox:
         return any(self._connection.poll(IDLE_S / POLL_STEPS) for _ in range(POLL_STEPS))
 
 
+class InProcessConnection:
+    """Runs ``work`` in this process, without limits, and acts as the pipe to it."""
+
+    def __init__(self, work: Work, *arguments: Any) -> None:
+        self._responses = _ResponseQueue()
+        self._server = self._serve(work, arguments)
+        self._resume(None)
+
+    def _serve(self, work: Work, arguments: tuple[Any, ...]) -> Server:
+        connection = cast(Connection, self._responses)
+        try:
+            if (server := work(connection, *arguments)) is not None:
+                yield from server
+        except GeneratorExit:
+            raise
+        except BaseException as error:
+            send_error(connection, describe_error(error))
+
+    def _resume(self, request: bytes | None) -> None:
+        with (
+            redirect_stdout(OUTPUT_BUFFER),
+            redirect_stderr(OUTPUT_BUFFER),
+            suppress(StopIteration),
+        ):
+            next(self._server) if request is None else self._server.send(request)
+
+    def send_bytes(self, request: bytes) -> None:
+        self._resume(request)
+
+    def poll(self, timeout_s: float) -> bool:
+        return True
+
+    def recv_bytes(self, size_max: int) -> bytes:
+        if not self._responses:
+            raise EOFError
+        return self._responses.popleft()
+
+    def close(self) -> None:
+        self._server.close()
+        OUTPUT_BUFFER.take()  # or the next sandbox would report this output
+
+
+class _ResponseQueue(deque[bytes]):
+    send_bytes = deque.append
+
+
 def isolation_warning() -> str:
     """Return a warning for graders if this system cannot fully isolate student code, else ""."""
     if is_linux():
@@ -77,7 +138,7 @@ def isolation_warning() -> str:
 
 
 @contextmanager
-def sandbox(work: Callable[..., None], *arguments: Any, cpu_s: int = CPU_S) -> Iterator[Sandbox]:
+def sandbox(work: Work, *arguments: Any, cpu_s: int = CPU_S) -> Iterator[Sandbox]:
     """Run ``work(connection, *arguments)`` in a subprocess for the length of a ``with`` block.
 
     It may use ``cpu_s`` of CPU time, within the other limits of ``run_with_limits``.
@@ -86,6 +147,10 @@ def sandbox(work: Callable[..., None], *arguments: Any, cpu_s: int = CPU_S) -> I
     state. A fork of the grader itself would have the hidden seeds in its memory. On macOS and
     Windows it is a new interpreter.
     """
+    if not HAS_SUBPROCESSES:
+        with closing(InProcessConnection(work, *arguments)) as connection:
+            yield Sandbox(cast(Connection, connection), os.getpid())
+        return
     if sys.platform == "linux":
         context = get_context("forkserver")
         context.set_forkserver_preload(["__main__", work.__module__, *BACKENDS])

@@ -22,7 +22,7 @@ from replication.lab.stepped_cluster import (
     ReplicaFailed,
     SteppedCluster,
 )
-from replication.lab.submission import OUTPUT_BUFFER, Source, load_submission, send
+from replication.lab.submission import OUTPUT_BUFFER, Server, Source, load_submission, send
 from replication.protocol import MILLISECOND_NS
 from replication.simulation.loop import hang_watchdog
 
@@ -50,12 +50,12 @@ class ScheduleOutput(msgspec.Struct, frozen=True):
     printed: str = ""
 
 
-def serve_schedules(connection: Connection, source: Source, options: Schedules) -> None:
+def serve_schedules(connection: Connection, source: Source, options: Schedules) -> Server:
     """Run each ``Schedule`` that arrives on ``connection``, and reply with a ``ScheduleOutput``."""
     backend = load_submission(source).backend
     with hang_watchdog():
         while True:
-            schedule = msgspec.msgpack.decode(connection.recv_bytes(), type=Schedule)
+            schedule = msgspec.msgpack.decode((yield), type=Schedule)
             cluster = SteppedCluster(backend, options, schedule.size, schedule.seed)
             actions: Iterable[Action] | None = schedule.actions
             if actions is None:

@@ -9,7 +9,7 @@ import linecache
 import os
 import signal
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from copy import copy
 from importlib.abc import InspectLoader
 from importlib.machinery import ModuleSpec
@@ -112,6 +112,9 @@ class ErrorResponse(msgspec.Struct, frozen=True):
     error: str
 
 
+# Work that answers many requests. It gets each from ``yield``, so it needs no thread to wait in.
+Server = Generator[None, bytes, None]
+Work = Callable[..., Server | None]
 Command = Sequence[Any]  # a method of ``ReplicaHost``, and its arguments
 # The answer is the value read, b"" for a write, or None for a key without a value.
 Answer = bytes | ErrorResponse | None
@@ -146,7 +149,7 @@ def run_seed(
     send(connection, result)
 
 
-def serve_script_steps(connection: Connection, source: Source, members: Sequence[str]) -> None:
+def serve_script_steps(connection: Connection, source: Source, members: Sequence[str]) -> Server:
     """Run one replica of the student's code, and execute the steps sent over ``connection``.
 
     The replica is the first of ``members``. Each step is answered with a ``StepOutput``.
@@ -154,7 +157,7 @@ def serve_script_steps(connection: Connection, source: Source, members: Sequence
     hosted = ReplicaHost(load_submission(source).backend, tuple(members))
     with hang_watchdog():
         while True:
-            step, *arguments = msgspec.msgpack.decode(connection.recv_bytes())
+            step, *arguments = msgspec.msgpack.decode((yield))
             send(connection, getattr(hosted, step)(*arguments))
 
 
@@ -214,9 +217,7 @@ def _shared_state_error(source: Source, backend: seam.Backend) -> str:
     )
 
 
-def run_with_limits(
-    connection: Connection, seconds: int, work: Callable[..., None], *arguments: Any
-) -> NoReturn:
+def run_with_limits(connection: Connection, seconds: int, work: Work, *arguments: Any) -> NoReturn:
     """Call ``work(connection, *arguments)`` with CPU, memory and file access restricted, and exit.
 
     If it raises an exception or uses more than ``seconds`` of CPU time, the response has only the
@@ -225,11 +226,9 @@ def run_with_limits(
     die_with_launcher()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the grader decides what Ctrl-C means
 
-    def fail(message: str) -> None:
-        send(connection, {"error": message, "printed": OUTPUT_BUFFER.take()})
-
     def out_of_time() -> NoReturn:
-        fail(OUT_OF_TIME)  # report directly: the submission could catch any exception
+        # Report directly, because the submission could catch any exception.
+        send_error(connection, OUT_OF_TIME)
         os._exit(0)
 
     limit_cpu_time(seconds, out_of_time)
@@ -240,12 +239,25 @@ def run_with_limits(
     sys.stdout = sys.stderr = OUTPUT_BUFFER
     sys.addaudithook(_audit_hook)
     try:
-        work(connection, *arguments)
+        if (server := work(connection, *arguments)) is not None:
+            next(server)
+            while True:
+                server.send(connection.recv_bytes())
     except EOFError:
         pass  # a script has ended
     except BaseException as error:
-        fail(f"{type(error).__name__}: {error}".removesuffix(": ") + format_error_location(error))
+        send_error(connection, describe_error(error))
     os._exit(0)
+
+
+def send_error(connection: Connection, message: str) -> None:
+    """Respond with an error, and with what the submission has printed."""
+    send(connection, {"error": message, "printed": OUTPUT_BUFFER.take()})
+
+
+def describe_error(error: BaseException) -> str:
+    """Return the type, message and location of an exception that a submission raised."""
+    return f"{type(error).__name__}: {error}".removesuffix(": ") + format_error_location(error)
 
 
 def _audit_hook(event: str, arguments: tuple[Any, ...]) -> None:

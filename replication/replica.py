@@ -4,8 +4,12 @@ A subclass of :class:`Replica` defines the behaviour of one node. ``make(YourRep
 like any other: ``--leader your_module:backend`` or ``--leaderless your_module:backend``.
 
 Effects happen in program order, and no message or reply leaves a node before its earlier writes to
-``disk`` are durable. Time, randomness and messages come only from ``self``, so the same seed gives
-the same run, and every failure is reproducible.
+``disk`` are durable. A node can crash between any two effects, so a message or reply does not wait
+for a later write. The labs treat writes as atomic if no message or reply lies between them; the
+fuzzer may also crash a node between two such writes.
+
+Time, randomness and messages come only from ``self``, so the same seed gives the same run, and
+every failure is reproducible.
 """
 
 import sys

@@ -5,8 +5,8 @@ files that its parts need. A part has one or more of these checks:
 
 - ``scenario``: a simulated run, as clients observe it. It passes when every ``[[expect]]`` is met.
 - ``swarm``: fuzzing; the same, with a different workload and different faults for each seed.
-- ``script``: rare interleavings of messages and restarts, applied to one replica. A scenario may
-  also have a script, so that a bug is found regardless of the seeds.
+- ``script``: rare interleavings of messages, crashes and long outages, applied to one replica. A
+  scenario may also have a script, so that a bug is found regardless of the seeds.
 - ``schedules``: random message-level schedules of a whole cluster, with invariants that are checked
   after every step (``replication.lab.events``).
 - ``question``: questions about runs of the two built-in clusters, for experiments.

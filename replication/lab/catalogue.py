@@ -10,6 +10,7 @@ from replication.errors import ConfigError, UnknownName, check_format
 from replication.lab.student_toml import read_student_toml
 from replication.plan.files import read_toml
 from replication.plan.problems import did_you_mean
+from replication.wording.phrases import join_names
 from replication.wording.suggestions import same_name
 
 T = TypeVar("T")
@@ -52,6 +53,7 @@ class Schedules(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     contexts: bool = False  # a write may carry the causal context of an earlier read
     clock_jumps: bool = False  # one replica's clock may jump ahead, so its timer fires first
     heal_ms: int = 0  # at the end, run without faults for at most this long
+    paused: int = 0  # further schedules, in which the whole cluster sometimes pauses for years
 
 
 class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -69,6 +71,7 @@ class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     rule: str = ""  # a file of additional checks on the history of a scenario or a swarm
     seeds: int = 1  # number of seeds that a student sees
     hidden: int = 0  # number of additional seeds used in grading
+    long_outages: bool = True  # if false, years pass neither in the script nor in the schedules
 
 
 class Twist(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -81,6 +84,7 @@ class Twist(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     name: str
     task: str  # added to the sheet
     part: Part  # checked in addition to the lab's own parts
+    expires: bool = False  # the task asks for a time limit, so no part has long outages
 
 
 class Lab(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -157,7 +161,10 @@ class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def parts(self, lab: Lab) -> list[Part]:
         """Return the graded parts of ``lab``, plus the part for the extra requirement, if any."""
         twist = self.twist(lab)
-        return [*lab.part] if twist is None else [*lab.part, twist.part]
+        parts = [*lab.part] if twist is None else [*lab.part, twist.part]
+        if twist is not None and twist.expires:
+            return [msgspec.structs.replace(part, long_outages=False) for part in parts]
+        return parts
 
     @property
     def experiment_seed(self) -> int:
@@ -221,7 +228,10 @@ def read_lab(folder: Path) -> Lab:
 def read_task(folder: Path) -> Task:
     """Return the assignment in a directory; raise ConfigError if there is none."""
     if (task := find_task(folder)) is None:
+        started = sorted(str(lock.parent) for lock in folder.glob(f"*/{LOCK}"))
         hint = "create one with: replication lab start 5 quorums"
+        if started:
+            hint = f"name the folder of your lab: {join_names(started, None, 'or')}"
         raise ConfigError([f"{folder} is not a lab folder: {LOCK} is missing; {hint}"])
     return task
 

@@ -24,7 +24,8 @@ from replication.lab import scheduler, submission
 from replication.lab.answers import check_answer
 from replication.lab.catalogue import ANSWERS, COMMON_SEED, Lab, Part, Task
 from replication.lab.diagnosis import PartFailure, diagnose_history
-from replication.lab.sandbox import Sandbox, SubmissionError, sandbox
+from replication.lab.fault_model import CRASH_HINT
+from replication.lab.sandbox import SubmissionError, sandbox
 from replication.lab.schedules import ScheduleChecker, draw_schedules
 from replication.lab.scripted import MEMBERS, HintedFailure, ScriptedNode
 from replication.lab.student_toml import parse_student_toml
@@ -354,7 +355,8 @@ def run_schedules(lab: Lab, part: Part, source: Source, seed: int) -> PartFailur
     """Run the random schedules of ``part``; return the first violation, or None."""
     assert part.schedules is not None, f"{part.name} has no schedules"
     with open_schedule_checker(lab, part, source) as checker:
-        return next(filter(None, map(checker.check, draw_schedules(part.schedules, seed))), None)
+        drawn = draw_schedules(part.schedules, seed, part.long_outages)
+        return next(filter(None, map(checker.check, drawn)), None)
 
 
 @contextmanager
@@ -373,21 +375,27 @@ def run_script(lab: Lab, part: Part, source: Source) -> PartFailure | None:
     starter = import_course_file(lab.starter)
     with sandbox(submission.serve_script_steps, source, MEMBERS) as process:
         cases = load_check_functions(lab.folder / part.script)
-        misses = (_run_script_case(process, case, starter) for case in cases)
+        misses = (
+            _run_script_case(ScriptedNode(process, starter, part.long_outages), case, starter)
+            for case in cases
+        )
         return next(filter(None, misses), None)
 
 
-def _run_script_case(process: Sandbox, case: ScriptCase, starter: ModuleType) -> PartFailure | None:
-    node = ScriptedNode(process, starter)
+def _run_script_case(
+    node: ScriptedNode, case: ScriptCase, starter: ModuleType
+) -> PartFailure | None:
     try:
         node.reset()
         case(node, starter)
     except (AssertionError, SubmissionError) as error:
-        hint = " ".join((case.__doc__ or "").split())
+        message, hint = str(error), " ".join((case.__doc__ or "").split())
         if isinstance(error, HintedFailure):
             hint = error.hint
+        if node.crash:  # the same case has passed with a crash after the step
+            message, hint = f"{message}. n1 had crashed {node.crash}", CRASH_HINT
         return PartFailure(
-            str(error), hint=hint, printed=node.printed, script_steps=node.applied_steps
+            message, hint=hint, printed=node.printed, script_steps=node.applied_steps
         )
     except (LookupError, ValueError, AttributeError, StopIteration):
         # The test case depends on a message that the replica did not send.

@@ -6,11 +6,13 @@ import msgspec
 
 from replication.analysis.analyse import RunHeader, analyse_run
 from replication.analysis.findings import ExpectationResult, RunFindings, SideFindings
+from replication.analysis.metrics.lookup import format_metric
 from replication.checker.findings import Verdict, Witness
 from replication.history import History, Outcome, Phase
 from replication.lab.catalogue import Part
 from replication.lab.scheduler import Schedule
-from replication.plan.metrics import metric_path
+from replication.plan.metrics import metric_label, metric_path
+from replication.plan.model import Expectation
 from replication.plan.plan import Plan
 from replication.trace.focus import witness_operations
 
@@ -157,9 +159,23 @@ def _worst_failure(
             witness_hint=hint_from_witness(history, witness),
         )
     first = min(missed, key=lambda result: result.verdict is Verdict.UNKNOWN)
-    message = f"expected: {first.words}; observed: {first.observed}"
+    expected = next(expected for expected in plan.expectations if expected.place == first.place)
     name = subjects[first.place]
+    message = _describe_miss(expected, first)
     return PartFailure(message, (), _find_hint(part, plan, name), failed_check=name)
+
+
+def _describe_miss(expected: Expectation, result: ExpectationResult) -> str:
+    """Return the expected and the observed value in the same unit."""
+    if expected.measure is None:
+        return f"expected: {result.words}; observed: {result.observed}"
+    bounds = {"above ": expected.above, "below ": expected.below, "": expected.equals}
+    wanted = " and ".join(
+        word + format_metric(expected.measure, bound)
+        for word, bound in bounds.items()
+        if bound is not None
+    )
+    return f"{metric_label(expected.measure)}: {result.observed}, but must be {wanted}"
 
 
 def hint_from_witness(history: History, witness: Witness) -> str:

@@ -61,6 +61,10 @@ class Event:
     sent: list[tuple[str, Any]] = field(default_factory=list)  # (to, message)
     answered: list[Operation] = field(default_factory=list)  # successfully
     refused: list[Operation] = field(default_factory=list)
+    # If the replica crashed within the step, this says where. The output then ends at that point,
+    # whereas ``role`` and ``values`` are those that the whole step would have left in memory.
+    crash: str = ""
+    restart: "Event | None" = None  # the event that follows such a crash
 
     @property
     def sender(self) -> str:
@@ -74,6 +78,10 @@ class Event:
     def stored(self, key: str) -> Value | None:
         """Return the value of ``key`` in ``self.values``; the first one if there are siblings."""
         return next(iter(self.values.get(key, ())), None)
+
+    def kept(self, key: str) -> Value | None:
+        """Like ``stored``, but after the restart if the replica crashed within this step."""
+        return (self.restart or self).stored(key)
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,7 +163,10 @@ class _Reader:
             raw.leader,
             self._values[raw.node],
             sent=[(to, self._decode(packed)) for to, packed in raw.sent],
+            crash=raw.crash,
         )
+        if self.events and self.events[-1].crash:
+            self.events[-1].restart = event
         if raw.received is not None:
             event.cause, event.message = self.events[raw.received[0]], self._decode(raw.received[1])
         if (request := raw.request) is not None:

@@ -6,9 +6,10 @@ from typing import Any
 from replication import protocol as seam
 from replication.history.steps import Arrow, Row, Trace
 from replication.lab.catalogue import Schedules
+from replication.lab.fault_model import OUTAGE_TEXT
 from replication.lab.scheduler import Schedule, run_actions
 from replication.lab.scripted import TRACE_PREFIX
-from replication.lab.stepped_cluster import START_NS, RawEvent, SteppedCluster
+from replication.lab.stepped_cluster import START_NS, Action, RawEvent, SteppedCluster
 from replication.lab.submission import ErrorResponse, ReplicaHost, StepOutput
 from replication.protocol import MILLISECOND_NS
 from replication.simulation.printing import StateFormatter, state_changes
@@ -62,7 +63,7 @@ class _Replay:
         row, printer = Row(0, self.me, ""), self.printer
         self._record_input(step, arguments, row, len(self.rows))
         self.rows.append(row)
-        before = {} if step == "start" else printer.state_entries(self.hosted.core.replica)
+        before = {} if step.startswith("start") else printer.state_entries(self.hosted.core.replica)
         output, raised = StepOutput(), False
         try:
             output = getattr(self.hosted, step)(*arguments)
@@ -74,6 +75,8 @@ class _Replay:
         row.changes = state_changes(before, printer.state_entries(replica))
         row.state, row.at_ns = printer.state_summary(replica), self.hosted.ms * MILLISECOND_NS
         self._record_output(output, row, len(self.rows) - 1)
+        if output.crash:
+            row.words += f"; {self.me} crashes {output.crash}"
         idle = step == "wait" and not (output.sent or output.responses or row.changes)
         self.idle_ms = self.idle_ms + arguments[0] if idle else 0
         return not raised
@@ -85,7 +88,13 @@ class _Replay:
                 kind, row.content = self.printer.format_message(message)
                 row.words = f"{sender} sends {kind}"
                 self.arrows.append(Arrow(sender, self.me, kind, None, row_index))
-            case "submit", (_, key, value, _):
+            case "crash", (_, inner, *rest):
+                self._record_input(inner, rest, row, row_index)
+            case "isolate", _:
+                row.words, row.label = f"{self.me} is isolated for {OUTAGE_TEXT}", "isolated"
+            case "start_late", _:
+                row.words, row.label = f"{self.me} restarts after {OUTAGE_TEXT}", "restarts"
+            case "submit", (_, key, value, *_):
                 what = "reads" if value is None else f"writes {repr(value)[1:40]}"
                 row.words, row.content = f"a client {what}", [("key", key)]
                 self.arrows.append(Arrow(CLIENT, self.me, what, None, row_index))
@@ -161,6 +170,15 @@ class _RecordedCluster(SteppedCluster):
         super().__init__(backend, options, size, seed)
         self.rows: list[Row] = []
         self._printer = StateFormatter(data=True)
+        self._is_after_pause = False  # no row mentions the latest pause yet
+
+    def apply(self, action: Action) -> None:
+        first = len(self.rows)
+        super().apply(action)
+        self._is_after_pause |= action.pause
+        if self._is_after_pause and self.rows[first:]:
+            self.rows[first].words = f"{OUTAGE_TEXT.capitalize()} pass. {self.rows[first].words}"
+            self._is_after_pause = False
 
     def type_name(self, node: str, packed: bytes) -> str:
         return type(self.cores[node].decoder.decode(packed)).__name__
@@ -182,6 +200,8 @@ class _RecordedCluster(SteppedCluster):
             row.words += f" and becomes {event.role}"
         elif event.kind == "timer" and event.sent:
             row.words += f" and sends {self.type_name(event.node, event.sent[0][1])}"
+        if event.crash:
+            row.words += f"; it crashes {event.crash}"
         for to, packed in event.sent:
             row.content.append((f"to {to}", printer.format_value(core.decoder.decode(packed))))
 

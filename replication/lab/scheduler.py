@@ -30,6 +30,8 @@ CPU_S = 15  # for all schedules of a seed, which take about 1 s
 CLIENTS = 3  # if clients retry
 TIMER_WAIT_MAX_NS = 1_000 * MILLISECOND_NS  # a later timer is only a request's deadline
 RELEASED_MAX = 8  # old messages that arrive at one replica together
+CRASHES_MAX = 10  # within steps, per schedule, so that the cluster still makes progress
+PAUSES_MAX = 5  # per schedule, so that times fit into 64 bits
 
 
 class Schedule(msgspec.Struct, frozen=True):
@@ -38,6 +40,7 @@ class Schedule(msgspec.Struct, frozen=True):
     seed: int  # also of the replicas' own randomness
     size: int
     actions: list[Action] | None = None
+    has_pauses: bool = False
 
 
 class ScheduleOutput(msgspec.Struct, frozen=True):
@@ -59,8 +62,26 @@ def serve_schedules(connection: Connection, source: Source, options: Schedules) 
             cluster = SteppedCluster(backend, options, schedule.size, schedule.seed)
             actions: Iterable[Action] | None = schedule.actions
             if actions is None:
-                actions = Scheduler(cluster, options, Random(schedule.seed)).actions()
+                drawn = Scheduler(cluster, options, Random(schedule.seed)).actions()
+                actions = add_crashes_and_pauses(drawn, cluster, schedule)
             send(connection, run_actions(cluster, actions))
+
+
+def add_crashes_and_pauses(
+    actions: Iterable[Action], cluster: SteppedCluster, schedule: Schedule
+) -> Iterator[Action]:
+    """Let some of ``actions`` crash within their step, and some follow a long pause.
+
+    A replica that always writes before it sends has no point at which to crash within a step.
+    """
+    rng = Random(f"{schedule.seed} crashes and pauses")
+    crash_rate, pauses_left = rng.choice((0, 0.05, 0.3)), PAUSES_MAX * schedule.has_pauses
+    for action in actions:
+        may_crash = action.kind != "heal" and cluster.crash_count < CRASHES_MAX
+        crash = rng.randint(1, 12) if may_crash and rng.random() < crash_rate else 0
+        pause = pauses_left > 0 and rng.random() < (0.3 if action.kind == "restart" else 0.01)
+        pauses_left -= pause
+        yield msgspec.structs.replace(action, crash=crash, pause=pause)
 
 
 def run_actions(cluster: SteppedCluster, actions: Iterable[Action]) -> ScheduleOutput:

@@ -9,6 +9,7 @@ import msgspec
 from replication.lab.catalogue import Schedules
 from replication.lab.diagnosis import PartFailure
 from replication.lab.events import Run, Violation, read_run
+from replication.lab.fault_model import OUTAGE_TEXT
 from replication.lab.sandbox import Sandbox, SubmissionError
 from replication.lab.scheduler import Schedule, ScheduleOutput
 
@@ -38,7 +39,8 @@ class ScheduleChecker:
         earliest = min(self._violations(run), key=lambda found: found[0].event.index, default=None)
         if earliest is not None:
             violation, invariant = earliest
-            message, last = str(violation), output.events[violation.event.index]
+            last = output.events[violation.event.index]
+            message = str(violation) + _describe_faults(output, violation.event.index)
             hint = violation.hint or " ".join((invariant.__doc__ or "").split())
         elif output.error and output.events:
             message, last, hint = output.error, output.events[-1], ""
@@ -98,7 +100,21 @@ class ScheduleChecker:
         return failure
 
 
-def draw_schedules(options: Schedules, seed: int) -> list[Schedule]:
+def _describe_faults(output: ScheduleOutput, index: int) -> str:
+    """Return sentences on a crash within a step and on a pause that preceded event ``index``."""
+    last, text = output.events[index], ""
+    crashes = [e.crash for e in output.events[: index + 1] if e.crash and e.node == last.node]
+    if crashes:
+        text += f". {last.node} had crashed {crashes[-1]}"
+    if any(action.pause and action.id <= last.action for action in output.actions):
+        text += f". Earlier, all replicas were paused for {OUTAGE_TEXT}: does anything expire?"
+    return text
+
+
+def draw_schedules(options: Schedules, seed: int, long_outages: bool = True) -> list[Schedule]:
     """Return the schedules of ``seed``. The sandbox draws their actions as they run."""
     rng = Random(seed)
-    return [Schedule(rng.getrandbits(32), rng.choice(options.nodes)) for _ in range(options.count)]
+    return [
+        Schedule(rng.getrandbits(32), rng.choice(options.nodes), has_pauses=number >= options.count)
+        for number in range(options.count + options.paused * long_outages)
+    ]

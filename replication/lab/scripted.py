@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import reduce
-from itertools import islice, product
+from itertools import count, islice, product
 from operator import or_
 from types import ModuleType
 from typing import TYPE_CHECKING, NamedTuple
@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from replication.compat import old_names, with_old_keywords, with_old_members
+from replication.lab.fault_model import OUTAGE_TEXT
 from replication.lab.sandbox import Sandbox, SubmissionError
 from replication.lab.submission import Answer, Command, ErrorResponse, StepOutput
 from replication.replica import Record, Value
@@ -121,8 +122,8 @@ class ScriptedNode:
     helpers. ``step_sequences`` generates every order of a few steps.
     """
 
-    def __init__(self, sandbox: Sandbox, lab: ModuleType) -> None:
-        self._sandbox = sandbox
+    def __init__(self, sandbox: Sandbox, lab: ModuleType, long_outages: bool = True) -> None:
+        self._sandbox, self._long_outages = sandbox, long_outages
         self._decoder = message_decoder(lab)
         self._request_count = 0
         self._setup_steps: list[Command] = []  # all steps since ``reset``
@@ -130,11 +131,12 @@ class ScriptedNode:
         self.answers: dict[int, Answer] = {}  # by request
         self.values: dict[str, Value | list[Value]] = {}
         self.role = ""
+        self.crash = ""  # where the replica crashed within a step since ``reset``, if it did
         self.printed = ""  # output of the submission since ``reset``
 
     def reset(self) -> None:
         """Reset all state, including the disk."""
-        self.answers, self.printed = {}, ""
+        self.answers, self.crash, self.printed = {}, "", ""
         self._run_step("begin")
 
     def deliver(self, sender: str, message: Record) -> SentMessages:
@@ -150,6 +152,12 @@ class ScriptedNode:
         self._request_count += 1
         return self._request_count, self._run_step("submit", self._request_count, key, data, after)
 
+    def retry(self, request: int, key: str, data: bytes) -> tuple[int, SentMessages]:
+        """Submit the write ``request`` again, as its client would; the result is as for ``put``."""
+        self._request_count += 1
+        sent = self._run_step("submit", self._request_count, key, data, 0, request)
+        return self._request_count, sent
+
     def get(self, key: str) -> tuple[int, SentMessages]:
         """Submit a client read; the result is as for ``put``."""
         self._request_count += 1
@@ -159,6 +167,10 @@ class ScriptedNode:
         """Return whether a request succeeded; an error response does not count."""
         return request in self.answers and not isinstance(self.answers[request], ErrorResponse)
 
+    def has_refused(self, request: int) -> bool:
+        """Return whether the replica has told the client that a request had no effect."""
+        return self.answers.get(request) == ErrorResponse("NotLeader")
+
     def advance_time(self, after_ms: int) -> SentMessages:
         """Advance the clock by ``after_ms``, firing due timers; return the messages sent."""
         return self._run_step("wait", after_ms)
@@ -166,6 +178,40 @@ class ScriptedNode:
     def restart(self) -> SentMessages:
         """Crash and restart the replica, keeping only its disk; return the messages it sends."""
         return self._run_step("start")
+
+    def crashes(self, step: Step) -> Iterator[SentMessages]:
+        """Crash the replica after ``step``, and then at each point within it (``fault_model``).
+
+        Each time, yields the messages sent before the crash, once the replica has restarted. Every
+        attempt starts from the state that the replica has at this call, as does the next step.
+        """
+        setup = self._setup_steps
+        for point in count():
+            self._rewind(setup)
+            sent = self._run_step("crash", point, *step.command)
+            if point and not self.crash:
+                self._rewind(setup)
+                return
+            self.restart()
+            yield sent
+
+    def outages(self) -> Iterator[str]:
+        """Keep the replica down for years, and then isolated; yield a description after each.
+
+        Both start from the state that the replica has at this call. Yields nothing in a course
+        whose twist asks for a time limit.
+        """
+        setup = self._setup_steps
+        for command, state in (("start_late", "down"), ("isolate", "isolated")):
+            if self._long_outages:
+                self._rewind(setup)
+                self._run_step(command)
+                yield f"was {state} for {OUTAGE_TEXT}"
+
+    def _rewind(self, steps: Sequence[Command]) -> None:
+        self.reset()
+        for command in steps:
+            self._run_step(*command)
 
     @with_old_keywords
     def run_sequences(self, sequences: Iterable[Sequence[Step]]) -> Iterator[list[StepResult]]:
@@ -205,6 +251,7 @@ class ScriptedNode:
         output = self._receive_output()
         self.answers |= output.responses
         self.values, self.role = output.values, output.role
+        self.crash = output.crash or self.crash
         return self._decode_messages(output)
 
     def _step_result(self, description: str, step: Step, output: StepOutput) -> StepResult:

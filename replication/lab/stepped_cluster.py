@@ -15,6 +15,7 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication import protocol as seam
 from replication.errors import OperationError
 from replication.lab.catalogue import Schedules
+from replication.lab.fault_model import OUTAGE_MS, crash_points
 from replication.lab.submission import create_core
 from replication.plan.hardware import DiskSettings
 from replication.protocol import MILLISECOND_NS
@@ -49,6 +50,8 @@ class Action(msgspec.Struct, frozen=True, array_like=True):
     after: int = 0  # the read whose causal context a write carries; 0 for a blind write
     repeats: int = 0  # the earlier write of which this is a delayed duplicate
     jump: bool = False  # only the clock of ``node`` advances, at least to its timer
+    crash: int = 0  # if not 0, selects the point at which a step crashes, if the step has any
+    pause: bool = False  # before the action, ``OUTAGE_MS`` pass in which no replica takes a step
 
 
 class SubmittedRequest(msgspec.Struct, frozen=True, array_like=True):
@@ -78,6 +81,7 @@ class RawEvent(msgspec.Struct, array_like=True):
     role: str = ""
     leader: str = ""
     values: bytes | None = None  # encoded; None if the step did not change them
+    crash: str = ""  # where the replica crashed within the step; the next event is its restart
 
 
 class ReplicaFailed(Exception):
@@ -105,6 +109,8 @@ class SteppedCluster:
         self._randoms = {node: Random(f"{seed} {node}") for node in self.members}
         self._values = dict.fromkeys(self.members, b"")
         self._action_id = 0
+        self._crash_point = 0
+        self.crash_count = 0  # within steps
         self._write_count = 0
         self._requests: dict[int, SubmittedRequest] = {}
         self._unacknowledged: dict[str, SubmittedRequest] = {}  # by writer
@@ -117,7 +123,9 @@ class SteppedCluster:
 
     def apply(self, action: Action) -> None:
         """Carry out an action, and append the resulting steps to ``events``."""
-        self._action_id = action.id
+        self._action_id, self._crash_point = action.id, action.crash
+        if action.pause:
+            self._now_ns += OUTAGE_MS * MILLISECOND_NS
         match action.kind:
             case "deliver":
                 if action.message in self._messages:
@@ -265,6 +273,9 @@ class SteppedCluster:
         except Exception as error:
             summary = f"{type(error).__name__}: {error}".removesuffix(": ")
             raise ReplicaFailed(summary + format_error_location(error)) from error
+        if self._crash_point and (points := crash_points(effects)):
+            performed, event.crash = points[self._crash_point % len(points)]
+            effects = effects[:performed]
         if persists := [effect for effect in effects if isinstance(effect, seam.Persist)]:
             self._disks[node].begin_sync(persists)
             self._disks[node].end_sync()
@@ -277,6 +288,9 @@ class SteppedCluster:
         event.role, event.leader = core.replica.role, core.replica.leader
         if values != self._values[node]:
             event.values = self._values[node] = values
+        if event.crash:
+            self._crash_point, self.crash_count = 0, self.crash_count + 1
+            self._restart(node)
 
     def _send(self, event: RawEvent, to: str, packed: bytes) -> None:
         position = 0

@@ -25,6 +25,7 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication import protocol as seam
 from replication.errors import OperationError
 from replication.history import History
+from replication.lab.fault_model import OUTAGE_MS, crash_points
 from replication.plan.hardware import DiskSettings
 from replication.plan.scenario import make_plan, read_scenario
 from replication.portability import die_with_launcher, limit_cpu_time, limit_memory
@@ -49,6 +50,7 @@ OUT_OF_TIME = (
 )
 # A script's clock starts above 0, so that a timestamp lost in a restart (0) lies in the past.
 SCRIPT_START_MS = 1_000
+PUNCTUAL_TIMERS = 2_000  # fire on time in a long isolation, to exhaust a limit on retries
 MEMORY_BYTES = 1 << 30
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 _READABLE = (".py", ".pyc", ".so", "entry_points.txt", "METADATA")  # to import and find backends
@@ -127,6 +129,7 @@ class StepOutput(msgspec.Struct, frozen=True):
     responses: dict[int, Answer] = {}  # by request
     values: dict[str, Value | list[Value]] = {}
     role: str = ""
+    crash: str = ""  # where the replica crashed within the step, if it did
     error: str = ""
     printed: str = ""
     # Of ``ReplicaHost.run_sequences``: outputs by sequence and step.
@@ -277,6 +280,7 @@ class ReplicaHost:
 
     def __init__(self, backend: seam.Backend, members: tuple[str, ...]) -> None:
         self._backend, self._members = backend, members
+        self._crash_point = 0
 
     def begin(self) -> StepOutput:
         """Reset all state, including the disk, and start the replica."""
@@ -292,6 +296,36 @@ class ReplicaHost:
         membership = seam.Membership(self._members[0], self._members)
         self.core = create_core(self._backend, membership, Random(self._boot_count))
         return self._apply_effects(self.core.start(self._now(), self._disk))
+
+    def start_late(self) -> StepOutput:
+        """Restart the replica after it was down for ``OUTAGE_MS``."""
+        self.ms += OUTAGE_MS
+        return self.start()
+
+    def isolate(self) -> StepOutput:
+        """Let ``OUTAGE_MS`` pass, and drop all messages that the replica sends meanwhile.
+
+        After ``PUNCTUAL_TIMERS``, timers fire ever later, as on a machine that pauses.
+        """
+        effects: list[seam.Effect] = []
+        until_ms, fired = self.ms + OUTAGE_MS, 0
+        while (at_ns := self.core.wake_at()) is not None and self.ms < until_ms:
+            earliest_ms = self.ms if fired < PUNCTUAL_TIMERS else 2 * self.ms
+            self.ms = min(until_ms, max(earliest_ms, -(-at_ns // MILLISECOND_NS)))
+            effects += [e for e in self.core.wake(self._now()) if not isinstance(e, seam.Send)]
+            fired += 1
+        self.ms = max(self.ms, until_ms)
+        return self._apply_effects(effects)
+
+    def crash(self, point: int, step: str, *arguments: Any) -> StepOutput:
+        """Run ``step`` only up to its crash point number ``point``, from 1, if it has that many.
+
+        The caller must restart the replica next.
+        """
+        self._crash_point = point
+        output: StepOutput = getattr(self, step)(*arguments)
+        self._crash_point = 0
+        return output
 
     def run_sequences(
         self, before: Sequence[Command], sequences: Sequence[Sequence[Command]]
@@ -312,14 +346,18 @@ class ReplicaHost:
         effects = self.core.receive(self._now(), sender, BytesValue(value=message))
         return self._apply_effects(effects)
 
-    def submit(self, number: int, key: str, value: bytes | None, after: int) -> StepOutput:
+    def submit(
+        self, number: int, key: str, value: bytes | None, after: int, repeats: int = 0
+    ) -> StepOutput:
         """Submit client request ``number``: a write of ``value``, or a read if that is None.
 
         A write carries the causal context from the response to the earlier request ``after``.
+        Each write has a client of its own, whose name no script uses in a message, unless it is a
+        retry of the request ``repeats``.
         """
         body: seam.RequestBody = storage_pb2.GetRequest(key=key)
         if value is not None:
-            write_id = storage_pb2.WriteId(client_id="c1", sequence=number)
+            write_id = storage_pb2.WriteId(client_id=f"client{repeats or number}", sequence=1)
             context = self._contexts.get(after, b"")
             body = storage_pb2.PutRequest(key=key, value=value, write_id=write_id, context=context)
         request = seam.Request(body, (self.ms + 10_000) * MILLISECOND_NS)
@@ -340,8 +378,10 @@ class ReplicaHost:
         return seam.Instant(self.ms * MILLISECOND_NS, self.ms * MILLISECOND_NS)
 
     def _apply_effects(self, effects: list[seam.Effect]) -> StepOutput:
-        output = StepOutput(printed=OUTPUT_BUFFER.take())
-        for effect in effects:
+        points = crash_points(effects)[self._crash_point - 1 :] if self._crash_point else []
+        performed, crash = points[0] if points else (len(effects), "")
+        output = StepOutput(crash=crash, printed=OUTPUT_BUFFER.take())
+        for effect in effects[:performed]:
             match effect:
                 case seam.Persist():
                     self._disk.begin_sync([effect])

@@ -254,6 +254,9 @@ def test_twist_is_solvable_and_rejects_the_published_solution(
         lab, apply_edits(read_solution(lab), edits), tmp_path, course, only=len(lab.part) + 1
     )
     assert solved.failure is None, solved.failure.message
+    if twist.expires:
+        text, task = apply_edits(read_solution(lab), edits), Task(lab.name, "ada", course)
+        assert not [*failures(lab, text, task, ("script", "schedules"))]
 
 
 CHOICES = [

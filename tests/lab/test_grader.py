@@ -135,7 +135,7 @@ def test_bad_submission_does_not_affect_the_others(
         archive.writestr("lab/lab.lock", LOCK.format(student="eve"))
         archive.writestr("lab/quorum.py", "import os\n")
     grades = {row.name: row for row in grade(submissions, out, workers=1)}
-    assert "writes acknowledged" in grades["ada"].words
+    assert "writes acknowledged: 0 %, but must be 100 %" in grades["ada"].words.replace("\xa0", " ")
     assert grades["bob"].words == "its lab.lock belongs to ada, who also submitted"
     assert grades["carl"].words == "quorum.py is missing"
     assert grades["dora"].words == "dora.zip is corrupt and cannot be unpacked"
@@ -237,6 +237,7 @@ def test_lab_can_be_started_and_submitted(tmp_path: Path, monkeypatch: pytest.Mo
     elsewhere = CliRunner().invoke(main, ["lab", "check"])
     assert elsewhere.exit_code == ExitCode.USAGE
     assert "is not a lab folder" in elsewhere.stderr
+    assert elsewhere.stderr.endswith("name the folder of your lab: quorums\n")
 
 
 @pytest.mark.parametrize("lab", all_labs(), ids=lambda lab: lab.name)
@@ -277,7 +278,7 @@ def test_script_reports_a_missing_message(tmp_path: Path) -> None:
     (tmp_path / repair.file).write_text(silent)
     result = check_lab(repair, Task(repair.name), tmp_path, only=3)[2]
     assert result.failure is not None
-    assert result.failure.message.endswith("n1 did not send the message that this check needs")
+    assert result.failure.message.endswith("and sent no Ask")
 
 
 def test_answers_without_a_lock_are_matched_to_their_lab(tmp_path: Path) -> None:

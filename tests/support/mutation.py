@@ -8,16 +8,21 @@ the operators are defined here:
 - use the default instead of reading from disk;
 - change a comparison, force a condition, or drop an operand of ``and`` or ``or``;
 - swap ``min`` and ``max``, or use one of their arguments; drop a ``+ 1`` or ``- 1``;
-- repeat an initialization or a reset at the start of a handler (an extra reset).
+- repeat an initialization or a reset at the start of a handler (an extra reset);
+- move a write to disk behind a later message or answer of the same block;
+- let stored state expire: at a restart, or while the replica runs.
+
+The last two also change the starter's code, which students may reorder or extend.
 
 A mutant is named after its function and its change, so other edits of the file do not rename it.
 """
 
 import ast
 from collections import Counter
-from collections.abc import Iterator
-from copy import deepcopy
+from collections.abc import Callable, Iterator
+from copy import copy, deepcopy
 from dataclasses import dataclass
+from itertools import combinations
 
 COMPARISONS = {
     ast.Lt: (ast.LtE, ast.Gt, ast.NotEq),
@@ -33,6 +38,9 @@ COMPARISONS = {
 }
 BLOCK_FIELDS = ("body", "orelse", "cases")
 HANDLERS = ("read", "write", "on_timer", "receive")
+OUTPUTS = ("send", "answer")
+DERIVED_STATE = ("self.applied", "self.versions")  # rebuilt from what is on disk
+EXPIRY_NS = 60 * 10**9  # longer than any simulation of a lab
 Change = tuple[str, ast.AST, list[ast.AST]]  # description, old node, the nodes that replace it
 
 
@@ -62,6 +70,7 @@ def make_mutants(solution: str, starter: str) -> list[Mutant]:
         for description, old, new in _change_statement(node)
     ]
     changes += _extra_resets(tree, [node for _, node in written])
+    changes += [*_late_writes(tree), *_expiries(tree)]
     mutants, names, texts = [], Counter(), {ast.unparse(tree)}
     for name, old, new in changes:
         names[name] += 1
@@ -176,10 +185,78 @@ def _handlers(tree: ast.AST) -> Iterator[tuple[str, ast.AST]]:
                 yield _case_place(function.name, case), case
 
 
+def _late_writes(tree: ast.AST) -> Iterator[Change]:
+    """Move each statement that writes to disk behind each later one that sends or answers."""
+    writers = _callers(tree, set(), _writes_to_disk)
+    senders = _callers(tree, {*OUTPUTS}, lambda node: False)
+    for function in _functions(tree):
+        for place, parent in [(function.name, function), *_statements(function, function.name)]:
+            for (first, write), (last, output) in combinations(
+                enumerate(getattr(parent, "body", [])), 2
+            ):
+                is_write = _writes_to_disk(write) or _calls(write, writers)
+                is_dispatch = isinstance(write, ast.Match) or isinstance(output, ast.Match)
+                if is_write and _calls(output, senders) and not is_dispatch:
+                    moved, body = copy(parent), parent.body
+                    moved.body = [*body[:first], *body[first + 1 : last + 1], write]
+                    moved.body += body[last + 1 :]
+                    yield f"{place}: move {_header(write)} after {_header(output)}", parent, [moved]
+
+
+def _writes_to_disk(node: ast.AST) -> bool:
+    return any(
+        isinstance(part, ast.Subscript)
+        and isinstance(part.ctx, ast.Store)
+        and ast.unparse(part.value) == "self.disk"
+        for part in ast.walk(node)
+    )
+
+
+def _calls(node: ast.AST, methods: set[str]) -> bool:
+    calls = (part for part in ast.walk(node) if isinstance(part, ast.Call))
+    return any(ast.unparse(call.func).removeprefix("self.") in methods for call in calls)
+
+
+def _callers(tree: ast.AST, methods: set[str], test: Callable[[ast.AST], bool]) -> set[str]:
+    """Return ``methods``, those that pass ``test``, and all that call them, except handlers."""
+    helpers = [function for function in _functions(tree) if function.name not in HANDLERS]
+    found = methods | {function.name for function in helpers if test(function)}
+    while more := {f.name for f in helpers if _calls(f, found)} - found:
+        found |= more
+    return found
+
+
+def _expiries(tree: ast.AST) -> Iterator[Change]:
+    """Let each value that ``start`` reads from disk expire, and the table of applied writes."""
+    functions = {function.name: function for function in _functions(tree)}
+    start, receive = functions["start"], functions["receive"]
+    is_late = ast.parse(f"self.now_ns > {EXPIRY_NS}", mode="eval").body
+    for statement in start.body:
+        for node in ast.walk(statement):
+            match node:
+                case ast.Call(function, [_, default]) if ast.unparse(function) == "self.disk.get":
+                    read = node
+                case ast.Call(args=[read]) | ast.For(iter=read) if ast.unparse(read) == "self.disk":
+                    default = ast.Dict([], [])
+                case _:
+                    continue
+            yield f"start: expire {ast.unparse(read)}", read, [ast.IfExp(is_late, default, read)]
+        reset = _as_reset(statement)
+        is_stored = "self.disk" in ast.unparse(statement)
+        if reset is not None and (is_stored or ast.unparse(reset.targets[0]) in DERIVED_STATE):
+            name, value = ast.unparse(reset.targets[0]), ast.unparse(reset.value)
+            [expiry] = ast.parse(
+                f"if self.now_ns > getattr(self, 'expires_ns', {EXPIRY_NS}):\n"
+                f"    self.expires_ns = self.now_ns + {EXPIRY_NS}\n"
+                f"    {name} = {value.replace('self.disk', '{}')}"
+            ).body
+            yield f"receive: expire {name}", receive.body[0], [expiry, receive.body[0]]
+
+
 def _replace(tree: ast.AST, old: ast.AST, new: list[ast.AST]) -> str:
     """Return the source of ``tree`` with ``new`` in place of ``old``."""
     copies: dict[int, ast.AST] = {}
-    copy = deepcopy(tree, copies)
+    mutant = deepcopy(tree, copies)
 
     class Replace(ast.NodeTransformer):
         def visit(self, node: ast.AST) -> ast.AST | list[ast.AST]:
@@ -187,4 +264,4 @@ def _replace(tree: ast.AST, old: ast.AST, new: list[ast.AST]) -> str:
                 return new if new[1:] else new[0]
             return self.generic_visit(node)
 
-    return ast.unparse(Replace().visit(copy))
+    return ast.unparse(Replace().visit(mutant))

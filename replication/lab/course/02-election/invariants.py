@@ -34,7 +34,7 @@ def term_never_decreases(run, lab):
     binding = lab.Ask | lab.Vote | _leader_message(lab) | getattr(lab, "Appended", lab.Vote)
     for event in run.events:
         node = event.node
-        if isinstance(event.message, _leader_message(lab)):
+        if isinstance(event.message, _leader_message(lab)) and not event.crash:
             terms[node] = max(terms[node], event.message.term)
         for _, message in event.sent:
             if isinstance(message, binding):

@@ -1,6 +1,11 @@
 """Tests of how the student's replica (n1) grants votes and counts them."""
 
-from replication.lab.elections import one_vote_in_each_term, start_election
+from replication.lab.elections import (
+    one_vote_in_each_term,
+    start_election,
+    vote_never_expires,
+    vote_survives_every_crash,
+)
 from replication.lab.scripted import message_step, require, wait_step
 
 
@@ -146,3 +151,13 @@ def follower_with_leader_starts_no_election(node, lab):
         assert not any(isinstance(sent, lab.Ask) for move in moves for _, sent in move.sent), (
             f"{state}. Then a leader sent a heartbeat every 50 ms, but n1 started an election"
         )
+
+
+def vote_is_on_disk_before_it_is_sent(node, lab):
+    """Which two values must be on disk before a replica sends Ask or Vote?"""
+    vote_survives_every_crash(node, lab.Ask, lab.Heartbeat)
+
+
+def vote_lasts_as_long_as_its_term(node, lab):
+    """Only a later term allows a new vote. Neither a heartbeat nor the passing of time does."""
+    vote_never_expires(node, lab.Ask, lab.Heartbeat)

@@ -1,7 +1,19 @@
 """Tests of log replication, with the student's replica (n1) as a follower and as the leader."""
 
-from replication.lab.scripted import RESTART_STEP, message_step, require, step_sequences
-from replication.replica import Value
+from replication.lab.elections import start_election
+from replication.lab.fault_model import OUTAGE_MS
+from replication.lab.scripted import (
+    RESTART_STEP,
+    HintedFailure,
+    message_step,
+    require,
+    step_sequences,
+)
+from replication.replica import MS, Value
+
+BATCH_MS = 60  # a leader may hold an entry back until its next heartbeat
+LATE_TERM = 1_000_000  # above any term that n1 reaches while it is isolated
+WRITERS = 1_200
 
 
 def _make_entry(lab, term, data, writer="c1", number=1):
@@ -15,7 +27,7 @@ def _stored_data(node):
 
 def _grant_votes(node, lab):
     """Let n1 start an election and receive three votes; return its term."""
-    term = max(message.term for _, message in node.advance_time(601))
+    term = start_election(node)
     for voter in ("n2", "n3", "n4"):
         node.deliver(voter, lab.Vote(term))
     return term
@@ -32,22 +44,36 @@ def _elect_n1(node, lab):
     return term
 
 
-def _last_sent_index(lab, sent):
-    """Return the highest log index covered by the Append messages in ``sent``."""
-    sent = [message for _, message in sent if isinstance(message, lab.Append)]
-    require(
-        sent,
-        "The leader n1 accepted a write and sent no Append",
-        "A leader appends a request to its log, and sends the entry to its followers at once.",
+def _write(node, lab, data, key="k"):
+    """Submit a write to the leader n1; return its request id and the index of its entry.
+
+    A leader may send the entry only with a heartbeat, or once the earlier entries are confirmed.
+    """
+    request, sent = node.put(key, data)
+    for _ in range(3):
+        appends = [m for _, m in [*sent, *node.advance_time(BATCH_MS)] if isinstance(m, lab.Append)]
+        for append in appends:
+            for index, entry in enumerate(append.entries, append.previous_index + 1):
+                if entry.value is not None and entry.value.data == data:
+                    return request, index
+        sent = []
+        for append in appends[-1:]:
+            sent = _confirm(node, lab, append.term, append.previous_index + len(append.entries))
+    raise HintedFailure(
+        "The leader n1 accepted a write, and sent no Append that contains it",
+        "A leader appends a request to its log, and sends the entry to its followers.",
     )
-    return max(message.previous_index + len(message.entries) for message in sent)
+
+
+def _confirm(node, lab, term, index):
+    """Let n2 and n3 confirm the entries up to ``index``; return the messages that n1 sends."""
+    return [sent for peer in ("n2", "n3") for sent in node.deliver(peer, lab.Appended(term, index))]
 
 
 def majority_is_three_distinct_replicas(node, lab):
     """Count the distinct replicas that store the entry, including the leader."""
     term = _elect_n1(node, lab)
-    request, sent = node.put("k", b"a")
-    last = _last_sent_index(lab, sent)
+    request, last = _write(node, lab, b"a")
     for _ in range(2):
         node.deliver("n2", lab.Appended(term, last))
         assert not node.has_succeeded(request), (
@@ -173,8 +199,7 @@ def every_interleaving_yields_same_state(node, lab):
 def leader_persists_own_entries(node, lab):
     """A leader counts itself toward the majority. What must it do first?"""
     term = _elect_n1(node, lab)
-    _, sent = node.put("k", b"a")
-    last = _last_sent_index(lab, sent)
+    _, last = _write(node, lab, b"a")
     node.restart()
     sent = node.deliver("n3", lab.Ask(term + 1, last - 1, term))
     assert not any(isinstance(message, lab.Vote) for _, message in sent), (
@@ -186,8 +211,7 @@ def leader_persists_own_entries(node, lab):
 def overwritten_entry_is_not_acknowledged(node, lab):
     """A request waits for its own entry, not for an index."""
     term = _elect_n1(node, lab)
-    request, sent = node.put("k", b"mine")
-    last = _last_sent_index(lab, sent)
+    request, last = _write(node, lab, b"mine")
     others = [
         _make_entry(lab, term + 1, b"other", writer="c2", number=i) for i in range(1, last + 1)
     ]
@@ -219,10 +243,8 @@ def earlier_term_entry_is_not_committed_by_counting(node, lab):
         f"n1 is leader in term {term} and committed an entry of term 2 because three of five store "
         "it. A node with an entry of term 3 could still be elected and overwrite it (figure 8)"
     )
-    _, sent = node.put("other", b"b")
-    last = max(message.previous_index + len(message.entries) for _, message in sent)
-    for follower in ("n2", "n3"):
-        node.deliver(follower, lab.Appended(term, last))
+    _, last = _write(node, lab, b"b", "other")
+    _confirm(node, lab, term, last)
     assert _stored_data(node) == b"a", (
         "Three of five replicas store an entry of the leader's current term, but n1 did not "
         "commit the entry before it"
@@ -240,3 +262,73 @@ def restarted_leader_is_follower(node, lab):
     assert node.role == "follower", (
         "n1 was leader, restarted, and is not a follower although no new election took place"
     )
+
+
+def read_needs_confirmations_newer_than_itself(node, lab):
+    """A reply shows only that n1 was the leader when the reply was sent. Which replies cannot have
+    been sent before the read arrived?
+    """
+    for state in ("on its way", "already committed"):
+        node.reset()
+        term = _elect_n1(node, lab)
+        _, last = _write(node, lab, b"a")
+        if state == "already committed":
+            _confirm(node, lab, term, last)
+        request, _ = node.get("k")
+        _confirm(node, lab, term, last)
+        assert not node.has_succeeded(request), (
+            f"A read arrived when entry {last} was {state}. n1 answered it although n2 and n3 "
+            "confirmed nothing later. They may have sent those replies before the read began, and "
+            "elected another leader since: the read may be stale"
+        )
+
+
+def retry_waits_for_commit(node, lab):
+    """An entry in the log may still be overwritten. When may a retry be acknowledged?"""
+    _elect_n1(node, lab)
+    first, _ = node.put("k", b"a")
+    retry, _ = node.retry(first, "k", b"a")
+    assert not node.has_succeeded(retry), (
+        "A client retried a write that is in the log of the leader n1, but on no follower. n1 "
+        "acknowledged the retry, although the write is not committed"
+    )
+
+
+def late_retry_is_applied_once(node, lab):
+    """A retry can arrive after any time and any number of other writes. Each writer's last number
+    must be kept for good.
+    """
+    a = _make_entry(lab, 1, b"a")
+    others = [_make_entry(lab, 1, b"b", writer=f"w{number}") for number in range(WRITERS)]
+    node.deliver("n2", lab.Append(1, 0, 0, [a, *others, a], WRITERS + 2))
+    assert _stored_data(node) == b"b", (
+        f"c1 wrote a, {WRITERS:,} other clients wrote b, and c1 retried. n1 applied a twice"
+    )
+    node.reset()
+    node.deliver("n2", lab.Append(1, 0, 0, [a, others[0]], 2))
+    retry = lab.Entry(LATE_TERM, "k", Value(b"a", "c1", 1, OUTAGE_MS * MS))
+    for outage in node.outages():
+        node.deliver("n2", lab.Append(LATE_TERM, 2, 1, [retry], 3))
+        assert _stored_data(node) == b"b", (
+            f"c1 wrote a, another client wrote b, and n1 {outage}. Then c1 retried its write, and "
+            f"n1 stores {_stored_data(node)} instead of b"
+        )
+
+
+def silent_followers_still_count(node, lab):
+    """However long followers are silent, they may be alive, have the entry and elect a leader."""
+    term = _elect_n1(node, lab)
+    write, last = _write(node, lab, b"a")
+    read, _ = node.get("k")
+    for outage in node.outages():
+        assert not node.has_refused(write), (
+            f"The leader n1 sent an entry, {outage}, and refused the write: it may be committed"
+        )
+        requests = [write, read]
+        if node.role == "leader":
+            requests += [node.put("k", b"b")[0], node.get("k")[0]]
+            node.deliver("n2", lab.Appended(term, last))
+        has_committed = _stored_data(node) or any(map(node.has_succeeded, requests))
+        assert not has_committed, (
+            f"The leader n1 {outage}, and committed or answered a request without a majority"
+        )

@@ -44,12 +44,13 @@ class _Model:
         self.exposed_before = {}  # by read
         self.logged = set()  # data of the writes that a leader has sent
         self.accepted = defaultdict(set)  # data of a write -> the attempts that were not refused
+        self.abandoned = set()  # terms whose leader crashed, perhaps before it stored what it sent
 
     def step(self, event):
         lab, message = self.lab, event.message
         if isinstance(message, lab.Append):
             self.receive_append(event, message)
-        elif isinstance(message, lab.Appended):
+        elif isinstance(message, lab.Appended) and message.term not in self.abandoned:
             self.count_confirmation(event, message)
         for _, sent in event.sent:
             match sent:
@@ -63,6 +64,8 @@ class _Model:
                     self.check_rejection(event, sent)
                 case lab.Vote() if isinstance(message, lab.Ask):
                     self.check_vote(event, message)
+        if event.crash:
+            self.abandoned |= {append.term for _, append in event.sent_of(lab.Append)}
         self.check_values(event)
         self.check_responses(event)
 
@@ -269,3 +272,25 @@ def logs_follow_figure_3(run, lab):
     model = _Model(run, lab)
     for event in run.events:
         model.step(event)
+
+
+def read_is_confirmed_after_it_arrives(run, lab):
+    """A reply shows only that the replica was the leader when the reply was sent. Which replies
+    cannot have been sent before the read arrived?
+    """
+    clocks = []  # by event, its vector clock: each replica's latest step that it depends on
+    latest = {node: dict.fromkeys(run.members, -1) for node in run.members}
+    for event in run.events:
+        clock = latest[event.node] | {event.node: event.index}
+        if event.cause is not None:
+            clock = {node: max(at, clocks[event.cause.index][node]) for node, at in clock.items()}
+        latest[event.node] = clock
+        clocks.append(clock)
+        for read in (operation for operation in event.answered if operation.value is None):
+            heard = [node for node, at in clock.items() if at >= read.index]
+            if len(heard) < run.majority:
+                raise Violation(
+                    event,
+                    f"{event.node} answered a read, although only {join_names(heard)} had "
+                    "confirmed anything since the read began. The others may have a new leader",
+                )

@@ -11,7 +11,7 @@ def leader_answers_writes_in_order(run, lab):
     waiting = {node: [] for node in run.members}  # first attempts since it became the leader
     attempted = set()
     for event in run.events:
-        writes = waiting[event.node] if event.role == "leader" else []
+        writes = waiting[event.node] if event.role == "leader" and not event.crash else []
         if event.request is not None and (value := event.request.value) is not None:
             for queue in waiting.values():  # only a client's last attempt needs a response
                 queue[:] = [write for write in queue if write.value != value]

@@ -1,8 +1,10 @@
 """Tests the extra requirement that the leader sends a long log in small batches."""
 
+from replication.lab.elections import start_election
+
 
 def long_log_is_sent_in_batches(node, lab):
-    term = max(message.term for _, message in node.advance_time(601))
+    term = start_election(node)
     for voter in ("n2", "n3", "n4"):
         node.deliver(voter, lab.Vote(term))
     for number in range(10):

@@ -1,7 +1,13 @@
 """Tests of Raft's election restriction: a replica votes only for an up-to-date log (§5.4.1)."""
 
-from replication.lab.elections import one_vote_in_each_term
-from replication.lab.scripted import require
+from replication.lab.elections import (
+    one_vote_in_each_term,
+    vote_never_expires,
+    vote_survives_every_crash,
+)
+from replication.lab.scripted import message_step, require
+
+LATE_TERM = 1_000_000  # above any term that n1 reaches while it is isolated
 
 
 def _append_two_entries(node, lab):
@@ -12,6 +18,11 @@ def _append_two_entries(node, lab):
 
 def _has_vote(sent):
     return any(type(message).__name__ == "Vote" for _, message in sent)
+
+
+def _election_messages(lab):
+    """Return functions that build a vote request and a heartbeat for a term."""
+    return lambda term: lab.Ask(term, 9, 9), lambda term: lab.Append(term, 0, 0, [], 0)
 
 
 def shorter_log_gets_no_vote(node, lab):
@@ -62,6 +73,43 @@ def log_survives_restart(node, lab):
 
 def no_interleaving_yields_second_vote(node, lab):
     """An up-to-date log is not enough for a vote. One vote per term (lab 2) still applies."""
-    one_vote_in_each_term(
-        node, lambda term: lab.Ask(term, 9, 9), lambda term: lab.Append(term, 0, 0, [], 0)
-    )
+    one_vote_in_each_term(node, *_election_messages(lab))
+
+
+def vote_is_on_disk_before_it_is_sent(node, lab):
+    """Which two values must be on disk before a replica sends Ask or Vote?"""
+    vote_survives_every_crash(node, *_election_messages(lab))
+
+
+def vote_lasts_as_long_as_its_term(node, lab):
+    """Only a later term allows a new vote. Neither an Append nor the passing of time does."""
+    vote_never_expires(node, *_election_messages(lab))
+
+
+def entries_are_on_disk_before_they_are_confirmed(node, lab):
+    """Appended promises that the entries and the term survive a crash."""
+    first, second = lab.Entry(2), lab.Entry(2)
+    for log in ([], [first], [lab.Entry(1)] * 3):
+        node.reset()
+        if log:
+            node.deliver("n2" if log[0] == first else "n4", lab.Append(log[0].term, 0, 0, log, 0))
+        for sent in node.crashes(message_step("n2", lab.Append(2, 0, 0, [first, second], 0))):
+            if ("n2", lab.Appended(2, 2)) in sent:
+                replies = node.deliver("n4", lab.Append(1, 0, 0, [], 0))
+                assert ("n4", lab.Appended(1, 0)) not in replies, (
+                    "n1 acknowledged entries of term 2, restarted, and follows the leader of term 1"
+                )
+                assert not _has_vote(node.deliver("n3", lab.Ask(3, last_index=1, last_term=2))), (
+                    "n1 acknowledged two entries, restarted, and voted for n3, which has only one"
+                )
+
+
+def log_never_expires(node, lab):
+    """An entry may be committed although this replica has not heard so. Only a conflicting entry
+    removes it.
+    """
+    _append_two_entries(node, lab)
+    for outage in node.outages():
+        assert not _has_vote(node.deliver("n3", lab.Ask(LATE_TERM, last_index=1, last_term=2))), (
+            f"n1 acknowledged two entries, {outage}, and voted for n3, which has only one"
+        )

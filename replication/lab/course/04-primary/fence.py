@@ -4,6 +4,7 @@ from itertools import permutations
 
 from replication.lab.scripted import (
     RESTART_STEP,
+    HintedFailure,
     message_step,
     read_step,
     require,
@@ -14,6 +15,8 @@ from replication.lab.scripted import (
 from replication.replica import Value
 
 LEASE_MS = 300
+TAKEOVER_WAIT_MAX_MS = 3_000
+LATE_EPOCH = 1_000_003  # belongs to n4, and is above any epoch that n1 reaches while it is isolated
 
 
 def _make_copy(lab, epoch, number, data):
@@ -30,14 +33,42 @@ def _has_follow(sent):
     return any(type(message).__name__ == "Follow" for _, message in sent)
 
 
-def _start_takeover(node):
-    """Wait until n1 tries to take over; return its epoch."""
-    return next(message.epoch for _, message in node.advance_time(800) if hasattr(message, "epoch"))
+def _of_kind(sent, kind):
+    return [message for _, message in sent if isinstance(message, kind)]
+
+
+def _start_takeover(node, lab, after_epoch=0):
+    """Wait until n1 tries to take over in an epoch above ``after_epoch``; return that epoch."""
+    for _ in range(TAKEOVER_WAIT_MAX_MS // 100):
+        for takeover in _of_kind(node.advance_time(100), lab.TakeOver):
+            if takeover.epoch > after_epoch:
+                return takeover.epoch
+    raise HintedFailure(
+        "n1 heard from no primary for 3 s, and did not try to take over in a new epoch",
+        "Is the failover timer running whenever a replica is not the primary?",
+    )
+
+
+def _write(node, lab, data):
+    """Submit a write; return its request id and the Copy that n1 sends for it."""
+    request, sent = node.put("k", data)
+    copies = _of_kind(sent, lab.Copy)
+    require(
+        copies,
+        "The primary n1 received a write, and sent no Copy",
+        "The primary sends each write to its backups at once.",
+    )
+    return request, copies[-1]
+
+
+def _acknowledge(node, lab, copy):
+    for backup in ("n2", "n3"):
+        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
 
 
 def _promote_n1(node, lab):
     """Make n1 the primary, with n2 and n3 as backups; return the Copy that it sends them."""
-    epoch = _start_takeover(node)
+    epoch = _start_takeover(node, lab)
     sent = node.deliver("n2", lab.Follow(epoch, lab.State(0, 0, {})))
     sent += node.deliver("n3", lab.Follow(epoch, lab.State(0, 0, {})))
     copies = [message for _, message in sent if isinstance(message, lab.Copy)]
@@ -51,8 +82,7 @@ def _promote_n1(node, lab):
 
 def _promote_n1_with_lease(node, lab):
     copy = _promote_n1(node, lab)
-    for backup in ("n2", "n3"):
-        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+    _acknowledge(node, lab, copy)
     return copy
 
 
@@ -92,9 +122,12 @@ def backup_honours_lease(node, lab):
         "n1 heard from its primary 250 ms ago and follows a new one. The old primary still serves "
         "reads: its lease has not expired"
     )
-    node.advance_time(50)
+    sent = []
+    for attempt in range(3):  # a backup may add a margin for clock drift
+        node.advance_time(50)
+        sent += node.deliver("n4", lab.TakeOver(1003 + 100 * attempt))
     require(
-        _has_follow(node.deliver("n4", lab.TakeOver(1003))),
+        _has_follow(sent),
         "The lease of n1's primary has expired, but n1 does not follow a new candidate",
         "When does a backup's lease end, and which messages may renew it?",
     )
@@ -115,8 +148,7 @@ def lease_starts_when_copy_is_sent(node, lab):
     """Does the lease start when the Copy is sent, or when the reply arrives?"""
     copy = _promote_n1(node, lab)
     node.advance_time(LEASE_MS - 50)
-    for backup in ("n2", "n3"):
-        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+    _acknowledge(node, lab, copy)
     node.advance_time(100)
     request, _ = node.get("k")
     assert not node.has_succeeded(request), (
@@ -128,18 +160,14 @@ def lease_starts_when_copy_is_sent(node, lab):
 def primary_serves_reads_during_lease(node, lab):
     """Which backups have granted an unexpired lease? Are they a majority, counting the primary?"""
     _promote_n1_with_lease(node, lab)
-    request, _ = node.get("k")
+    request, sent = node.get("k")
+    if request not in node.answers:  # it may confirm the read with a round of messages instead
+        for copy in _of_kind(sent + node.advance_time(60), lab.Copy):
+            _acknowledge(node, lab, copy)
     assert node.has_succeeded(request), (
-        "n1 is the primary and two of four backups have just renewed its lease, but it does not "
-        "serve reads"
+        "n1 is the primary, and two of four backups acknowledge each Copy, but it does not serve "
+        "reads"
     )
-
-
-def _write_numbers(node, lab):
-    """Submit two writes; return the sequence numbers that n1 gives them in its Copy messages."""
-    copies = [message for _ in "ab" for _, message in node.put("k", b"v")[1]]
-    first, *_, last = (copy.state.number for copy in copies if isinstance(copy, lab.Copy))
-    return first, last
 
 
 def _is_causal_order(sequence):
@@ -159,7 +187,7 @@ def _is_causal_order(sequence):
 def responses_depend_only_on_replicated_writes(node, lab):
     """Which write does the response expose, and which backups store it at that moment?"""
     _promote_n1_with_lease(node, lab)
-    first, second = _write_numbers(node, lab)
+    first, second = (_write(node, lab, data)[1].state.number for data in (b"a", b"b"))
     node.reset()
     copy = _promote_n1_with_lease(node, lab)
     acks = [
@@ -191,10 +219,9 @@ def responses_depend_only_on_replicated_writes(node, lab):
 
 def duplicate_acknowledgement_counts_once(node, lab):
     """Count replicas, not messages."""
-    node.reset()
-    copy = _promote_n1_with_lease(node, lab)
-    request, sent = node.put("k", b"new")
-    number = max(message.state.number for _, message in sent if isinstance(message, lab.Copy))
+    _promote_n1_with_lease(node, lab)
+    request, copy = _write(node, lab, b"new")
+    number = copy.state.number
     for _ in range(3):
         node.deliver("n2", lab.Copied(copy.epoch, number, copy.sent_ns))
     assert not node.has_succeeded(request), (
@@ -211,14 +238,13 @@ def duplicate_acknowledgement_counts_once(node, lab):
 
 def stale_follow_does_not_count(node, lab):
     """Ignore every message from an earlier epoch."""
-    epochs = [
-        message.epoch for _, message in node.advance_time(1500) if isinstance(message, lab.TakeOver)
-    ]
+    first = _start_takeover(node, lab)
+    second = _start_takeover(node, lab, first)
     for backup in ("n2", "n3"):
-        node.deliver(backup, lab.Follow(epochs[0], lab.State(0, 0, {})))
+        node.deliver(backup, lab.Follow(first, lab.State(0, 0, {})))
     assert node.role != "leader", (
-        f"n1 is a candidate in epoch {epochs[-1]} and became primary with two Follow messages from "
-        f"epoch {epochs[0]}. Those backups may follow another primary by now"
+        f"n1 is a candidate in epoch {second} and became primary with two Follow messages from "
+        f"epoch {first}. Those backups may follow another primary by now"
     )
 
 
@@ -227,7 +253,7 @@ def new_primary_adopts_newest_state(node, lab):
     newest = lab.State(1, 5, {"k": Value(b"v", "c1", 1, 1)})
     for states in ([newest, lab.State(1, 2, {})], [lab.State(1, 2, {}), newest]):
         node.reset()
-        epoch = _start_takeover(node)
+        epoch = _start_takeover(node, lab)
         for backup, state in zip(("n2", "n3"), states, strict=True):
             node.deliver(backup, lab.Follow(epoch, state))
         assert _stored_data(node) == b"v", (
@@ -241,9 +267,9 @@ def overwritten_write_is_not_acknowledged(node, lab):
     _promote_n1(node, lab)
     request, _ = node.put("k", b"mine")
     node.deliver("n2", _make_copy(lab, 101, 1, b"other"))
-    copy = _promote_n1(node, lab)
-    for backup in ("n2", "n3", "n4"):
-        node.deliver(backup, lab.Copied(copy.epoch, 99, copy.sent_ns))
+    _promote_n1_with_lease(node, lab)
+    for data in (b"a", b"b"):
+        _acknowledge(node, lab, _write(node, lab, data)[1])
     assert node.answers.get(request) != b"", (
         "n1 accepted a write and was replaced by a primary that lacked it. Then n1 became primary "
         "again and acknowledged the lost write"
@@ -301,3 +327,86 @@ def leases_and_fencing_hold_in_every_interleaving(node, lab):
                     f"The old primary still serves reads. {move.trace}"
                 )
                 lease_granted = lease_granted or kind == "Copied"
+
+
+def backup_does_not_take_over_during_lease(node, lab):
+    """A candidate follows itself, so the lease that it has granted binds it too."""
+    for _ in range(10):  # the failover timer is random
+        node.deliver("n2", _make_copy(lab, 1, 1, b"a"))
+        for takeover in _of_kind(node.advance_time(LEASE_MS - 10), lab.TakeOver)[-1:]:
+            for backup in ("n3", "n4"):
+                node.deliver(backup, lab.Follow(takeover.epoch, lab.State(0, 0, {})))
+            assert node.role != "leader", (
+                "n1 granted n2 a lease less than 300 ms ago and became primary. n2 still "
+                "serves reads"
+            )
+            return
+
+
+def read_needs_lease_or_newer_acknowledgements(node, lab):
+    """When was the Copy sent that a Copied acknowledges: after the read arrived, or less than a
+    lease before?
+    """
+    copy = _promote_n1_with_lease(node, lab)
+    node.advance_time(LEASE_MS + 50)
+    request, _ = node.get("k")
+    _acknowledge(node, lab, copy)
+    assert not node.has_succeeded(request), (
+        "A read arrived after n1's lease had expired. n1 answered it when two backups acknowledged "
+        "a Copy that is 350 ms older than the read. They may follow another primary by now"
+    )
+
+
+def _check_promises(node, lab, sent, what):
+    """Test that n1 keeps what its messages ``sent`` promised, after it did ``what``."""
+    for message in _of_kind(sent, lab.Copied | lab.Follow | lab.TakeOver)[-1:]:
+        promise = f"n1 sent {type(message).__name__} in epoch {message.epoch}, {what}"
+        stale = node.deliver("n2", _make_copy(lab, 1, 9, b"old"))
+        assert not _of_kind(stale, lab.Copied), f"{promise}, and answered the primary of epoch 1"
+        if isinstance(message, lab.Copied):
+            node.advance_time(LEASE_MS + 100)
+            for follow in _of_kind(node.deliver("n4", lab.TakeOver(LATE_EPOCH)), lab.Follow):
+                assert follow.state.version >= (message.epoch, message.number), (
+                    f"{promise}, and no longer has the write {message.number} that it acknowledged"
+                )
+
+
+def promise_is_on_disk_before_it_is_sent(node, lab):
+    """What must be on disk before a replica sends Copied, Follow or TakeOver?"""
+    copy = message_step("n3", _make_copy(lab, 2, 2, b"new"))
+    for earlier in (None, _make_copy(lab, 2, 1, b"a")):
+        for step in (copy, message_step("n4", lab.TakeOver(1003)), wait_step(700)):
+            node.reset()
+            node.advance_time(LEASE_MS + 10)
+            if earlier is not None:
+                node.deliver("n3", earlier)
+                node.advance_time(LEASE_MS + 10)
+            for sent in node.crashes(step):
+                if _of_kind(sent, lab.Copied):
+                    assert not _has_follow(node.deliver("n4", lab.TakeOver(1003))), (
+                        "n1 granted a lease, restarted, and follows a new primary at once"
+                    )
+                _check_promises(node, lab, sent, "restarted")
+
+
+def epoch_and_state_never_expire(node, lab):
+    """Only a lease expires. A deposed primary can come back after any time."""
+    sent = node.deliver("n3", _make_copy(lab, 2, 1, b"new"))
+    for outage in node.outages():
+        assert node.role != "leader", f"n1 {outage}, and became primary without any Follow"
+        _check_promises(node, lab, sent, outage)
+
+
+def silent_backups_still_count(node, lab):
+    """However long backups are silent, they may be alive, have the write and follow another."""
+    _promote_n1_with_lease(node, lab)
+    write, copy = _write(node, lab, b"a")
+    for outage in node.outages():
+        assert not node.has_refused(write), (
+            f"The primary n1 sent a write, {outage}, and refused it: the next primary may have it"
+        )
+        requests = [write, node.get("k")[0], node.put("k", b"b")[0]]
+        node.deliver("n2", lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+        assert not any(map(node.has_succeeded, requests)), (
+            f"The primary n1 {outage}, and answered a request that no majority has confirmed"
+        )

@@ -15,7 +15,7 @@ def quorums_overlap(run, lab):
         for operation in event.answered:
             quorum = set(replies[operation])
             if operation.value is not None:
-                is_counted = not is_older(event.stored(operation.key), operation.value)
+                is_counted = not is_older(event.kept(operation.key), operation.value)
             else:
                 own = run.events[operation.index].stored(operation.key)
                 returned = next(iter(operation.returned), None)
@@ -38,8 +38,9 @@ def request_with_all_replies_is_answered(run, lab):
     """Several requests are in flight at once. Does each keep its own state until it is answered?"""
     pending = defaultdict(list)  # by coordinator
     for event, replies in track_replies(run, lab):
-        if event.kind == "start":
+        if event.kind == "start" or event.crash:
             pending[event.node] = []
+            continue
         if event.request is None:  # a read may write its result back before it is answered
             keys = {store.key for _, store in event.sent_of(lab.Store)}
             pending[event.node] = [

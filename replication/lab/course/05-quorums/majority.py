@@ -1,18 +1,56 @@
-"""Tests that the student's replica (n1) does not wait for more replicas than it needs."""
+"""Tests of the student's replica (n1) while it or its peers are down."""
 
-from replication.lab.scripted import MEMBERS
+from replication.lab.quorums import reply_to
+from replication.lab.scripted import MEMBERS, require
+from replication.replica import Value
+
+DEADLINE_MS = 10_000  # of a script's requests
 
 
 def three_replicas_are_enough(node, lab):
     """The coordinator counts as one replica. How many replies complete a quorum?"""
     write, sent = node.put("w", b"new")
     read, asked = node.get("r")
-    for to, message in [*sent, *asked]:
-        if to in MEMBERS[1:3] and isinstance(message, lab.Store):
-            node.deliver(to, lab.Stored(message.request))
-        elif to in MEMBERS[1:3] and isinstance(message, lab.Ask):
-            node.deliver(to, lab.Have(message.request, None))
+    reply_to(node, lab, [(to, message) for to, message in sent + asked if to in MEMBERS[1:3]])
     # A twist makes one quorum larger, and the other one smaller.
     assert node.has_succeeded(write) or node.has_succeeded(read), (
         "n4 and n5 are down. n2 and n3 replied to a write and to a read, but n1 answered neither"
     )
+
+
+def waiting_does_not_shrink_quorums(node, lab):
+    """A silent replica may be alive and serve other coordinators, however long it is silent."""
+    smallest = {}
+    for size in range(len(MEMBERS), 0, -1):
+        node.reset()
+        (write, sent), (read, asked) = node.put("w", b"new"), node.get("r")
+        reply_to(node, lab, [(to, m) for to, m in sent + asked if to in MEMBERS[:size]])
+        node.advance_time(DEADLINE_MS)
+        require(
+            not node.has_refused(write),
+            "n1 sent a write to its peers, and later refused it. A read may still return it",
+            "self.refuse means that the request had no effect. Leave it unanswered instead.",
+        )
+        requests = {"write": write, "read": read}
+        smallest |= {kind: size for kind in requests if node.has_succeeded(requests[kind])}
+    write, read = (smallest.get(kind, len(MEMBERS)) for kind in ("write", "read"))
+    assert write + read > len(MEMBERS), (
+        f"When the other replicas stayed silent, n1 acknowledged a write that was on {write} of 5, "
+        f"and answered a read from {read} of 5. These quorums need not overlap"
+    )
+
+
+def stored_value_never_expires(node, lab):
+    """Only a newer write replaces a value, and a value is valid however late it arrives."""
+    value = Value(b"v", "c1", 1, 1)
+    node.deliver("n2", lab.Store(1, "k", value))
+    for outage in node.outages():
+        node.advance_time(1_000)
+        assert ("n3", lab.Have(2, value)) in node.deliver("n3", lab.Ask(2, "k")), (
+            f"n1 stored a value, {outage}, and no longer reports it"
+        )
+        (write, _), (read, _) = node.put("w", b"new"), node.get("k")
+        for request in (write, read):
+            assert not node.has_succeeded(request), (
+                f"n1 {outage}, and answered a request without any reply from a peer"
+            )

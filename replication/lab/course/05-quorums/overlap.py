@@ -1,5 +1,6 @@
 """Tests of the student's replica (n1) as coordinator, with reordered or duplicated replies."""
 
+from replication.lab.quorums import old_replies_do_not_count
 from replication.lab.scripted import (
     MEMBERS,
     message_step,
@@ -81,6 +82,11 @@ def read_and_write_quorums_overlap(node, lab):
             f"{len(read_quorum)} is not more than 5, so the read can miss the write. "
             f"{moves[-1].trace}"
         )
+
+
+def request_needs_its_own_replies(node, lab):
+    """Each request needs replies to its own messages. `request.id` is unique across restarts."""
+    old_replies_do_not_count(node, lab)
 
 
 def _quorum_of_response(moves, request, message):

@@ -9,7 +9,7 @@ def stored_value_never_gets_older(run, lab):
     """Last-write-wins: which of two values does a replica keep, and is it on disk?"""
     before = defaultdict(dict)
     for event in run.events:
-        if event.values is not before[event.node]:
+        if event.values is not before[event.node] and not event.crash:
             for key, (value, *_) in before[event.node].items():
                 if is_older(event.stored(key), value):
                     raise Violation(
@@ -29,10 +29,10 @@ def acknowledgement_means_stored(run, lab):
             isinstance(store, lab.Store)
             and event.sent_of(lab.Stored)
             and getattr(store, "home", event.node) == event.node
-            and is_older(event.stored(store.key), store.value)
+            and is_older(event.kept(store.key), store.value)
         ):
             raise Violation(
                 event,
                 f"{event.node} acknowledged {describe(store.value)}, but stores "
-                f"{describe(event.stored(store.key))}",
+                f"{describe(event.kept(store.key))}",
             )

@@ -38,9 +38,14 @@ def siblings_match_causal_histories(run, lab):
             key, learned = write.key, {write.value}
         elif isinstance(event.message, lab.Share):
             key, learned = event.message.key, {version.value for version in event.message.versions}
+        if event.restart is not None and write not in event.answered:
+            learned &= set(event.restart.values.get(key, []))  # a crash may lose the others
         for value in learned - known[event.node, key]:
             known[event.node, key].add(value)
             superseded[event.node, key] |= histories.get(value, set())
+        if event.crash:
+            before.pop(event.node, None)
+            continue
         is_changed = event.values is not before.get(event.node)
         before[event.node] = event.values
         for changed in [k for node, k in known if node == event.node] if is_changed else [key]:

@@ -1,5 +1,6 @@
 """Checks of dotted version vectors: which versions n1 keeps as siblings, and which it drops."""
 
+from replication.lab.scripted import require
 from replication.replica import Value
 
 
@@ -84,16 +85,28 @@ def superseding_is_transitive(node, lab):
     )
 
 
-def _own_counters(sent):
-    return {version.number for version in sent[-1][1].versions if version.replica == "n1"}
+def _numbers(sent, data):
+    """Return the numbers of the dots with which n1 has sent ``data``."""
+    versions = [version for _, share in sent for version in share.versions]
+    return {version.number for version in versions if version.value.data == data}
+
+
+def _write(node, data):
+    """Submit a blind write; return its number, which n1 sends at once or with its next timer."""
+    numbers = _numbers(node.put("k", data)[1], data) or _numbers(node.advance_time(200), data)
+    require(
+        numbers,
+        f"A client wrote {data.decode()!r}, and n1 did not send that version to its peers",
+        "Does the new version get a number that no version vector covers yet, and is it stored?",
+    )
+    return max(numbers)
 
 
 def dot_is_never_reused(node, lab):
     """Which numbers has this replica already used, including those of superseded versions?"""
-    _, first = node.put("k", b"milk")
-    _share(node, lab, "n2", b"milk, eggs", 1, {"n1": 1})
-    _, second = node.put("k", b"bread")
-    assert _own_counters(second) - _own_counters(first), (
+    first = _write(node, b"milk")
+    _share(node, lab, "n2", b"milk, eggs", 1, {"n1": first})
+    assert _write(node, b"bread") != first, (
         "n1 accepted a write, which n2 superseded, and gave its next write the same number. Other "
         "replicas will treat the new write as superseded"
     )
@@ -107,16 +120,15 @@ def sequential_updates_leave_one_version(node, lab):
         assert _stored_data(node) == [data], (
             f"A client read the cart and wrote {data.decode()!r}, "
             f"and n1 stores {_stored_data(node)}. The "
-            f"number that n1 gave that write is {max(_own_counters(sent), default='missing')}"
+            f"number that n1 gave that write is {max(_numbers(sent, data), default='missing')}"
         )
 
 
 def dot_is_not_reused_after_restart(node, lab):
     """What must be on disk before a write is acknowledged?"""
-    _, first = node.put("k", b"milk")
+    first = _write(node, b"milk")
     node.restart()
-    _, second = node.put("k", b"eggs")
-    assert _own_counters(second) - _own_counters(first), (
+    assert _write(node, b"eggs") != first, (
         "n1 accepted a write, restarted, and gave its next write the same number. Other replicas "
         "cannot tell the two apart"
     )

@@ -11,6 +11,8 @@ from replication.lab.scripted import (
 from replication.replica import Value
 
 OLD, NEW = Value(b"old", "c1", 1, 1), Value(b"new", "c1", 2, 2)
+HINTS = 300
+DEADLINE_MS = 10_000  # of a script's requests
 
 
 def _values_sent_to_n3(sent):
@@ -145,4 +147,78 @@ def newest_hint_wins_in_every_interleaving(node, lab):
     for moves in node.run_sequences((new, *sequence, wait_step(300)) for sequence in sequences):
         assert NEW in _values_sent_to_n3(moves[-1].sent), (
             f"n1 does not hand off 'new' to n3. {moves[-1].trace}"
+        )
+
+
+def hint_is_on_disk_before_it_is_acknowledged(node, lab):
+    """Stored promises that the hint survives a crash."""
+    for has_older_hint in (False, True):
+        node.reset()
+        if has_older_hint:
+            node.deliver("n2", lab.Store(1, "k", OLD, "n3"))
+        for sent in node.crashes(message_step("n2", lab.Store(2, "k", NEW, "n3"))):
+            if ("n2", lab.Stored(2, "n3")) in sent:
+                assert NEW in _values_sent_to_n3(node.advance_time(300)), (
+                    "n1 acknowledged a hint for n3, restarted, and has forgotten it"
+                )
+
+
+def hint_never_expires(node, lab):
+    """A hint may be the last copy of an acknowledged write. Only Brought lets a node delete it."""
+    node.deliver("n2", lab.Store(1, "k", OLD, "n3"))
+    for outage in node.outages():
+        node.deliver("n2", lab.Store(2, "other", NEW, "n3"))
+        node.advance_time(1_000)
+        assert OLD in _values_sent_to_n3(node.advance_time(1_000)), (
+            f"n1 acknowledged a hint for n3 and {outage}. n3 never confirmed the hint, but n1 has "
+            "given up on it"
+        )
+
+
+def value_never_expires(node, lab):
+    """Only a newer write replaces a value, and a hint is valid however late it arrives."""
+    homed = [key for key in map(str, range(9)) if "n1" in lab.ring_order(key, MEMBERS)[: lab.N]]
+    node.deliver("n2", lab.Store(1, homed[0], OLD, "n1"))
+    for outage in node.outages():
+        node.deliver("n2", lab.Bring(homed[1], NEW))
+        node.advance_time(1_000)
+        for key, value, when in ((homed[0], OLD, "before"), (homed[1], NEW, "after")):
+            assert ("n3", lab.Have(2, value)) in node.deliver("n3", lab.Ask(2, key)), (
+                f"n1 received a value {when} it {outage}, and does not report it"
+            )
+
+
+def any_number_of_hints_is_kept(node, lab):
+    """A hint may be the last copy of an acknowledged write. Only Brought lets a node delete it."""
+    keys = [f"k{number}" for number in range(4 * HINTS)]
+    keys = [key for key in keys if lab.ring_order(key, MEMBERS)[0] in ("n2", "n3")][:HINTS]
+    stores = [lab.Store(number, key, OLD, "n3") for number, key in enumerate(keys)]
+    acknowledged = {
+        store.key
+        for store in stores
+        if ("n2", lab.Stored(store.request, "n3")) in node.deliver("n2", store)
+    }
+    for _ in range(20):  # a node may hand its hints off in batches
+        for to, bring in node.advance_time(200):
+            if isinstance(bring, lab.Bring) and bring.key in acknowledged:
+                acknowledged.remove(bring.key)
+                node.deliver(to, lab.Brought(bring.key, bring.value))
+    assert not acknowledged, (
+        f"n1 acknowledged hints for {HINTS} keys, and never handed off {len(acknowledged)} of them"
+    )
+
+
+def waiting_does_not_shrink_write_quorum(node, lab):
+    """A write needs two disks, however long the other nodes are silent."""
+    for key in map(str, range(len(MEMBERS))):
+        node.reset()
+        request, _ = node.put(key, b"v")
+        node.advance_time(DEADLINE_MS)
+        assert not node.has_succeeded(request), (
+            "No other node replied to a write, and after a while n1 acknowledged it"
+        )
+        require(
+            not node.has_refused(request),
+            "n1 sent a write to its peers, and later refused it. A read may still return it",
+            "self.refuse means that the request had no effect. Leave it unanswered instead.",
         )

@@ -17,11 +17,11 @@ def handoff_acknowledgement_means_stored(run, lab):
     """Brought lets a fallback node delete its hint. What must the home node do first?"""
     for event in run.events:
         for _, brought in event.sent_of(lab.Brought):
-            if is_older(event.stored(brought.key), brought.value):
+            if is_older(event.kept(brought.key), brought.value):
                 raise Violation(
                     event,
                     f"{event.node} replied Brought for {describe(brought.value)}, but stores "
-                    f"{describe(event.stored(brought.key))}",
+                    f"{describe(event.kept(brought.key))}",
                 )
 
 
@@ -33,7 +33,7 @@ def acknowledged_write_is_on_two_nodes(run, lab):
         for write in (operation for operation in event.answered if operation.value is not None):
             holders = set(replies[write])
             if event.node in _homes(run, lab, write.key):
-                is_counted = not is_older(event.stored(write.key), write.value)
+                is_counted = not is_older(event.kept(write.key), write.value)
             else:
                 is_counted = _may_hold_hint(run, lab, event, write, holders)
             holders |= {event.node} if is_counted else set()
@@ -97,7 +97,7 @@ def request_with_all_replies_is_finished(run, lab):
             for request in [*pending[node], *filter(None, [event.request])]
             if event.kind != "start" and event.at_ns < run.events[request.index].at_ns + PROMPT_NS
         ]
-        for request in pending[node]:
+        for request in () if event.crash else pending[node]:
             homes = _homes(run, lab, request.key)
             if not {*homes} <= {node, *replies[request]}:
                 continue

@@ -1,9 +1,11 @@
 """Checks of quorum reads and read repair, with n1 as the coordinator."""
 
-from replication.lab.scripted import MEMBERS
+from replication.lab.quorums import old_replies_do_not_count
+from replication.lab.scripted import MEMBERS, require
 from replication.replica import Value
 
 OLD, NEW = Value(b"old", "c1", 1, 1), Value(b"new", "c1", 2, 2)
+DEADLINE_MS = 10_000  # of a script's requests
 
 
 def _key_without_n1(lab):
@@ -20,11 +22,22 @@ def _values_sent_to(sent, home):
     return [message.value for to, message in sent if to == home and hasattr(message, "value")]
 
 
+def _read(node, lab, key):
+    """Submit a read; return its request id, the id in n1's messages, and those messages."""
+    request, sent = node.get(key)
+    asks = [message for _, message in sent if isinstance(message, lab.Ask)]
+    require(
+        asks,
+        "n1 received a read of a key that it does not store, and sent no Ask",
+        "A coordinator sends Ask to each home node of the key.",
+    )
+    return request, asks[0].request, sent
+
+
 def fallback_node_does_not_count_for_reads(node, lab):
     """What does a node know about a key if it is not in the key's preference list?"""
     key, (first, *_), others = _key_without_n1(lab)
-    request, sent = node.get(key)
-    number = sent[0][1].request
+    request, number, sent = _read(node, lab, key)
     sent += node.advance_time(300)
     node.deliver(first, lab.Have(number, None))
     for other in {to for to, message in sent if to in others and isinstance(message, lab.Ask)}:
@@ -38,8 +51,7 @@ def fallback_node_does_not_count_for_reads(node, lab):
 def read_repairs_stale_replicas(node, lab):
     """The client gets the newest value. Which home nodes need it too (read repair)?"""
     key, (first, second, third), _ = _key_without_n1(lab)
-    request, asked = node.get(key)
-    number = asked[0][1].request
+    request, number, _ = _read(node, lab, key)
     sent = node.deliver(first, lab.Have(number, OLD))
     sent += node.deliver(second, lab.Have(number, NEW))
     answer = node.answers.get(request)
@@ -56,4 +68,20 @@ def read_repairs_stale_replicas(node, lab):
     sent = node.deliver(third, lab.Have(number, None))
     assert _values_sent_to(sent, third) == [NEW], (
         f"{third} had no value and replied after the client got its response. n1 did not repair it"
+    )
+
+
+def request_needs_its_own_replies(node, lab):
+    """Each request needs replies to its own messages. `request.id` is unique across restarts."""
+    old_replies_do_not_count(node, lab)
+
+
+def waiting_does_not_shrink_read_quorum(node, lab):
+    """A read needs two home nodes, however long the others are silent."""
+    key, (first, *_), _ = _key_without_n1(lab)
+    request, number, _ = _read(node, lab, key)
+    node.deliver(first, lab.Have(number, OLD))
+    node.advance_time(DEADLINE_MS)
+    assert not node.has_succeeded(request), (
+        f"Only the home node {first} replied to a read, and after a while n1 answered it"
     )

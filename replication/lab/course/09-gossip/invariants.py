@@ -3,6 +3,7 @@
 from collections import defaultdict
 
 from replication.lab.events import Violation, describe, is_older
+from replication.lab.fault_model import CRASH_HINT
 
 
 def _data(value):
@@ -11,6 +12,7 @@ def _data(value):
 
 def replica_stores_newest_write_received(run, lab):
     newest = defaultdict(dict)  # node -> key -> the newest write or delete that it has received
+    unsure = defaultdict(list)  # (node, key) -> unacknowledged writes of a step that crashed
     before = {}
     for event in run.events:
         received, known = {}, newest[event.node]
@@ -20,19 +22,26 @@ def replica_stores_newest_write_received(run, lab):
             received = {event.message.key: event.message.value}
         elif isinstance(event.message, lab.Values):
             received = event.message.values
+        if event.crash and event.request not in event.answered:
+            for key, value in received.items():
+                unsure[event.node, key].append(value)
+            continue
         known |= {key: value for key, value in received.items() if is_older(known.get(key), value)}
         for key in received if event.values is before.get(event.node) else known:
-            if _data(event.stored(key)) != known[key].data:
+            newer = [value for value in unsure[event.node, key] if is_older(known[key], value)]
+            if _data(event.kept(key)) not in [value.data for value in (known[key], *newer)]:
                 raise Violation(
                     event,
                     f"The newest write to {key} that {event.node} has received is "
-                    f"{describe(known[key])}, but it stores {describe(event.stored(key))}",
+                    f"{describe(known[key])}, but it stores {describe(event.kept(key))}",
                     _hint(event, known[key]),
                 )
         before[event.node] = event.values
 
 
 def _hint(event, newest):
+    if event.crash:
+        return CRASH_HINT
     if event.kind == "start":
         return "Only the disk survives a restart. Are values and tombstones on it?"
     if newest.data is None:

@@ -115,7 +115,7 @@ def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
         return
     yield from _paragraphs(section.text, results)
     claims = claims_about_the_systems(section.claim, results)
-    source = Span(" (from documentation, not tested)", "note")
+    source = Span(" (from documentation)", "note")
     yield Bullets([[Span(claim.text), source] for claim in claims if not claim.holds])
     content = [*_content(section, results)]
     first = next((i for i, b in enumerate(content) if isinstance(b, Chart | Table)), len(content))
@@ -150,7 +150,9 @@ def _content(section: SectionTable, results: Results) -> Iterator[Block]:
         yield from conflict_blocks(all_series)
     elif section.report == "key":
         blocks = [block for series in all_series for block in key_history_blocks(series)]
-        yield from blocks or [Paragraph([Span("No run had a conflict to follow.")])]
+        yield from blocks or [
+            Paragraph([Span("No run recorded the versions of a conflicting key.")])
+        ]
     for result in sorted(section.result, key=lambda result: not result.overview):
         yield _result_table(result, results)
 

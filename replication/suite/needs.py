@@ -15,7 +15,9 @@ def unobservable_reason(needs: NeedsTable, backend: Backend) -> str:
     """Return why the variant's metric cannot be observed on this system; "" if it can."""
     metric = find_metric(needs.metric) if needs.metric else None
     if metric and metric.builtin_only and backend.create is None:
-        return f"a client of {backend.title} cannot observe {metric.label}"
+        return (
+            f"this tool does not observe what the nodes of {backend.title} send and do internally"
+        )
     return ""
 
 

@@ -169,7 +169,7 @@ def test_no_outage_never_stands_alone(results):
     figure = results.series["crash.paused"].figure("write-outage")
     writes = figure.median.run.side.availability["writes"]
     writes.unserved = 7
-    assert figure.number().text == f"no outage, 7 of {writes.due} writes failed"
+    assert figure.number().text == f"no outage, 7 of {writes.due} writes failed or timed out"
 
 
 @pytest.mark.parametrize(

@@ -51,7 +51,6 @@ Groups = dict[str, list[str]]  # clients by the name of their group
 class _Fault:
     number: int
     interval: Interval
-    blocks: bool  # it stops or partitions nodes, so requests may wait for its end
     sides: Groups
 
 
@@ -68,7 +67,10 @@ def fault_windows(view: View) -> list[WindowMetrics]:
     healed = [history.measure_start_ns, *(end_ns for _, end_ns in busy)]
     injected = [*(start_ns for start_ns, _ in busy), history.load_end_ns]
     quiet = list(zip(healed, injected, strict=True))
-    blocking = _merge_intervals(fault.interval for fault in faults if fault.blocks)
+    # Requests may wait for the end of these faults, which can be later than the end of the load.
+    blocking = _merge_intervals(
+        (window.start_ns, window.end_ns) for window in view.faults if disables_nodes(window.fault)
+    )
     recorder = _FaultWindowMetricsCalculator(view, blocking)
     partitions = [fault.sides for fault in faults if fault.sides]
     # Sides are comparable across faults only if every partition divides the clients alike.
@@ -91,14 +93,13 @@ def _measured_faults(view: View) -> list[_Fault]:
         _Fault(
             window.fault.number,
             measured(window.start_ns, window.end_ns),
-            disables_nodes(window.fault),
             _partition_groups(view, window.fault),
         )
         for window in view.faults
     ]
     for number, start_ns, end_ns in history.control_windows or ():
         interval = measured(history.load_start_ns + start_ns, history.load_start_ns + end_ns)
-        faults.append(_Fault(number, interval, blocks=False, sides={}))
+        faults.append(_Fault(number, interval, sides={}))
     return [fault for fault in faults if fault.interval[0] < fault.interval[1]]
 
 

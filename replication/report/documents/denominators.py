@@ -43,8 +43,10 @@ def describe_denominator(metric: str, side: SideFindings) -> str:
 
 
 def describe_unserved(outage_metric: str, side: SideFindings) -> str:
-    """Return the words that follow "no outage": ", 5 of 568 writes failed"."""
+    """Return the words that follow "no outage": ", 5 of 568 writes failed or timed out"."""
     kind = "reads" if "read" in outage_metric else "writes"
     unserved = f"unserved-{kind}"
     count = metric_value(side, unserved)
-    return "" if count is None else f", {count:,.0f}{describe_denominator(unserved, side)} failed"
+    if count is None:
+        return ""
+    return f", {count:,.0f}{describe_denominator(unserved, side)} failed or timed out"

@@ -18,10 +18,11 @@ from replication.wording.amounts import SECOND_NS, format_duration_ns
 _PHASES: dict[str, str] = {
     StepName.DETECTED: "Failure detection",
     StepName.ELECTED: "Leader election",
-    StepName.REDIRECTED: "Clients find the new leader",
+    StepName.REDIRECTED: "Requests reach the new leader",
     StepName.FIRST_WRITE: "First write on the new leader",
     StepName.RECOVERED: "Recovery of the request rate",
 }
+_FIRST_PHASES = _PHASES | {StepName.ELECTED: "Failure detection and leader election"}
 _MARGIN = 1.15  # the timeline goes on after the last phase
 MAIN_METRIC = "fault-failed-or-slow"
 CLIENT_METRICS = (
@@ -75,9 +76,11 @@ def phases_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
 
 def _draw_phases(title: str, series: Series, run: Run, steps: Sequence[FailoverStep]) -> Chart:
     ends_ns = [*accumulate((step.after_fault_ns or 0 for step in steps), max)]
+    # A database does not report when it detected the failure.
+    names = _PHASES | {steps[0].name: _FIRST_PHASES[steps[0].name]}
     bars = [
         plot.Bar(
-            _PHASES[step.name],
+            names[step.name],
             series.family,
             end_ns,
             format_duration_ns(end_ns - start_ns),

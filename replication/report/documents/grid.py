@@ -1,6 +1,5 @@
 """A table as a chart: each cell has one number, with a bar or with the requests of its run."""
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby
@@ -80,6 +79,10 @@ def build_grid(title: str, columns: Sequence[Column], rows: Sequence[Row], capti
     if source == "Simulated." and any(column.draw == "requests" for column in columns):
         title, source = f"{title} (simulated)", ""
     notes = [caption, source]
+    if any(column.draw == "requests" for column in columns) and any(
+        len(series.measured) == len(series.runs) == 1 for series in shown.values()
+    ):
+        notes.append("A measured cell is one run.")
     notes += [f"Zero in every run: {'; '.join(row.label for row in zeros)}."] if zeros else []
     return Grid(title, columns, cells, " ".join(filter(None, notes)))
 
@@ -152,8 +155,7 @@ def grid_chart(grid: Grid) -> Chart:
     has_requests = any(column.draw == "requests" for column in grid.columns)
     html = Markup(template_environment().get_template("grid.html").render(grid=grid))
     html += request_legend() if has_requests and grid.rows else ""
-    titles = Counter(column.title for column in grid.columns)
-    heads = [c.title if titles[c.title] == 1 else f"{c.group}: {c.title}" for c in grid.columns]
+    heads = [f"{c.group}: {c.title}" if c.group else c.title for c in grid.columns]
     rows: list[list[Cell]] = []
     for group, members in groupby(grid.rows, key=lambda row: row[0].group):
         rows += [[Span(group, "strong"), *[""] * len(heads)]] if group else []

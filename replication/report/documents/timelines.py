@@ -119,7 +119,7 @@ def _stacked_chart(
         html += plot.draw_plot(x, y, marks, title=heading, height=_HEIGHT)
         totals = (Span(f"{panel[css].total():,}", "", run.href) for css in meanings)
         rows.append([series.name, *totals])
-    caption = f"{counted} per {bar_s:g} s in one run. {source_note(all_series)}"
+    caption = f"{counted} of one run; a bar is {bar_s:g} s. {source_note(all_series)}"
     if empty := [series.name for series, run in runs if not any(run is r for _, r in shown)]:
         caption += f" None for {'; '.join(empty)}."
     columns = ["", *(meaning.capitalize() for meaning in meanings.values())]

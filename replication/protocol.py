@@ -325,9 +325,9 @@ class CpuCosts:
     ``tests/benchmarks/simulator_costs.py`` fits them to real nodes. The defaults are those of Raft.
     """
 
-    request_ns: int = 13_000  # for a client request
-    message_ns: int = 148_000  # for a message from a peer, which may be a batch
-    entry_ns: int = 16_000  # for an entry written to the store
+    request_ns: int = 12_000  # for a client request
+    message_ns: int = 107_000  # for a message from a peer, which may be a batch
+    entry_ns: int = 12_000  # for an entry written to the store
 
 
 def majority_redundancy(settings: Any, members: int) -> tuple[int, int]:

@@ -56,6 +56,6 @@ backend = Backend(
         }
     ),
     promises=promises,
-    cpu_costs=CpuCosts(request_ns=20_000, message_ns=217_000, entry_ns=18_000),
+    cpu_costs=CpuCosts(request_ns=2_000, message_ns=304_000, entry_ns=22_000),
     redundancy=ShardedSettings.redundancy,
 )

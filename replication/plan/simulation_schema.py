@@ -108,15 +108,15 @@ class ProcessorTable(Section):
 
     turn: Duration | None = schema_field(None, "CPU time per event loop iteration", "100us")
     message: Duration | None = schema_field(
-        None, "CPU time per message from a peer; default: by protocol", "148us"
+        None, "CPU time per message from a peer; default: by protocol", "107us"
     )
     request: Duration | None = schema_field(
-        None, "CPU time per client request; default: by protocol", "13us"
+        None, "CPU time per client request; default: by protocol", "12us"
     )
     entry: Duration | None = schema_field(
-        None, "CPU time per stored entry; default: by protocol", "16us"
+        None, "CPU time per stored entry; default: by protocol", "12us"
     )
-    event: Duration | None = schema_field(None, "CPU time per event that a node logs", "71us")
+    event: Duration | None = schema_field(None, "CPU time per event that a node logs", "50us")
     start: Duration | None = schema_field(None, "startup time of a restarted process", "350ms")
     start_jitter: Duration | None = schema_field(None, "maximum random extra startup time", "100ms")
     start_spread: Duration | None = schema_field(

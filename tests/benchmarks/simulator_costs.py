@@ -7,9 +7,10 @@ simulator. For each variant it prints the medians and their ratio; for each gain
 nodes, how far the rounds are from their median. ``--stored`` takes the measurements that an earlier
 execution left in the folder ``--out``, and only simulates again.
 
-The default costs describe the machine on which they were fitted. The column "at equal speed"
-divides by the geometric mean of all ratios, which leaves the error that another machine would see
-if it differed only in speed.
+The default costs describe a machine on which three Raft nodes reach ``REFERENCE_RATE``, so that a
+fit on a faster or slower machine does not change the capacity of every scenario. The column
+"at equal speed" divides by the geometric mean of all ratios, which leaves the error that another
+machine would see if it differed only in speed.
 
 ``--fit`` prints the costs for ``ProcessorSettings`` and ``CpuCosts``. A saturated cluster's busiest
 node spends its whole share, so its work per write, counted in the simulator, times the costs is the
@@ -51,6 +52,7 @@ COSTS = [
     *((name, backend) for backend in BACKENDS for name in PROTOCOL_COSTS),
 ]
 FIT_ROUNDS = 4
+REFERENCE_CASE, REFERENCE_RATE = "scaling.leader3", 1_240
 # With few clients, a real node also pays for a gRPC message per request, which the simulator lacks.
 # So these runs count less than those at saturation.
 FEW_CLIENTS, FEW_CLIENTS_WEIGHT = 3, 0.25
@@ -64,6 +66,10 @@ CALIBRATION_RUNS = {
         ["scaling.leader7", "scaling.sharded7-hot"],
         ["workload.mix={get=0.95,put=0.05}", "workload.clients=84"],
     ),
+}
+RATIOS = {
+    "Dynamo / Raft, 3 nodes": ("scaling.leaderless3", "scaling.leader3"),
+    "Dynamo, 7 / 3 nodes, equal clients per node": ("scaling.leaderless7", "scaling.fewer3"),
 }
 SYSTEMS = ("leader", "sharded", "leaderless")
 
@@ -165,6 +171,20 @@ def print_gains(cases, results, simulated):
         print(f"{case.id:26}{median(gains):9.2f}{predicted:10.2f}  {furthest:+5.0%}  {rounds}")
 
 
+def print_ratios(results):
+    for title, names in RATIOS.items():
+        pairs = zip(*(results.series[name].measured for name in names), strict=True)
+        rounds = [own.side.throughput_per_s / other.side.throughput_per_s for own, other in pairs]
+        print(f"{title}: {median(rounds):.2f} ({min(rounds):.2f} to {max(rounds):.2f})")
+
+
+def print_failures(results):
+    """Print the writes that are not in the rates, because nodes shed them or they timed out."""
+    for name, series in results.series.items():
+        if failed := sum(metric_value(run.side, "unserved-writes") for run in series.measured):
+            print(f"{name}: {failed:.0f} writes failed or timed out")
+
+
 def print_latency(folder):
     """Print the latency of lightly loaded nodes without a CPU share, which no fit has used."""
     print(f"{'median latency in ms':26}{'measured':>9}{'simulated':>10}{'ratio':>7}")
@@ -208,12 +228,15 @@ def main():
         for name, (selectors, overrides) in CALIBRATION_RUNS.items():
             more, _, rates = measure(selectors, overrides, seeds, out / name, stored)
             observations += [(case, rates[case.id]) for case in more]
-        costs = fit(observations)
+        speed = REFERENCE_RATE / measured[REFERENCE_CASE]
+        costs = fit([(case, rate * speed) for case, rate in observations])
     simulated = {
         case.id: median(simulate_work(case, costs, seed)[0] for seed in seeds[:3]) for case in cases
     }
     print_throughput(measured, simulated)
     print_gains(cases, results, simulated)
+    print_ratios(results)
+    print_failures(results)
     print_latency(out / "latency")
 
 

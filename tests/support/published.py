@@ -37,7 +37,7 @@ ROWS = (
     ),
     (
         "Read performance: median latency",
-        "{reads.leader.read-p50} linearizable, {reads.local.read-p50} from a follower",
+        "{reads.leader.read-p50} linearizable, {reads.local.read-p50} local",
         "{reads.quorum.read-p50} with R = 2, {reads.one.read-p50} with R = 1",
     ),
     (

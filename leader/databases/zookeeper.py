@@ -235,7 +235,7 @@ class Zookeeper(Engine):
             output = (await reader.read()).decode()
         finally:
             writer.close()
-        is_leader = "Mode: leader" in output
+        is_leader = "Mode: leader" in output or "Mode: standalone" in output
         zxid = re.search(r"Zxid: 0x([0-9a-f]+)", output)
         return control_pb2.NodeStatus(
             role=event_pb2.ROLE_LEADER if is_leader else event_pb2.ROLE_FOLLOWER,

@@ -117,9 +117,9 @@ def fencing_survives_restart(node, lab):
 def backup_honours_lease(node, lab):
     """A backup must reject other candidates for at least as long as the lease lasts."""
     node.deliver("n2", _make_copy(lab, 1, 1, b"a"))
-    node.advance_time(LEASE_MS - 50)
+    node.advance_time(LEASE_MS - 5)
     assert not _has_follow(node.deliver("n3", lab.TakeOver(2))), (
-        "n1 heard from its primary 250 ms ago and follows a new one. The old primary still serves "
+        "n1 heard from its primary 295 ms ago and follows a new one. The old primary still serves "
         "reads: its lease has not expired"
     )
     sent = []
@@ -137,9 +137,9 @@ def lease_survives_restart(node, lab):
     """What does a backup know about the current lease after a restart?"""
     node.deliver("n2", _make_copy(lab, 1, 1, b"a"))
     node.restart()
-    node.advance_time(LEASE_MS - 50)
+    node.advance_time(LEASE_MS - 5)
     assert not _has_follow(node.deliver("n3", lab.TakeOver(2))), (
-        "n1 heard from its primary 250 ms ago, restarted, and follows a new one. It cannot know "
+        "n1 heard from its primary 295 ms ago, restarted, and follows a new one. It cannot know "
         "when it last granted a lease, but it knows when it started"
     )
 
@@ -149,10 +149,10 @@ def lease_starts_when_copy_is_sent(node, lab):
     copy = _promote_n1(node, lab)
     node.advance_time(LEASE_MS - 50)
     _acknowledge(node, lab, copy)
-    node.advance_time(100)
+    node.advance_time(50)
     request, _ = node.get("k")
     assert not node.has_succeeded(request), (
-        "Two backups acknowledged a Copy that n1 sent 350 ms ago, and nothing since. The lease "
+        "Two backups acknowledged a Copy that n1 sent 303 ms ago, and nothing since. The lease "
         "has expired, but n1 still served a read"
     )
 
@@ -354,6 +354,18 @@ def read_needs_lease_or_newer_acknowledgements(node, lab):
     assert not node.has_succeeded(request), (
         "A read arrived after n1's lease had expired. n1 answered it when two backups acknowledged "
         "a Copy that is 350 ms older than the read. They may follow another primary by now"
+    )
+
+
+def one_backup_does_not_renew_lease(node, lab):
+    """Each backup's lease ends on its own. Do the unexpired ones make a majority?"""
+    _promote_n1_with_lease(node, lab)
+    for _ in range(LEASE_MS // 50 + 1):
+        for copy in _of_kind(node.advance_time(50), lab.Copy)[-1:]:
+            node.deliver("n2", lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+    assert not node.has_succeeded(node.get("k")[0]), (
+        "For 350 ms only n2 has renewed its lease, but n1 still served a read. The other three "
+        "may have a new primary"
     )
 
 

@@ -1,6 +1,6 @@
 """Tests that the student's replica (n1) keeps concurrent writes: any number, for any time."""
 
-from replication.lab.scripted import MEMBERS, write_step
+from replication.lab.scripted import MEMBERS, require, write_step
 from replication.replica import Value
 
 WRITES_PER_REPLICA = 25
@@ -20,6 +20,13 @@ def all_concurrent_writes_stay(node, lab):
     assert stored == count, (
         f"{count} clients wrote to one cart without reading it, so all writes are concurrent, but "
         f"n1 stores {stored} siblings"
+    )
+    node.put("k", b"all", after=node.get("k")[0])
+    require(
+        _stored_data(node) == [b"all"],
+        f"A client read {count} siblings from five replicas and merged them, but n1 stores "
+        f"{len(_stored_data(node))} versions",
+        "Does the context cover every version that the client has read?",
     )
 
 

@@ -1,6 +1,6 @@
 """Tests that a deleted key stays deleted when a replica later receives an old value for it."""
 
-from replication.lab.scripted import RESTART_STEP, message_step, step_sequences
+from replication.lab.scripted import MEMBERS, RESTART_STEP, message_step, step_sequences
 from replication.replica import Value
 
 TOMBSTONES = 300
@@ -68,4 +68,19 @@ def any_number_of_tombstones_is_kept(node, lab):
     assert not _live_keys(node), (
         f"n1 learned of {TOMBSTONES:,} deletes. Then a peer sent the old values, and "
         f"{len(_live_keys(node)):,} deleted keys are back"
+    )
+
+
+def tombstone_outlives_agreement(node, lab):
+    """Even if all peers have the tombstone, the old value may still be on its way."""
+    delete = Value(None, "c1", 2, 2)
+    for peer in MEMBERS[1:] * 3:
+        node.deliver(peer, lab.Rumour("k", delete))
+        node.deliver(peer, lab.Values(lab.leaf_of("k"), {"k": delete}))
+        for _, digest in node.advance_time(101)[-1:]:
+            node.deliver(peer, digest)
+    node.deliver("n2", lab.Rumour("k", Value(b"old", "c1", 1, 1)))
+    assert not _live_keys(node), (
+        "All peers showed n1 that they know of a delete. Then a delayed rumour brought the old "
+        "value, and the deleted key is back"
     )

@@ -8,7 +8,6 @@ import click
 from replication.errors import ConfigError
 
 if TYPE_CHECKING:
-    from replication.addons.live.failure_replay import Failure
     from replication.lab.catalogue import Lab, Task
     from replication.lab.checker import PartResult
 
@@ -39,13 +38,14 @@ def watch_command(
     $ replication lab watch 2 quorums
     """
     from replication.addons.cli.live import serve_page
+    from replication.addons.live.failure_replay import load_failure
     from replication.addons.live.server import Server
     from replication.lab.catalogue import find_lab, read_task
 
     task = read_task(folder)
     lab = find_lab(task.lab)
     result = _first_failed_part(lab, task, folder, part, seed)
-    failure = _load_failure(lab, result, folder)
+    failure = load_failure(lab, result, folder)
     click.echo(f"Part {result.number}, seed {result.seed}: {failure.message}")
     serve_page(Server(port, failure=failure), "", browser)
 
@@ -71,23 +71,3 @@ def _first_failed_part(
     which = f"part {part}" if part else "every simulated part"
     problem = f"{which} passes, so there is nothing to watch"
     raise ConfigError([f"{problem}; `replication lab check` runs all parts"])
-
-
-def _load_failure(lab: "Lab", result: "PartResult", folder: Path) -> "Failure":
-    """Load the student's protocol and its failed run; raise ConfigError if there is no run."""
-    from replication.addons.live.failure_replay import Failure
-    from replication.lab.checker import read_source
-    from replication.lab.explanation import explain_failure
-    from replication.lab.failure_time import find_failure_point
-    from replication.lab.submission import load_submission
-    from replication.plan.scenario import make_plan, read_scenario
-    from replication.protocol import Family
-
-    source, _ = read_source(folder / lab.file)
-    result.failure, trace = explain_failure(lab, result, source)
-    moment = find_failure_point(lab, result)
-    if moment is None:
-        raise ConfigError([f"part {result.number} has no run to watch: {result.failure.message}"])
-    load_submission(source)
-    plan = make_plan(read_scenario(moment.scenario, source.module, source.name), moment.seed)
-    return Failure(plan, Family(lab.side), moment.at_ns, result.failure.message, trace)

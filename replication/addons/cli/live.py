@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING
 
 import click
 
+from replication.addons.cli.publish import SERVING_ADVICE, notify, pyodide_option
 from replication.cli.arguments import resolve_arguments, single_scenario
 from replication.cli.options import runs_option
 from replication.errors import ConfigError
-from replication.portability import is_linux, require_linux
+from replication.portability import is_linux, require_linux, shell_quote
 from replication.protocol import Family
 
 if TYPE_CHECKING:
@@ -41,11 +42,7 @@ if TYPE_CHECKING:
     type=click.Path(file_okay=False, path_type=Path),
     help="Instead of serving the page, export it as a static site that opens on SCENARIO.",
 )
-@click.option(
-    "--pyodide",
-    default="node_modules/pyodide",
-    help="With --export: folder or URL of Pyodide (Python for browsers).",
-)
+@pyodide_option
 @click.option(
     "--browser/--no-browser", "--open/--no-open", default=True, help="Open the page in a browser."
 )
@@ -59,7 +56,6 @@ def live_command(
     real: bool,
     port: int,
     folder: Path | None,
-    pyodide: str,
     browser: bool,
     runs: Path,
 ) -> None:
@@ -74,6 +70,8 @@ def live_command(
     $ replication live like:etcd leader-crash
     $ replication live --leaderless quorum:backend
     $ replication live shopping-cart --export site
+
+    --export downloads Python for browsers with npm and pip, as `replication publish` does.
 
     With --real the page shows two running clusters in real time, with clients that read and write
     the keys cart, seat, price and photo. --leader and --leaderless select the clusters by name.
@@ -97,13 +95,14 @@ def live_command(
     scenario = single_scenario(chosen, "")
     systems = [f"cluster.{family}={chosen[family]}" for family in Family if chosen[family]]
     overrides = (*systems, *overrides)
-    if folder is not None:
-        from replication.addons.live.site import export
-
-        page = export(folder, pyodide, scenario, overrides, seed)
-        click.echo(f"Site: {page}\nPut the folder on any web server.")
-        return
     InstalledScenarios().plan(scenario, overrides, seed)  # report errors here, not on the page
+    if folder is not None:
+        from replication.addons.browser.packages import fetch_packages
+        from replication.addons.browser.site import write_lesson
+
+        page = write_lesson(folder, fetch_packages(notify), scenario, overrides, seed)
+        click.echo(f"Site: {page}\n{SERVING_ADVICE.format(shell_quote(str(folder)))}")
+        return
     serve_page(Server(port), url_fragment(scenario, seed, overrides), browser)
 
 

@@ -1,21 +1,46 @@
-"""``replication publish``: builds the project's website."""
+"""``replication publish``: builds a website of the labs, the scenarios and the manual."""
 
+from functools import partial
 from pathlib import Path
+from shutil import copyfile
 from tempfile import TemporaryDirectory
 
 import click
 
 from replication.cli.browser import open_if_requested, open_option
+from replication.errors import ConfigError
+from replication.portability import shell_quote
+
+SERVING_ADVICE = "Put the folder on any web server, or try it: python3 -m http.server -d {}"
+notify = partial(click.echo, err=True)
+
+
+def _ignore_pyodide(context: click.Context, option: click.Parameter, value: str | None) -> None:
+    if value:
+        notify("--pyodide has no effect: the site gets the release of Pyodide that its wheels need")
+
+
+# Accepted for compatibility.
+pyodide_option = click.option(
+    "--pyodide", hidden=True, expose_value=False, callback=_ignore_pyodide
+)
 
 
 @click.command("publish")
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
+@click.option("--course", default="", help="Your course code, which selects the labs' twists.")
 @click.option(
-    "--pyodide",
-    metavar="FOLDER",
-    default="",
-    help="Include the interactive live page, using Pyodide (Python for browsers) from FOLDER.",
+    "--lab", "labs", metavar="LAB", multiple=True, help="List only this lab. Can be repeated."
 )
+@click.option(
+    "--scenario",
+    "own_scenarios",
+    metavar="FILE",
+    multiple=True,
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Add a scenario or lesson of your own. Can be repeated.",
+)
+@click.option("--no-manual", is_flag=True, help="Build only the labs, scenarios and live lessons.")
 @click.option(
     "--reports",
     "suite_folders",
@@ -25,40 +50,68 @@ from replication.cli.browser import open_if_requested, open_option
     help="Publish the finished suite in DIR instead of simulating the suites. Can be repeated.",
 )
 @click.option("--no-reports", is_flag=True, help="Build the site without the reports of suites.")
+@pyodide_option
 @open_option
 def publish_command(
-    folder: Path, pyodide: str, suite_folders: tuple[Path, ...], no_reports: bool
+    folder: Path,
+    course: str,
+    labs: tuple[str, ...],
+    own_scenarios: tuple[Path, ...],
+    no_manual: bool,
+    suite_folders: tuple[Path, ...],
+    no_reports: bool,
 ) -> None:
-    """Build a website of the manual, reports, database results and labs.
+    """Build a website on which the labs, scenarios and live lessons run in the browser.
 
-    By default it first simulates the comparison, failover and conflict suites, which takes several
-    minutes. The site gets their HTML reports, but not the histories of their runs.
+    It downloads Pyodide (Python for browsers), Python packages and the CodeMirror editor with npm
+    and pip, verifies their hashes, and caches them in ~/.cache/replication. Any web server can
+    serve FOLDER; its pages load nothing from elsewhere.
 
-    It needs a clone of the repository, and Sphinx, which `uv sync --group site` installs there.
-    Any web server can serve FOLDER; its pages load nothing from elsewhere. For the live page, `npm
-    install pyodide` downloads Pyodide (Python for browsers).
+    In a clone of the repository, the site also gets the manual, the database results and the
+    reports of the comparison, failover and conflict suites. Simulating those takes several minutes.
+    The manual needs Sphinx, which `uv sync --group site` installs.
 
     \b
     $ replication publish site
     $ replication publish site --no-reports
     $ replication publish site --reports runs/latest
-    $ replication publish site --pyodide node_modules/pyodide
+    $ replication publish site --no-manual --course autumn26 --lab 2 --lab 5
     """
-    from replication.addons.record.site import build_site, require_site_prerequisites
+    from replication.addons.browser.catalogue import make_catalogue
+    from replication.addons.browser.packages import fetch_packages
+    from replication.addons.browser.site import write_course
+    from replication.addons.record.site import build_site, has_manual, require_sphinx
     from replication.addons.record.suite_reports import read_reports, simulate_suite
     from replication.cli.exit_codes import ExitCode, exit_with_error
     from replication.plan.load import shipped_suites
 
-    if suite_folders and no_reports:
-        raise click.UsageError("--reports and --no-reports are mutually exclusive.")
-    require_site_prerequisites(Path.cwd())  # before the simulations, which take minutes
-    with TemporaryDirectory() as runs:
-        folders = list(suite_folders)
-        for suite in () if suite_folders or no_reports else shipped_suites():
-            click.echo(f"Simulating the suite {suite}; --no-reports skips this.", err=True)
-            folders.append(simulate_suite(suite, Path(runs, str(len(folders)))))
-        reports = read_reports(folders)
-    if problems := build_site(Path.cwd(), folder, pyodide, reports):
-        exit_with_error("\n".join(problems), ExitCode.VIOLATED)
+    with_manual = not no_manual and has_manual(Path.cwd())
+    if suite_folders and (no_reports or no_manual):
+        other = "--no-reports" if no_reports else "--no-manual"
+        raise click.UsageError(f"--reports and {other} are mutually exclusive.")
+    if suite_folders and not with_manual:
+        raise ConfigError(["reports are part of the manual; run this in a clone of the repository"])
+    # Everything that can fail comes before the simulations, which take minutes.
+    if with_manual:
+        require_sphinx()
+    reports = read_reports(suite_folders)
+    catalogue, page = make_catalogue(course, labs, own_scenarios), None
+    try:
+        page = write_course(folder, fetch_packages(notify), catalogue, own_scenarios)
+    except ConfigError as error:
+        if not with_manual or course or labs or own_scenarios:
+            raise
+        notify("\n".join([*error.problems, "warning: the site gets no browser pages"]))
+    if with_manual:
+        with TemporaryDirectory() as runs:
+            simulated: list[Path] = []
+            for suite in () if suite_folders or no_reports else shipped_suites():
+                notify(f"Simulating the suite {suite}; --no-reports skips this.")
+                simulated.append(simulate_suite(suite, Path(runs, str(len(simulated)))))
+            reports += read_reports(simulated)
+        if problems := build_site(Path.cwd(), folder, reports, browser_pages=page is not None):
+            exit_with_error("\n".join(problems), ExitCode.VIOLATED)
+    elif page is not None:
+        copyfile(page, folder / "index.html")
     open_if_requested(folder / "index.html")
-    click.echo(f"Open {folder / 'index.html'}")
+    click.echo(f"Site: {folder / 'index.html'}\n{SERVING_ADVICE.format(shell_quote(str(folder)))}")

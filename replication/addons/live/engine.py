@@ -12,7 +12,7 @@ message.
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from replication.addons.live.library import Library
+from replication.addons.live.library import InstalledScenarios
 from replication.addons.live.observations import key_label
 from replication.addons.live.simulation import InvalidCommand, SimulatedSession, adapt_for_viewing
 from replication.backends.registry import load_backend
@@ -41,7 +41,7 @@ class Engine:
 
     def __init__(
         self,
-        library: Library,
+        library: InstalledScenarios,
         real: Callable[[], AnySession] | None = None,
         failure: "Failure | None" = None,
     ) -> None:

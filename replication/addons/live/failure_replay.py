@@ -9,6 +9,7 @@ from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from pathlib import Path
 from typing import Any
 
 from google.protobuf.message import Message
@@ -21,8 +22,15 @@ from replication.addons.live.observations import (
     replace_ids_with_display_labels,
 )
 from replication.addons.live.simulation import SLICE_NS, SimulatedSession, TimedCommand
+from replication.errors import ConfigError
 from replication.history.steps import Row, Trace
+from replication.lab.catalogue import Lab
+from replication.lab.checker import PartResult, read_source
+from replication.lab.explanation import explain_failure
+from replication.lab.failure_time import find_failure_point
+from replication.lab.submission import load_submission
 from replication.plan.plan import Plan
+from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import MILLISECOND_NS, Core, Family
 from replication.replica import ReplicaCore
 from replication.simulation.printing import StateFormatter
@@ -136,6 +144,18 @@ class Failure:
             )
             for arrow in (self.trace.arrows if self.trace else ())
         ]
+
+
+def load_failure(lab: Lab, result: PartResult, folder: Path) -> Failure:
+    """Load the student's protocol and its failed run; raise ConfigError if there is no run."""
+    source, _ = read_source(folder / lab.file)
+    result.failure, trace = explain_failure(lab, result, source)
+    moment = find_failure_point(lab, result)
+    if moment is None:
+        raise ConfigError([f"part {result.number} has no run to watch: {result.failure.message}"])
+    load_submission(source)
+    plan = make_plan(read_scenario(moment.scenario, source.module, source.name), moment.seed)
+    return Failure(plan, Family(lab.side), moment.at_ns, result.failure.message, trace)
 
 
 class FailureSession(SimulatedSession):

@@ -1,4 +1,4 @@
-"""Builds a self-contained static site: the manual, reports, database results, labs and live page.
+"""Builds the static pages of the manual, the reports and the database results.
 
 The manual is Markdown with links that work in the repository; Sphinx turns it into pages.
 """
@@ -11,7 +11,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from replication.addons.live.site import export
 from replication.addons.record.suite_reports import SuiteReport
 from replication.backends.packages import install_command
 from replication.errors import ConfigError
@@ -33,8 +32,11 @@ CHAPTERS = {  # pages in menu order; missing pages are skipped
     "Labs": ("docs/labs", "docs/teaching", "docs/labs/*"),
     "Database results": ("docs/record/*",),
 }
-# An HTML link, because the live page is not built by Sphinx.
-LIVE_PAGE_LINK = '<a href="live/index.html">Inject faults into both clusters</a> in your browser.'
+# HTML links, because these pages are not built by Sphinx.
+BROWSER_LINKS = (
+    '**In your browser:** <a href="labs.html">Labs</a> · <a href="labs.html#scenario">Scenarios</a>'
+    ' · <a href="live/index.html">Inject faults into both clusters</a>'
+)
 ICON = """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">
 <circle cx="5" cy="8" r="4.5" fill="#3f4fb5"/><circle cx="11" cy="8" r="4.5" fill="#2fa084"/>
 </svg>
@@ -62,43 +64,44 @@ SETTINGS: dict[str, Any] = {
 }
 
 
-def require_site_prerequisites(root: Path) -> None:
-    """Raise ConfigError unless ``root`` is a clone of the repository and Sphinx is installed."""
-    if not (root / "docs").is_dir():
-        raise ConfigError([f"{root}: docs/ not found; run this in a clone of the repository"])
+def has_manual(root: Path) -> bool:
+    """Return whether ``root`` is a clone of the repository, which alone has the manual."""
+    return (root / "docs/start.md").is_file() and (root / "scenarios/README.md").is_file()
+
+
+def require_sphinx() -> None:
+    """Raise ConfigError unless Sphinx is installed."""
     try:
         import sphinx.application  # noqa: F401
     except ModuleNotFoundError:
-        install = install_command("site")
-        raise ConfigError([f"building the site needs Sphinx; run: {install}"]) from None
+        advice = f"pass --no-manual, or run: {install_command('site')}"
+        raise ConfigError([f"the manual needs Sphinx; {advice}"]) from None
 
 
 def build_site(
-    root: Path, folder: Path, pyodide: str = "", reports: Sequence[SuiteReport] = ()
+    root: Path, folder: Path, reports: Sequence[SuiteReport] = (), *, browser_pages: bool = False
 ) -> list[str]:
     """Build the website from the repository at ``root`` into ``folder``; return Sphinx's warnings.
 
-    The interactive live page is included only if ``pyodide`` gives the location of Pyodide (see
-    ``live.site.export``). The front page and the menu link to each of ``reports``.
+    The front page and the menu link to each of ``reports``. With ``browser_pages``, the front page
+    also links to the pages that ``replication.addons.browser.site`` writes into the same folder.
     """
-    require_site_prerequisites(root)
+    require_sphinx()
     from sphinx.application import Sphinx
 
     with TemporaryDirectory() as temporary:
         source, trees = Path(temporary) / "source", Path(temporary) / "trees"
-        _collect_sources(root, source, reports, live=bool(pyodide))
+        _collect_sources(root, source, reports, browser_pages)
         log = StringIO()
         Sphinx(source, None, folder, trees, "html", SETTINGS, status=None, warning=log).build()
     problems = log.getvalue().replace(f"{source}/", "").splitlines()
     for report in reports:
         report.write(folder / REPORTS / report.name)
-    if pyodide:
-        export(folder / "live", pyodide)
     return problems
 
 
 def _collect_sources(
-    root: Path, source: Path, reports: Sequence[SuiteReport], *, live: bool
+    root: Path, source: Path, reports: Sequence[SuiteReport], browser_pages: bool
 ) -> None:
     """Copy all pages into one source tree, so that the links between them work."""
     ignored = shutil.ignore_patterns("*.toml", "*.json")
@@ -112,13 +115,12 @@ def _collect_sources(
     for page in source.rglob("*.md"):
         text = page.read_text(encoding="utf-8")
         page.write_text(re.sub(r"(\]\([./]*)README\.md", r"\1index.md", text), encoding="utf-8")
-    readme = (root / "README.md").read_text(encoding="utf-8")
+    title, _, body = (root / "README.md").read_text(encoding="utf-8").partition("\n")
+    parts = [title, *([BROWSER_LINKS] if browser_pages else [])]
     if reports:
         links = " · ".join(_add_report_placeholder(source, report) for report in reports)
-        title, _, body = readme.partition("\n")
-        readme = f"{title}\n\n**Reports:** {links}\n\n{body}"
-    menu = "\n".join(_toctree_lines(source))
-    parts = [readme, *([LIVE_PAGE_LINK] if live else []), menu]
+        parts.append(f"**Reports:** {links}")
+    parts += [body, "\n".join(_toctree_lines(source))]
     (source / "index.md").write_text("\n\n".join(parts), encoding="utf-8")
 
 

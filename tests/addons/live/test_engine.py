@@ -3,8 +3,6 @@
 import gc
 import json
 import shutil
-import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from hashlib import blake2b
@@ -21,12 +19,11 @@ from click.testing import CliRunner
 
 from replication.addons.cli.live import live_command
 from replication.addons.live.engine import Engine
-from replication.addons.live.library import InstalledScenarios, Library, Packed, pack_scenario_plans
+from replication.addons.live.library import InstalledScenarios
 from replication.addons.live.observations import COLOURS
 from replication.addons.live.real import RealClusterSession, choose_clusters
 from replication.addons.live.server import Server
 from replication.addons.live.simulation import MESSAGE_DELAY_NS, SimulatedSession
-from replication.addons.live.site import LOCK, PYODIDE, export
 from replication.addons.service.detached import start_protocol_cluster, stop_cluster
 from replication.addons.service.state import ClusterState
 from replication.backends.registry import backend_path, load_backend
@@ -49,8 +46,8 @@ class Page:
 
     engines: ClassVar[list[Engine]] = []
 
-    def __init__(self, library: Library = INSTALLED, **options: Any) -> None:
-        self.engine = Engine(library)
+    def __init__(self, **options: Any) -> None:
+        self.engine = Engine(INSTALLED)
         self.engines.append(self.engine)
         self.facts: dict[str, list[dict[str, Any]]] = {side: [] for side in SIDES}
         self.log = options.get("log", [])
@@ -184,21 +181,6 @@ def test_run_can_branch_at_an_earlier_time(faulted_page: Page) -> None:
     assert [fact for fact in fork.facts["leader"] if fact["t"] < 890 * MS] == before
 
 
-@pytest.mark.long
-def test_exported_page_gives_the_same_facts_without_scenario_files(faulted_page: Page) -> None:
-    packed = Packed.read(bytes(pack_scenario_plans(INSTALLED)))
-    away = Page(packed, seed=1, log=faulted_page.log[:1], until=900 * MS)
-    here = Page(seed=1, log=faulted_page.log[:1], until=900 * MS)
-    assert digest(away.facts) == digest(here.facts)
-    other = Page(packed, set=["leaderless.dynamo.w=1", "cluster.leader=primary_backup"])
-    assert other.opened["systems"]["leader"] == "Primary-backup"
-    assert "cannot set this" in other.ask({"open": {"set": ["run.duration=1s"]}})["error"]
-    assert "expected" in other.ask({"open": {"set": ["leaderless.dynamo.w=9"]}})["error"]
-    for scenario in ("transfers", "shopping-cart"):
-        options = {"scenario": scenario, "set": ["cluster.leaderless=epaxos"], "until": 900 * MS}
-        assert digest(Page(packed, **options).facts) == digest(Page(**options).facts)
-
-
 def test_epaxos_is_explained_and_keeps_the_total_of_the_accounts() -> None:
     page = Page(
         scenario="transfers", set=INSTALLED.systems["leaderless"]["EPaxos"], until=1500 * MS
@@ -212,45 +194,18 @@ def test_epaxos_is_explained_and_keeps_the_total_of_the_accounts() -> None:
     assert page.find_facts("leaderless", "sent", what="heartbeat", carries=False)
 
 
-@pytest.fixture
-def pyodide(tmp_path: Path) -> str:
-    """A folder with empty files that have the names of Pyodide's."""
-    folder = tmp_path / "pyodide"
-    folder.mkdir()
-    for name in (*PYODIDE, LOCK):
-        (folder / name).write_bytes(b"")
-    return str(folder)
-
-
-@pytest.mark.long
-def test_exported_site_opens_with_its_lesson(pyodide: str, tmp_path: Path) -> None:
-    chosen = ["--leaderless", "like:cassandra", "--seed", "4", "--set", "primary_backup.mode=sync"]
-    asked = ["async-loses-writes", *chosen, "--export", str(tmp_path / "site")]
-    done = CliRunner().invoke(live_command, [*asked, "--pyodide", pyodide])
-    assert done.exit_code == 0, done.output
-    index = (tmp_path / "site" / "index.html").read_text()
-    assert 'data-begin="scenario=async-loses-writes&amp;seed=4"' in index
-    packed = Packed.read((tmp_path / "site" / "plans.bin").read_bytes())
-    plan = packed.plan("async-loses-writes", ())
-    assert (plan.seed, plan.backends[Family.LEADERLESS].path) == (4, "like:cassandra")
-    assert plan.backends[Family.LEADER].settings.mode == "sync"
-
-
 @pytest.mark.long
 def test_custom_backend_runs_without_a_scenario(
-    pyodide: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shutil.copy(
         ROOT / "tests" / "lab/solutions" / "05-quorums" / "solution.py", tmp_path / "own_quorum.py"
     )
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     page = Page(seed=1, set=["cluster.leaderless=own_quorum:backend"])
     assert page.opened["systems"]["leaderless"] == "Quorum"
     page.run(500)
     assert page.find_facts("leaderless", "ended", outcome="ok")
-    with pytest.raises(ConfigError, match="needs msgspec"):
-        export(tmp_path / "site", pyodide, "", ["cluster.leaderless=own_quorum:backend"])
 
 
 @pytest.mark.parametrize(
@@ -446,18 +401,6 @@ def test_browser_command_line_contains_no_key(monkeypatch: pytest.MonkeyPatch) -
     assert key in printed
     assert key not in address
     assert address.endswith("/#scenario=leader-crash&seed=3")
-
-
-def test_engine_imports_neither_numpy_nor_grpc() -> None:
-    """The engine must also run in a browser."""
-    code = """
-import sys
-import replication.addons.live.engine, leader.raft, leaderless.dynamo
-heavy = {"grpc", "msgspec", "numpy", "pydantic", "multiprocessing", "uvloop"} & {*sys.modules}
-assert not heavy, heavy
-"""
-    done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
 
 
 @pytest.fixture(scope="module")

@@ -1,23 +1,15 @@
 """The live page in a real browser: kill a node, partition the network, heal it, rewind."""
 
-import json
-import os
 import re
 import shutil
 from collections.abc import Iterator
-from functools import partial
-from hashlib import blake2b
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 from typing import Any
 from urllib.parse import urljoin
 
 import pytest
 
-from replication.addons.live.engine import Engine
-from replication.addons.live.library import InstalledScenarios
 from replication.addons.live.server import Server
-from replication.addons.live.site import export
 
 playwright = pytest.importorskip("playwright.sync_api")
 CHROMIUM = shutil.which("chromium") or shutil.which("google-chrome")
@@ -123,6 +115,10 @@ def test_manual_faults_and_rewind(browser: Any, address: str) -> None:
         page.page.keyboard.press("ArrowLeft")
         page.wait_until_drawn()
     assert page.seconds <= cut
+
+    # The keyboard can partition the network too.
+    page.page.keyboard.press("p")
+    page.wait_until("decodeURIComponent(location.hash).endsWith('cut:n1,n2:n3,n4,n5')")
     assert page.errors == []
 
 
@@ -189,76 +185,3 @@ def test_waits_are_measured_from_the_client_request(browser: Any, address: str) 
     )
     assert [count for count, _ in found] == [1, 1, 1, 0]
     assert [waited for _, waited in found] == [[200e6], [400e6], [400e6], [400e6]]
-
-
-PYODIDE = os.environ.get("PYODIDE", "")
-in_browser = pytest.mark.skipif(
-    not PYODIDE, reason="PYODIDE is not set: a folder with Python for browsers (npm pack pyodide)"
-)
-LESSON: list[dict[str, Any]] = [
-    {"open": {"seed": 1}},
-    {"run": 500},
-    {"do": ["kill", "n2"]},
-    {"run": 1200},
-    {"do": ["start", "n2"]},
-    {"do": ["cut", [["n1", "n2"], ["n3", "n4", "n5"]]]},
-    {"run": 1000},
-    {"do": ["heal"]},
-    {"run": 300},
-]
-
-
-class QuietFileHandler(SimpleHTTPRequestHandler):
-    def log_message(self, format: str, *args: Any) -> None:
-        pass
-
-
-@pytest.fixture(scope="module")
-def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    """The exported site, served by a plain static web server."""
-    folder = tmp_path_factory.mktemp("site")
-    export(folder, PYODIDE)
-    with ThreadingHTTPServer(
-        ("127.0.0.1", 0), partial(QuietFileHandler, directory=str(folder))
-    ) as server:
-        thread = Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
-        thread.start()
-        yield f"http://127.0.0.1:{server.server_port}/"
-        server.shutdown()
-        thread.join()
-
-
-def digest(sides: Any) -> str:
-    return blake2b(json.dumps(sides, sort_keys=True).encode(), digest_size=8).hexdigest()
-
-
-@in_browser
-def test_the_same_clicks_give_the_same_facts_in_a_browser(browser: Any, site: str) -> None:
-    engine = Engine(InstalledScenarios())
-    here = [engine.answer(question)["sides"] for question in LESSON]
-    engine.close()
-    page = browser.new_page()
-    page.goto(f"{site}engine.js")  # a page that starts no engine itself
-    answers = page.evaluate(
-        """async questions => {
-            const page = document.documentElement.dataset;
-            Object.assign(page, {engine: "worker", pyodide: "./pyodide/"});
-            const {connect} = await import("/engine.js"), ask = await connect(), answers = [];
-            for (const question of questions) answers.push((await ask(question)).sides);
-            return JSON.stringify(answers);
-        }""",
-        LESSON,
-    )
-    assert digest(json.loads(answers)) == digest(here)
-
-
-@pytest.mark.long
-@in_browser
-def test_exported_site_makes_no_external_requests(browser: Any, site: str) -> None:
-    page = browser.new_page()
-    page.set_default_timeout(10 * LIMIT_MS)
-    asked: list[str] = []
-    page.on("request", lambda request: asked.append(request.url))
-    page.goto(site)
-    page.wait_for_selector(".node circle")
-    assert [url for url in asked if not url.startswith((site, "data:", "blob:"))] == []

@@ -25,6 +25,7 @@ def test_site_has_no_broken_links_or_external_resources(
     menu = re.findall(r'class="toctree-l1"><a [^>]*href="([^"]+)"', front_page)
     assert menu[0] == "docs/start.html"
     assert menu[menu.index("docs/reports.html") + 1] == "reports/mine/report.html"
+    assert 'href="labs.html"' in front_page
     assert "Lab 10: Choosing a design" in front_page
     assert "It is never down." in (site / "reports/mine/report.html").read_text(encoding="utf-8")
     published = {path.name for path in (site / "reports").rglob("*") if path.is_file()}
@@ -38,5 +39,5 @@ def test_site_has_no_broken_links_or_external_resources(
         ):
             if "://" in address:
                 assert kind == "a", f"{path.name} loads {address}"
-            elif target := re.sub(r"[#?].*", "", address):
+            elif target := re.sub(r"^data:.*|[#?].*", "", address):
                 assert (path.parent / target).exists(), f"{path.name}: {address}"

@@ -1,6 +1,7 @@
-// Connects the page to its engine: a local server, or Python in a web worker.
+// Connects the page to its engine: that of a page that embeds it, Python in a web worker, or a local server.
 export async function connect() {
-  return document.documentElement.dataset.engine === "worker" ? connectWorker() : connectServer();
+  const {runtime} = document.documentElement.dataset;
+  return frameElement?.engine ?? (runtime ? connectWorker(runtime) : connectServer());
 }
 
 function connectServer() {
@@ -12,14 +13,9 @@ function connectServer() {
   };
 }
 
-async function connectWorker() {
-  const python = new Worker("worker.js", {type: "module"}), waiting = [];
-  await new Promise((ready, failed) => {
-    python.onerror = event => failed(new Error(event.message));
-    python.onmessage = ({data}) => data.ready ? ready() : data.failed ? failed(new Error(data.failed))
-      : document.dispatchEvent(new CustomEvent("loading", {detail: data.loading}));
-    python.postMessage({pyodide: document.documentElement.dataset.pyodide});
-  });
-  python.onmessage = ({data}) => waiting.shift()(JSON.parse(data));
-  return request => new Promise(resolve => { waiting.push(resolve); python.postMessage(JSON.stringify(request)); });
+async function connectWorker(runtime) {
+  document.dispatchEvent(new CustomEvent("loading", {detail: "Loading Python."}));
+  const {Python} = await import(`${runtime}python.js`), python = new Python();
+  await python.started;
+  return request => python.call("live", {request});
 }

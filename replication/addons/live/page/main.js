@@ -261,6 +261,7 @@ addEventListener("keydown", event => {
   const timeKeys = {" ": togglePlay, ArrowLeft: () => step(-1), ArrowRight: () => step(1), ",": () => seekBy(-10), ".": () => seekBy(10)};
   const done = {...(session.real ? {} : timeKeys), l: () => leader() && runCommand("kill", leader()), h: () => runCommand("heal"), f: () => document.documentElement.requestFullscreen?.(),
     k: () => { const all = $("keys").children; all[([...all].findIndex(item => item.className) + 1) % all.length].click(); },
+    p: () => { const size = session.nodes.length >> 1; runCommand("cut", [session.nodes.slice(0, size), session.nodes.slice(size)]); },
     g: toggleLegend, "?": () => $("setup-button").click()}[event.key] ?? (/^[1-9]$/.test(event.key) && session.nodes[event.key - 1] ? () => killOrRestart(session.nodes[event.key - 1]) : null);
   if (done) { event.preventDefault(); done(); }
 });

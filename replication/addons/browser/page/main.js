@@ -1,0 +1,60 @@
+// Shows the view that the URL's fragment names: #lab=5, #scenario=NAME, #text=PACKED, or the list of labs.
+import {$, element, load, showView} from "./dom.js";
+import {download} from "./download.js";
+import {LabView} from "./lab.js";
+import {unpack} from "./link.js";
+import {Python} from "./python.js";
+import {ScenarioView} from "./scenario.js";
+
+const STATES = {loading: "Loading Python…", ready: "", busy: "Running…", failed: "Python could not be loaded"};
+const FIRST_SCENARIO = "leader-crash";
+const catalogue = await (await download("catalogue.json")).json();
+const scenarios = [{name: "New scenario", text: catalogue.template}, ...catalogue.scenarios];
+export const python = new Python();
+let view;
+
+function drawState() {
+  $("#python").textContent = STATES[python.state];
+  $("#python").dataset.state = python.state;
+  $("#stop").hidden = python.state !== "busy";
+}
+
+const card = (href, title, text, note) => element("li", {}, element("a", {href},
+  element("strong", {}, title), element("span", {}, text), note && element("small", {}, note)));
+
+function showHome() {
+  const home = showView("home", "Replication labs");
+  $(".labs", home).append(...catalogue.labs.map(lab => {
+    const points = load(`${lab.name}/points`), [hours, ...remarks] = lab.hours.split(", ");
+    const facts = [lab.side ? "Code" : "Experiment", `${hours} h`, ...remarks, ...(points ? [`${points} points`] : [])];
+    return card(`#lab=${lab.number}`, `${lab.number}. ${lab.title}`, lab.lesson, facts.join(" · "));
+  }));
+  $(".lessons", home).append(...catalogue.scenarios.filter(scenario => scenario.isLesson).map(({name, title, question}) =>
+    card(`live/index.html#${new URLSearchParams({scenario: name})}`, title, question)));
+  $("footer", home).textContent = `${catalogue.course ? `Course ${catalogue.course} · ` : ""}replication ${catalogue.version}`;
+}
+
+async function showCurrentView() {
+  const query = new URLSearchParams(location.hash.slice(1));
+  const lab = catalogue.labs.find(({number}) => String(number) === query.get("lab"));
+  let scenario = query.has("scenario") && scenarios.find(({name}) => name === (query.get("scenario") || FIRST_SCENARIO)), problem = "";
+  if (query.has("text")) {
+    try {
+      scenario = {name: "From the link", hash: location.hash, text: await unpack(query.get("text"))};
+    } catch { problem = "This link is incomplete or too long. Ask for a new one."; }
+  } else if (location.hash.length > 1 && !lab && !scenario) problem = "This site has no such lab or scenario.";
+  $("#notice").textContent = problem;
+  $("#viewer").close();
+  view?.destroy();
+  view = lab ? new LabView(lab, catalogue.course, python) : scenario ? new ScenarioView(scenarios, scenario, query.get("seed") ?? "", python) : showHome();
+  document.querySelectorAll("nav a").forEach((link, index) => link.ariaCurrent = index === (scenario ? 1 : 0) ? "page" : null);
+}
+
+python.addEventListener("change", drawState);
+$("#stop").onclick = () => python.stop();
+addEventListener("hashchange", async () => {
+  await showCurrentView();
+  $("main :is(h1[tabindex], .sheet, select)").focus();
+});
+drawState();
+await showCurrentView();

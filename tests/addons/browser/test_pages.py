@@ -1,0 +1,205 @@
+"""The labs and scenarios in Chromium, which can reach only a local static server.
+
+All tests share one tab, because Python takes long to load. The last one stops it.
+"""
+
+import csv
+import json
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from replication.addons.browser.catalogue import make_catalogue
+from replication.addons.browser.packages import fetch_packages
+from replication.addons.browser.site import write_course
+from replication.addons.live.engine import Engine
+from replication.addons.live.library import InstalledScenarios
+from replication.lab.catalogue import Lab, Task, find_lab
+from replication.plan.load import find_scenario
+from replication.plan.units import toml_value
+from tests.lab.test_course import measured_answer
+from tests.support.harness.lab_site import CHROMIUM, LabSite, open_site
+from tests.support.labs import LABS, read_solution
+from tests.support.rotation import VARIABLE
+
+pytest.importorskip("playwright.sync_api")
+pytestmark = [
+    pytest.mark.skipif(CHROMIUM is None, reason="no Chromium on this machine"),
+    pytest.mark.long,
+]
+QUORUMS = find_lab("5")
+DOWNLOAD_BYTES_MAX = 15_000_000
+MARKUP = "<img src=x id=injected></script><b id=injected>"
+
+
+@pytest.fixture(scope="module")
+def tab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LabSite]:
+    folder = tmp_path_factory.mktemp("host") / "course"
+    page = write_course(folder, fetch_packages(), make_catalogue("", (), ()))
+    page.rename(folder / "index.html")
+    with open_site(folder) as site:
+        yield site
+
+
+@pytest.fixture
+def site(tab: LabSite) -> Iterator[LabSite]:
+    yield tab
+    errors, tab.errors[:] = [*tab.errors], []
+    assert errors == []
+    assert [url for url in tab.requested if not url.startswith((tab.address, "blob:"))] == []
+
+
+def run_command(folder: Path, *arguments: str) -> None:
+    command = [sys.executable, "-m", "replication", *arguments]
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def focused(site: LabSite) -> str:
+    return str(site.page.evaluate("document.activeElement.className"))
+
+
+def test_sheet_and_editor_work_without_python_and_with_the_keyboard(tab: LabSite) -> None:
+    with tab.browser.new_context() as context:
+        context.route("**/worker.js", lambda route: route.fulfill(content_type="text/javascript"))
+        page = context.new_page()
+        page.goto(f"{tab.address}#lab=5")
+        assert page.inner_text(".sheet h1") == QUORUMS.title
+        editor = page.locator(".cm-content:focus")
+        for _ in range(20):
+            if not editor.count():
+                page.keyboard.press("Tab")
+        page.keyboard.type("# mine")
+        page.keyboard.press("Tab")
+        assert editor.count(), "Tab indents"
+        page.keyboard.press("Escape")
+        page.keyboard.press("Tab")
+        assert page.locator(".results:focus").count()
+        page.reload()
+        assert page.inner_text(".cm-line").startswith("    # mine")
+        assert page.get_attribute("#python", "data-state") == "loading"
+
+
+def test_lab_5_from_the_starter_to_the_grade(site: LabSite, tmp_path: Path) -> None:
+    page = site.page
+    site.start_lab(5, "ada", {})
+    assert site.check() == "0 of 10 points"
+    site.press("text=Show the trace")
+    trace = page.frame_locator("#viewer iframe")
+    step = trace.locator(".trace details[open] summary")
+    first = step.inner_text()
+    step.press("ArrowRight")
+    assert step.inner_text() != first
+    page.keyboard.press("Escape")
+    page.wait_for_selector("#viewer", state="hidden")
+
+    site.paste(read_solution(QUORUMS))
+    site.press(".watch")
+    page.frame_locator("#viewer iframe").locator("h1 small:text-is('Quorum')").wait_for()
+    page.keyboard.press("Escape")
+    page.wait_for_selector("#viewer", state="hidden")
+    assert focused(site) == "watch"
+
+    assert site.check() == "10 of 10 points"
+    with page.expect_download() as download:
+        site.press(".download")
+    download.value.save_as(tmp_path / "submissions" / download.value.suggested_filename)
+    run_command(tmp_path, "lab", "grade", "submissions")
+    [grade] = csv.DictReader((tmp_path / "grades/grades.csv").read_text("utf-8-sig").splitlines())
+    assert (grade["student"], grade["points"]) == ("ada", "10")
+    assert sum(path.stat().st_size for path in site.host.sent) < DOWNLOAD_BYTES_MAX
+
+
+def test_reference_solution_of_the_day_gets_full_points(site: LabSite) -> None:
+    """With ``TEST_ROTATION=all`` it checks every lab, and with a number the lab of that day.
+
+    The marker ``rotating`` would put several slow labs on one day.
+    """
+    labs = [lab for lab in LABS if lab != QUORUMS]
+    day = os.environ.get(VARIABLE) or str(int(time.time() // 86_400))
+    for lab in labs if day == "all" else [labs[int(day) % len(labs)]]:
+        check_reference_solution(site, lab)
+
+
+def check_reference_solution(site: LabSite, lab: Lab) -> None:
+    """The answers to questions come from CPython's runs."""
+    task = Task(lab.name, "ada")
+    files = {name: read_solution(lab, name) for name in lab.files}
+    for question in (question for part in task.parts(lab) for question in part.question):
+        if (blank := f'{question.name} = "measured"') in files["answers.toml"]:
+            answer = toml_value(measured_answer(question, lab, task.experiment_seed))
+            filled = f"{question.name} = {answer}"
+            files["answers.toml"] = files["answers.toml"].replace(blank, filled)
+    site.start_lab(lab.number, task.student, files)
+    points = sum(part.points for part in task.parts(lab))
+    assert site.check() == f"{points} of {points} points", (
+        lab.name,
+        site.page.inner_text(".results"),
+    )
+
+
+def test_a_shared_scenario_gives_the_history_of_the_command_line(
+    site: LabSite, tmp_path: Path
+) -> None:
+    page = site.page
+    text = find_scenario("leader-crash").read_text().partition("[[expect]]")[0]
+    text = text.replace('"150/s"', '"20/s"')
+    text = text.replace('question = "', f'question = "{MARKUP} é ')
+    site.open("scenario")
+    site.paste(text)
+    page.fill(".seed", "7")
+    site.press(".share")
+    page.wait_for_selector(".message:has-text('clipboard')")
+    site.open(page.evaluate("navigator.clipboard.readText()").partition("#")[2])
+    site.press(".simulate")
+    report = page.frame_locator(".report iframe")
+    assert f"{MARKUP} é" in report.locator("body").inner_text()
+    assert report.locator("#injected").count() == page.locator("#injected").count() == 0
+    report.locator("a[href='failover.html']").first.press("Enter")
+    page.wait_for_selector(".back")
+
+    (tmp_path / "scenario.toml").write_text(text, encoding="utf-8")
+    run_command(tmp_path, "simulate", "scenario.toml", "--seed", "7")
+    histories = [*tmp_path.glob("runs/latest/*/history.jsonl")]
+    assert len(histories) == 2
+    for history in histories:
+        assert sha256(history.read_bytes()).hexdigest() in page.text_content("details pre")
+
+
+def test_the_same_clicks_give_the_same_facts_on_the_live_page(site: LabSite) -> None:
+    requests: list[dict[str, Any]] = [
+        {"open": {"scenario": "", "seed": 1}},
+        {"do": ["kill", "n2"]},
+        {"run": 800},
+        {"do": ["cut", [["n1", "n2"], ["n3", "n4", "n5"]]]},
+        {"run": 800},
+    ]
+    engine = Engine(InstalledScenarios())
+    expected = [engine.answer(request)["sides"] for request in requests]
+    engine.close()
+    site.open("scenario")
+    found = site.page.evaluate(
+        """async requests => {
+            const {python} = await import("./browser/main.js");
+            const calls = requests.map(request => python.call("live", {request}));
+            return JSON.stringify((await Promise.all(calls)).map(response => response.sides));
+        }""",
+        requests,
+    )
+    assert json.loads(found) == json.loads(json.dumps(expected))
+
+
+def test_an_endless_loop_can_be_stopped(site: LabSite) -> None:
+    site.start_lab(5, "ada", {QUORUMS.file: "while True:\n    pass\n"})
+    site.wait_for_python()
+    site.page.keyboard.press("Control+Enter")
+    site.press("#stop")
+    assert site.page.inner_text(".error").startswith("Stopped")
+    assert site.page.get_attribute("#python", "data-state") == "loading"

@@ -1,0 +1,114 @@
+"""Serves a site of ``replication publish``, and uses its lab page in Chromium as a student does."""
+
+import shutil
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from threading import Thread
+from typing import Any
+
+CHROMIUM = shutil.which("chromium") or shutil.which("google-chrome")
+# Generous, for a busy machine; no assertion depends on them.
+LIMIT_MS, PYTHON_LIMIT_MS = 60_000, 280_000
+LAPTOP = {"width": 1366, "height": 768}
+# Without a GPU, and without any host but the local server.
+ARGUMENTS = [
+    *("--no-sandbox", "--disable-gpu", "--disable-background-networking"),
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+]
+
+
+class StaticHost(ThreadingHTTPServer):
+    """A web server without compression, which records the files that it has sent."""
+
+    def __init__(self, root: Path) -> None:
+        self.sent: set[Path] = set()
+        super().__init__(("127.0.0.1", 0), partial(_Handler, directory=str(root)))
+
+
+class _Handler(SimpleHTTPRequestHandler):
+    def copyfile(self, source: Any, output: Any) -> None:
+        self.server.sent.add(Path(source.name))
+        super().copyfile(source, output)
+
+    def log_message(self, format: str, *args: Any) -> None:
+        pass
+
+
+class LabSite:
+    """One browser tab on the site. Its Python stays loaded from one view to the next."""
+
+    def __init__(self, browser: Any, host: StaticHost, folder: str) -> None:
+        self.browser, self.host = browser, host
+        self.address = f"http://127.0.0.1:{host.server_port}/{folder}/"
+        self.context = browser.new_context(
+            viewport=LAPTOP, permissions=["clipboard-read", "clipboard-write"]
+        )
+        self.context.set_default_timeout(LIMIT_MS)
+        self.requested: list[str] = []
+        self.errors: list[str] = []
+        self.context.on("request", lambda request: self.requested.append(request.url))
+        self.page = self.context.new_page()
+        self.page.on("pageerror", lambda error: self.errors.append(str(error)))
+
+    def open(self, fragment: str) -> None:
+        """Show a lab or scenario, by way of the front page so that the view is a new one."""
+        self.page.goto(f"{self.address}#")
+        self.page.wait_for_selector(".home")
+        self.page.goto(f"{self.address}#{fragment}")
+        self.page.wait_for_selector(".cm-content")
+
+    def start_lab(self, number: int, student: str, files: Mapping[str, str]) -> None:
+        self.open(f"lab={number}")
+        self.page.fill("#student", student)
+        self.page.keyboard.press("Tab")
+        for name, text in files.items():
+            self.page.click(f".files button:text-is('{name}')")
+            self.paste(text)
+
+    def paste(self, text: str) -> None:
+        """Replace the text in the visible editor."""
+        self.page.focus(".cm-content:visible")
+        self.page.evaluate("text => navigator.clipboard.writeText(text)", text)
+        self.page.keyboard.press("Control+a")
+        self.page.keyboard.press("Control+v")
+
+    def press(self, selector: str) -> None:
+        """Press a button with the keyboard, and wait until Python has done its work."""
+        self.page.press(selector, "Enter")
+        self.wait()
+
+    def wait(self) -> None:
+        self.page.wait_for_selector(".split:not([aria-busy=true])", timeout=PYTHON_LIMIT_MS)
+
+    def check(self) -> str:
+        """Check the lab, and return the points as the page shows them."""
+        self.press(".check")
+        assert self.page.inner_text(".error") == ""
+        return self.page.inner_text(".results h2")
+
+    def wait_for_python(self) -> None:
+        self.page.wait_for_selector("body:has([data-state=ready])", timeout=PYTHON_LIMIT_MS)
+
+    def cpu_seconds(self) -> float:
+        """Return the CPU time of all the browser's processes so far."""
+        session = self.browser.new_browser_cdp_session()
+        return sum(p["cpuTime"] for p in session.send("SystemInfo.getProcessInfo")["processInfo"])
+
+
+@contextmanager
+def open_site(site: Path) -> Iterator[LabSite]:
+    """Serve ``site`` from a subfolder of a host, and open a browser."""
+    from playwright.sync_api import sync_playwright
+
+    with StaticHost(site.parent) as host, sync_playwright() as driver:
+        thread = Thread(target=host.serve_forever, kwargs={"poll_interval": 0.05})
+        thread.start()
+        try:
+            with driver.chromium.launch(executable_path=CHROMIUM, args=ARGUMENTS) as browser:
+                yield LabSite(browser, host, site.name)
+        finally:
+            host.shutdown()
+            thread.join()

@@ -32,7 +32,7 @@ export class LabView {
     $(".download", view).onclick = () => this.download();
     $(".reset", view).onclick = () => this.editors[this.file].reset();
     $("#student").value = load("student") ?? "";
-    $("#student").oninput = () => { save("student", $("#student").value.trim()); this.loadAssignment(); };
+    $("#student").oninput = () => { save("student", $("#student").value.trim()); this.closeReports(); this.loadAssignment(); };
     this.drawSheet();
     this.drawResults(lab.parts);
     this.loadAssignment();
@@ -120,6 +120,14 @@ export class LabView {
     selectTab(reading, index);
     $(".tabs", reading).hidden = false;
     $(".tabs", reading).children[index].focus();
+  }
+
+  closeReports() {                         // they are of another student's seed
+    const reading = $(".reading", this.view);
+    for (const report of reading.querySelectorAll(":is(.tabs, .panes) > :not(:first-child)")) report.remove();
+    this.reports = [];
+    selectTab(reading, 0);
+    $(".tabs", reading).hidden = true;
   }
 
   async watch() {

@@ -9,7 +9,7 @@ import msgspec
 from replication.lab.catalogue import Schedules
 from replication.lab.diagnosis import PartFailure
 from replication.lab.events import Run, Violation, read_run
-from replication.lab.fault_model import OUTAGE_TEXT
+from replication.lab.fault_model import CRASH_HINT, OUTAGE_TEXT
 from replication.lab.sandbox import Sandbox, SubmissionError
 from replication.lab.scheduler import Schedule, ScheduleOutput
 
@@ -42,6 +42,8 @@ class ScheduleChecker:
             last = output.events[violation.event.index]
             message = str(violation) + _describe_faults(output, violation.event.index)
             hint = violation.hint or " ".join((invariant.__doc__ or "").split())
+            if any(event.crash for event in output.events[: violation.event.index + 1]):
+                hint = f"{CRASH_HINT} {hint}"
         elif output.error and output.events:
             message, last, hint = output.error, output.events[-1], ""
         else:

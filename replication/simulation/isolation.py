@@ -63,7 +63,7 @@ def isolate_backend(backend: Backend, path: str) -> Backend:
 
     A backend that is not written as a ``Replica`` is returned unchanged.
     """
-    replicas = sys.modules.get("replication.replica")  # not loaded in a browser
+    replicas = sys.modules.get("replication.replica")  # loaded by every Replica
     if replicas is None or not isinstance(backend.create, replicas.Cores):
         return backend
     name, _, attribute = path.partition(":")

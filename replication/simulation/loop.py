@@ -175,7 +175,6 @@ def hang_watchdog(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    # Both are unavailable in a browser.
     from replication.portability import interval_timer
     from replication.replica import ReplicaCore
 

@@ -22,7 +22,7 @@ COSTLY_REQUESTS = ["simulation.processor.request=300us"]
 # For the beginning of each claim, settings under which its verdict is another one.
 OTHER_VERDICT = {
     "A leader is a write": [*COSTLY_REQUESTS, "cluster.leader=sharded", "run.warmup=3500ms"],
-    "Leaderless writes scale": [*COSTLY_REQUESTS, "workload.clients=42"],
+    "Leaderless writes scale": ["workload.keys.count=1", "workload.clients=84"],
     "Reads from followers": DISTANT_CLIENTS,
     "A smaller read quorum": DISTANT_CLIENTS,
     "A leader gives": ["leader.raft.default_read=local", "workload.route=reads-at-home"],
@@ -53,6 +53,8 @@ def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_cli
             plan = case.scenario.plan
             found = redundancy(plan, case.family)
             clients = tuple((client.name, client.home) for client in plan.clients)
+            if case.id.endswith("-hot"):  # the suite says why those of sharded Raft share a home
+                clients = tuple(name for name, _ in clients)
             setups[case.family].add((found.nodes, found.copies, clients, plan.cpu_share))
             tolerated[case.family].add(found.failures)
         assert setups["leaderless"] <= setups["leader"], experiment.name

@@ -192,7 +192,7 @@ def every_interleaving_yields_same_state(node, lab):
         stored = getattr(moves[-1].values.get("k"), "data", None)
         assert stored == b"b", (
             "c1 wrote a, c2 wrote b, and c1 retried its write. All entries are committed, but n1 "
-            f"stores {stored} instead of b. {moves[-1].trace}"
+            f"stores {stored} instead of b'b'. {moves[-1].trace}"
         )
 
 
@@ -311,7 +311,7 @@ def late_retry_is_applied_once(node, lab):
         node.deliver("n2", lab.Append(LATE_TERM, 2, 1, [retry], 3))
         assert _stored_data(node) == b"b", (
             f"c1 wrote a, another client wrote b, and n1 {outage}. Then c1 retried its write, and "
-            f"n1 stores {_stored_data(node)} instead of b"
+            f"n1 stores {_stored_data(node)} instead of b'b'"
         )
 
 

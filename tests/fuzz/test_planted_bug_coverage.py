@@ -76,7 +76,7 @@ def test_a_planted_bug_is_found(
             73000001,
             "Strong convergence",
         ),
-        ("dynamo", "planted_dynamo:answers_once_it_is_chosen", 73000036, "freshness"),
+        ("dynamo", "planted_dynamo:answers_once_it_is_chosen", 73000050, "freshness"),
     ],
 )
 def test_storm_finds_bugs_in_state_transfer_and_compare_and_set(

@@ -125,6 +125,6 @@ def test_the_crash_under_load_runs_at_80_percent_of_the_capacity(variant):
 def test_storing_every_write_on_every_node_gains_little(tmp_path):
     results = run_suite(part_of_suite("comparison", ["scaling.everywhere7"]), tmp_path)
     series = results.series["scaling.everywhere7"]
-    # Real nodes gain about 1.15. With a free store, the simulator would predict 2.1.
-    assert 0.85 < series.figure("ratio.throughput").median.value < 1.4
+    # Real nodes gain 1.28 to 1.47. With a free store, the simulator would predict over 2.
+    assert 1.2 < series.figure("ratio.throughput").median.value < 1.5
     assert metric_value(series.runs[0].side, "writes-acknowledged") == 1

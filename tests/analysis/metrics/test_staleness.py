@@ -78,7 +78,8 @@ def leaderless_script(**fields: object) -> Script:
 
 @pytest.mark.long
 def test_prediction_and_measurement_differ_by_less_than_a_percentage_point(tmp_path: Path) -> None:
-    result = analyse_pbs(View(simulate_quorums(tmp_path, r=1, w=1, seconds=8, rate=2000)))
+    # In 8 s, the sampling error alone would be a percentage point.
+    result = analyse_pbs(View(simulate_quorums(tmp_path, r=1, w=1, seconds=24, rate=2000)))
     assert result is not None
     assert result.rmse is not None
     assert result.rmse_by_chance is not None

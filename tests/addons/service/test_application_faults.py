@@ -34,14 +34,10 @@ from replication.addons.service.messages import (
 from replication.errors import ConfigError
 from replication.plan.model import LinkRule
 from replication.v1 import control_pb2, event_pb2
+from tests.support.ports import free_port
 
 NODES = ["n1", "n2", "n3"]
 HOST = "127.0.0.1"
-
-
-def free_port() -> int:
-    with socket.create_server((HOST, 0)) as free:
-        return int(free.getsockname()[1])
 
 
 class FakeEngine(Etcd):

@@ -32,14 +32,9 @@ from replication.addons.service.wire.pattern import Pattern
 from replication.backends.registry import installed_backends, load_backend
 from replication.system import not_serving_reason
 from replication.v1 import control_pb2, event_pb2
+from tests.support.ports import free_port
 
 SECOND_NS = 1_000_000_000
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port: int = free.getsockname()[1]
-        return port
 
 
 class ProxiedNodes:

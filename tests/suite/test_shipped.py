@@ -53,7 +53,7 @@ def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_cli
             plan = case.scenario.plan
             found = redundancy(plan, case.family)
             clients = tuple((client.name, client.home) for client in plan.clients)
-            if case.id.endswith("-hot"):  # the suite says why those of sharded Raft share a home
+            if case.id.endswith("7-hot"):  # the suite says why those of sharded Raft share a home
                 clients = tuple(name for name, _ in clients)
             setups[case.family].add((found.nodes, found.copies, clients, plan.cpu_share))
             tolerated[case.family].add(found.failures)

@@ -26,6 +26,7 @@ def all_concurrent_writes_stay(node, lab):
         _stored_data(node) == [b"all"],
         f"A client read {count} siblings from five replicas and merged them, but n1 stores "
         f"{len(_stored_data(node))} versions",
+        "A number in `seen` covers all of that replica's writes up to it, not just one. "
         "Does the context cover every version that the client has read?",
     )
 

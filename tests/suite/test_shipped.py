@@ -18,7 +18,7 @@ COMPARISON = load_suite(find_suite("comparison"))
 CLAIMS = [claim for section in COMPARISON.section for claim in section.claim if claim.holds]
 ASYNCHRONOUS = ["cluster.leader=primary_backup", "leader.primary_backup.mode=async"]
 DISTANT_CLIENTS = ["simulation.network.client_delay=20ms"]
-COSTLY_REQUESTS = ["simulation.processor.request=300us"]
+COSTLY_REQUESTS = ["simulation.processor.request=100us"]
 # For the beginning of each claim, settings under which its verdict is another one.
 OTHER_VERDICT = {
     "A leader is a write": [*COSTLY_REQUESTS, "cluster.leader=sharded", "run.warmup=3500ms"],

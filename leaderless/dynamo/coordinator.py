@@ -31,6 +31,7 @@ from leaderless.dynamo.reads import ReadCoordinator
 from leaderless.dynamo.regions import eligible_replicas, restrict_to_regions
 from leaderless.dynamo.ring import TargetReplicas, choose_targets
 from leaderless.dynamo.settings import Quorum
+from leaderless.dynamo.swim import ANNOUNCE_TO_ALL_MAX
 from leaderless.dynamo.writes import WriteCoordinator, build_store_request
 from leaderless.v1 import dynamo_pb2
 from replication.errors import (
@@ -211,10 +212,10 @@ class RequestForwarder:
     ) -> None:
         """Send the operation to the first of its key's ``primaries`` that is alive and not slow.
 
-        That node checks whether a quorum is reachable. The operation is refused here only if all
-        primaries are suspected, and no fallback may coordinate. After a start, and in a very large
-        cluster, no primary may have sent a message yet: they are sent a heartbeat now, and the
-        operation waits for the first reply.
+        That node checks whether a quorum is reachable. The operation is refused here only if no
+        primary has sent a message since this node started, and no fallback may coordinate. In a
+        very large cluster most nodes have not been contacted yet: the primaries are sent a
+        heartbeat now, and the operation waits for the first reply.
         """
         node = self._node
         try:
@@ -277,6 +278,8 @@ class RequestForwarder:
     ) -> bool:
         """Park the operation until a primary never heard from replies; False if there is none."""
         node = self._node
+        if len(node.peers) <= ANNOUNCE_TO_ALL_MAX:
+            return False  # all were contacted at startup, and none has answered
         uncontacted = [
             primary
             for primary in primaries

@@ -28,7 +28,7 @@ def forwards_by_client(operations):
 def test_a_client_is_forwarded_at_most_once_and_the_load_is_spread_over_all_nodes():
     short = "cluster.nodes=7", "workload.clients=28", "run.duration=2s"
     aware = operations("steady", "token-aware", *short)
-    assert all(each.outcome is Outcome.OK for each in aware)
+    assert all(each.outcome is Outcome.OK for each in aware if each.phase is Phase.LOAD)
     assert max(forwards_by_client(aware).values()) == 1
     assert min(Counter(each.node for each in aware).values()) > len(aware) / 7 / 2
     unaware = operations("steady", "follow", *short)

@@ -168,7 +168,7 @@ class ScriptedNode:
         return request in self.answers and not isinstance(self.answers[request], ErrorResponse)
 
     def has_refused(self, request: int) -> bool:
-        """Return whether the replica has told the client that a request had no effect."""
+        """Return whether the replica has refused a request, which then had no effect."""
         return self.answers.get(request) == ErrorResponse("NotLeader")
 
     def advance_time(self, after_ms: int) -> SentMessages:

@@ -311,7 +311,7 @@ def test_docstrings_name_modules_that_exist() -> None:
 # Everything else in these packages must also work on Windows and macOS.
 NEEDS_LINUX = (
     *(f"replication/{name}" for name in ("cluster", "host", "engines")),
-    *(f"replication/addons/{name}" for name in ("engines", "maelstrom", "record")),
+    *(f"replication/addons/{name}" for name in ("engines", "hosts", "maelstrom", "record")),
     *("replication/addons/service", "replication/testing", "replication/addons/live/real.py"),
 )
 POSIX_MODULES = {"fcntl", "grp", "pty", "pwd", "resource", "select", "termios", "tty", "uvloop"}

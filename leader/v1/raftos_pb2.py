@@ -24,13 +24,14 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16leader/v1/raftos.proto\x12\tleader.v1\"\x1e\n\x0eRaftosDatagram\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16leader/v1/raftos.proto\x12\tleader.v1\"\x1e\n\x0eRaftosDatagram\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x42\x39\n\x15replication.leader.v1P\x01Z\x1ereplication/leader/v1;leaderv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'leader.v1.raftos_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
-  DESCRIPTOR._loaded_options = None
+  _globals['DESCRIPTOR']._loaded_options = None
+  _globals['DESCRIPTOR']._serialized_options = b'\n\025replication.leader.v1P\001Z\036replication/leader/v1;leaderv1'
   _globals['_RAFTOSDATAGRAM']._serialized_start=37
   _globals['_RAFTOSDATAGRAM']._serialized_end=67
 # @@protoc_insertion_point(module_scope)

@@ -182,7 +182,10 @@ def _replicas_for_level(body: ReadOrWriteBody, settings: DynamoSettings, default
             if settings.hints is Hints.OFF:
                 raise InvalidRequest("ANY counts hints, but hints are off in this cluster")
             return 1
-    raise InvalidRequest(f"the consistency level {body.consistency} is unsupported")
+    raise InvalidRequest(
+        "LINEARIZABLE is for reads and CompareAndSet only; a write takes ONE, QUORUM, ALL, ANY, "
+        "LOCAL_ONE, LOCAL_QUORUM or EACH_QUORUM"
+    )
 
 
 def operation_timeout_ns(body: KeyRequestBody, settings: DynamoSettings) -> int:

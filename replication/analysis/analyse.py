@@ -317,6 +317,8 @@ def _is_within_bounds(expectation: Expectation, value: float) -> bool:
 
 def _evaluate_metric(expectation: Expectation, side: SideFindings) -> tuple[Verdict, str]:
     name = expectation.measure or ""
+    if side.machine.failure:
+        return Verdict.UNKNOWN, "a machine was lost during the run"
     value = metric_value(side, name)
     if value is None:
         return Verdict.UNKNOWN, "the metric was not measured in this run"
@@ -354,9 +356,9 @@ def overall_verdict(
     scenario has an expectation about a check, the expectation's result replaces the check's
     verdict, so an expected violation does not fail the run.
 
-    A side makes the verdict UNKNOWN or worse if it was interrupted, if its machine was too busy, if
-    too little of its load was acknowledged, or if it has neither guarantees nor expectations about
-    its data.
+    A side makes the verdict UNKNOWN or worse if it was interrupted, if a machine was lost or too
+    busy, if too little of its load was acknowledged, or if it has neither guarantees nor
+    expectations about its data.
     """
     expected = {(expectation.side.value, expectation.check) for expectation in expectations}
     verdicts = [result.verdict for result in results]

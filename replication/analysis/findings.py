@@ -154,6 +154,11 @@ class SideFindings:
         return bool(self.conditions) and not self.backend.startswith(LIKE)
 
     @property
+    def errors(self) -> list[str]:
+        """The ``problems`` that make the run a failure; a lost machine only makes it unknown."""
+        return [] if self.machine.failure else self.problems
+
+    @property
     def has_no_guarantees(self) -> bool:
         """Whether this system guarantees none of the properties that were checked."""
         return not any(finding.promised for finding in self.findings.values())
@@ -163,6 +168,8 @@ class SideFindings:
         """Why the run proves nothing about this system even if all checks pass, or None."""
         if self.interrupted:
             return "the run was interrupted"
+        if self.machine.failure:
+            return self.machine.failure
         if self.machine.too_busy:
             return "the machine was too busy"
         if self.unserved is None and self.has_no_guarantees and not self.has_data_expectations:

@@ -3,5 +3,5 @@
 runs      a planned run, the nodes that its faults target, and the command that reproduces it
 sweeps    a run for each combination of values, variant and seed
 execute   executes planned runs in the simulator or on real processes, and saves them
-workers   the cores of this machine, or a Dask cluster
+workers   the cores of this machine, or a Dask cluster (``dask_cluster``)
 """

@@ -5,12 +5,14 @@ from collections.abc import Callable, Generator, Hashable, Iterator, Mapping, Se
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, closing, nullcontext
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from replication.analysis.analyse import RunHeader, analyse_run
 from replication.analysis.findings import RunFindings
+from replication.backends.registry import load_addon
 from replication.batch.runs import FaultTargets, PlannedRun, pin_fault_targets
 from replication.batch.workers import Workers, WorkerSpec, first_finished, open_workers
 from replication.checker.findings import Verdict
@@ -126,7 +128,7 @@ class Batch:
         for them.
 
         Raises KeyboardInterrupt after yielding a run that was interrupted. A full disk is raised
-        too. Any early end stops the runs in progress.
+        too. A run that lost a machine is the last. Any early end stops the runs in progress.
         """
         target_sources: dict[Hashable, PlannedRun] = {}
         for run in planned:
@@ -155,6 +157,8 @@ class Batch:
                 sides = outcome.sides.values() if isinstance(outcome, RunFindings) else ()
                 if any(side.interrupted for side in sides):
                     raise KeyboardInterrupt
+                if any(side.machine.failure for side in sides):
+                    return
 
     def _open_workers(
         self, planned: Sequence[PlannedRun], isolated: int | Workers
@@ -237,6 +241,8 @@ def run_on_processes(
     versions = installed_versions()
     header = make_header(plan.for_real_processes(), versions, run.reproduce_command, "compare")
     folder = make_folder(plan, header, runs)
+    if run.hosts:
+        running_cluster = partial(load_addon("hosts.system:execute_on_hosts"), run.hosts)
     histories = execute_plan(plan, families, folder, on_progress, running_cluster)
     return _write_reports(folder, analyse_histories(header, histories))
 

@@ -40,6 +40,8 @@ class PlannedRun:
     # The leaderless runs of a group inject their faults into the same nodes as its first run with
     # a leader-based side and faults.
     group: Hashable = None
+    # The addresses of Dask workers, one on each machine for real nodes; empty: this machine.
+    hosts: Sequence[str] = ()
 
 
 def load_scenario(
@@ -117,6 +119,14 @@ def format_reproduce_command(
         else:
             settings += ["--set", override]
     return shell_join([*arguments, *settings])
+
+
+def place_on_hosts(run: PlannedRun, scheduler: str, workers: Sequence[str]) -> PlannedRun:
+    """Return ``run`` with its real nodes on these workers of a Dask scheduler, if there are any."""
+    if not (run.real and workers):
+        return run
+    command = f"{run.reproduce_command} {shell_join(['--hosts', scheduler])}"
+    return replace(run, reproduce_command=command, hosts=workers)
 
 
 def pin_fault_targets(run: PlannedRun, affected_nodes: FaultTargets) -> PlannedRun:

@@ -5,31 +5,25 @@ both picklable, and depends on nothing else. So it does not matter where it runs
 twice because a worker was lost.
 """
 
-import ast
-import os
 import pickle
 import signal
 import traceback
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
-from concurrent.futures import FIRST_COMPLETED, CancelledError, Executor, Future, wait
+from concurrent.futures import FIRST_COMPLETED, Executor, Future, wait
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
-from functools import cache, partial
-from hashlib import sha256
-from importlib.util import find_spec
+from functools import partial
 from multiprocessing import get_context
 from multiprocessing.process import BaseProcess
 from os import cpu_count
-from pathlib import Path
-from platform import node
 from queue import SimpleQueue
 from threading import Thread
 from time import monotonic
 from typing import Any, TypeVar
 
-from replication.backends.packages import install_command
-from replication.errors import ConfigError, ReplicationError
+from replication.batch.dask_cluster import dask_executor
+from replication.errors import ReplicationError
 from replication.portability import (
     die_with_launcher,
     leave_process_group,
@@ -41,11 +35,8 @@ from replication.portability import (
 # Jobs are submitted ahead, so that a slow job does not stall the others.
 JOBS_AHEAD_PER_WORKER = 4
 JOBS_AHEAD_MIN = 8
-PROJECT_PACKAGES = ("replication", "leader", "leaderless")
-CONNECT_S = 10
 STOP_TIMEOUT_S = 1.0  # for an interrupted job to end, before its worker is killed
 ISOLATED_STOP_TIMEOUT_S = 5.0  # such a job has nodes to stop
-HASH_SEED = "PYTHONHASHSEED"  # compared if set here: set iteration order in a core depends on it
 
 WorkerSpec = int | str | None  # a process count, a Dask scheduler's address, or None: one per core
 J = TypeVar("J")
@@ -112,8 +103,8 @@ def open_workers(
     that still run when the pool closes are interrupted.
     """
     if isinstance(worker_spec, str):
-        with _open_dask_workers(worker_spec, code_digests(backends)) as workers:
-            yield workers
+        with dask_executor(worker_spec, backends) as (dask, count_threads):
+            yield Workers(dask, count_threads)
         return
     count = usable_workers(min(worker_spec or cpu_count() or 1, max(jobs, 1)))
     is_inline = count == 1 and not isolated
@@ -249,98 +240,3 @@ class _LazyFuture(Future[R]):
         if not self.done():
             self.set_result(self._work())
         return super().result()
-
-
-@contextmanager
-def _open_dask_workers(address: str, code: dict[str, str]) -> Iterator[Workers]:
-    try:
-        from distributed import Client, KilledWorker
-    except ImportError:
-        install = install_command("cluster")
-        raise ConfigError([f"{address}: a Dask cluster needs more packages: {install}"]) from None
-    try:
-        client = Client(address, timeout=CONNECT_S, set_as_default=False)
-    except OSError as error:
-        raise ConfigError([f"{address}: cannot connect to a Dask scheduler ({error})"]) from None
-    with client:
-        try:
-            by_worker = client.run(_require_same_code, code)
-        except ImportError as error:
-            problem = f"{address}: a Dask worker cannot import this project ({error})"
-            raise ConfigError([problem]) from None
-        if not by_worker:
-            raise ConfigError([f"{address} has no workers; start one: dask worker {address}"])
-        try:
-            yield Workers(_DaskExecutor(client, code), lambda: sum(client.nthreads().values()))
-        except (CancelledError, KilledWorker) as error:
-            problem = f"{address}: the Dask cluster aborted a job: {error!r}"
-            raise ReplicationError(problem) from None
-
-
-class _DaskExecutor(Executor):
-    """A Dask executor, which reruns a job if its worker was lost.
-
-    Each worker verifies its code before its first job, since workers may join later.
-    """
-
-    def __init__(self, client: Any, code: dict[str, str]) -> None:
-        self._executor: Executor = client.get_executor(pure=False)
-        self._code = code
-
-    def submit(self, fn: Callable[..., R], /, *args: Any, **kwargs: Any) -> "Future[R]":
-        return self._executor.submit(_run_verified_job, self._code, partial(fn, *args, **kwargs))
-
-
-def _run_verified_job(code: dict[str, str], work: Callable[[], R]) -> R:
-    _require_same_code(code)
-    return work()
-
-
-def _require_same_code(code: dict[str, str]) -> None:
-    """Raise ConfigError if this worker's code differs from the Dask client's."""
-    for name, digest in code.items():
-        if _code_digest(name) != digest:
-            where = f"the Dask worker with process {os.getpid()} on {node()}"
-            problem = f"{name} differs between this machine and {where}; it must be identical"
-            raise ConfigError([problem])
-
-
-def code_digests(backends: Iterable[str]) -> dict[str, str]:
-    """Return a source code hash for each package of this project and of ``backends``, by name.
-
-    Each backend is given as ``package.module:attribute``.
-    """
-    names = [path.partition(":")[0].partition(".")[0] for path in backends]
-    names = [name for name in names if name not in ("like", "attach", "node")]
-    order = [HASH_SEED] if HASH_SEED in os.environ else []
-    return {name: _code_digest(name) for name in (*PROJECT_PACKAGES, *names, *order)}
-
-
-@cache
-def _code_digest(name: str) -> str:
-    if name == HASH_SEED:
-        return str(hash(name))
-    spec = find_spec(name)
-    if spec is None:
-        return ""
-    digest = sha256()
-    for place in dict.fromkeys(map(Path, spec.submodule_search_locations or ())):
-        for path in sorted([*place.rglob("*.py"), *place.glob("*.toml")]):
-            digest.update(f"{path.relative_to(place).as_posix()}\n".encode())
-            digest.update(path.read_bytes())
-    if spec.submodule_search_locations is None and spec.origin is not None:
-        for path in _module_and_local_imports(Path(spec.origin)):
-            digest.update(path.read_bytes())
-    return digest.hexdigest()
-
-
-def _module_and_local_imports(module: Path) -> list[Path]:
-    """Return a single-file module and the modules in its folder that it imports, transitively."""
-    files = [module]
-    for path in files:
-        for part in ast.walk(ast.parse(path.read_bytes())):
-            names = [alias.name for alias in part.names] if isinstance(part, ast.Import) else []
-            names += [part.module or ""] if isinstance(part, ast.ImportFrom) else []
-            neighbours = [module.with_name(f"{name}.py") for name in names]
-            files += [file for file in neighbours if file not in files and file.is_file()]
-    return files

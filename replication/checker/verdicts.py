@@ -36,8 +36,13 @@ class Check:
     may_be_guaranteed: Callable[[Promises], bool] = field(default=lambda _: True, kw_only=True)
 
     def judge(self, view: View) -> Finding:
-        """Run the check, and downgrade VALID to UNKNOWN if the history is inconclusive."""
+        """Run the check, and downgrade VALID to UNKNOWN if the history is inconclusive.
+
+        A run that lost a machine gets no verdict, since that may have caused a violation too.
+        """
         finding = self.look(view)
+        if (failure := view.history.machine.failure) and finding.verdict is Verdict.VIOLATED:
+            finding.verdict, finding.reason = Verdict.UNKNOWN, failure
         doubts = [*view.problems[:3], *view.cached(inconclusive_reasons)]
         if finding.coverage.judged == 0:
             doubts.append(_NOTHING_TO_CHECK)

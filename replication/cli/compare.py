@@ -17,8 +17,9 @@ import click
 from rich.console import Console
 
 from replication.analysis.findings import findings_to_json
+from replication.backends.registry import load_addon
 from replication.batch import sweeps
-from replication.batch.runs import PlannedRun, sweep_values
+from replication.batch.runs import PlannedRun, place_on_hosts, sweep_values
 from replication.checker.findings import worst_verdict
 from replication.cli.arguments import resolve_arguments
 from replication.cli.browser import open_if_requested, open_option
@@ -33,6 +34,7 @@ from replication.cli.options import (
     combine_options,
     format_option,
     full_option,
+    hosts_option,
     nodes_option,
     quiet_option,
     runs_option,
@@ -93,6 +95,7 @@ run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
 
 @click.command("compare")
 @run_options
+@hosts_option
 @click.option(  # ``expand_aliases`` replaces it before the command is parsed
     "--simulate", is_flag=True, expose_value=False, help="The same as `replication simulate`."
 )
@@ -115,6 +118,7 @@ def compare_command(**options: Any) -> None:
     $ replication compare etcd cassandra
     $ replication compare raft etcd real-crash
     $ replication compare --resume
+    $ replication compare --hosts tcp://vm1:8786
     $ replication compare leader-crash
     $ replication compare leader-crash split-writers
     $ replication compare leader-partition --control
@@ -127,6 +131,7 @@ def compare_command(**options: Any) -> None:
 
 @click.command("run")
 @run_options
+@hosts_option
 def run_command(**options: Any) -> None:
     """Run SCENARIO like compare, but on one side only.
 
@@ -179,6 +184,9 @@ def _run_on_processes(command: str, families: Sequence[Family], options: dict[st
 
     planned = plan_requested_runs(command, families, options)
     plans = [(run.scenario.plan, run.scenario.plan.sides(run.families)) for run in planned]
+    if scheduler := options["hosts"]:
+        workers = load_addon("hosts.discovery:find_hosts")(scheduler, plans)
+        planned = [place_on_hosts(run, scheduler, workers) for run in planned]
     for plan in plans:
         check_prerequisites(*plan)  # before any run begins
     if not options["quiet"]:
@@ -215,7 +223,7 @@ def print_findings(
     else:
         outputs.print_runs(runs, Console(), comparison, full=full, quiet=quiet)
     sides = [side for findings in runs for side in findings.sides.values()]
-    problems = [problem for side in sides for problem in side.problems]
+    problems = [problem for side in sides for problem in side.errors]
     for problem in problems:
         click.echo(f"the run failed: {problem}", err=True)
     interrupted = interrupted or any(side.interrupted for side in sides)

@@ -296,7 +296,8 @@ def _load_scenario(options: dict[str, Any], families: Sequence[Family]) -> "Scen
 
 def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: dict[str, Any]) -> bool:
     """Run the remaining seeds of a campaign; return whether it was interrupted."""
-    from replication.batch.workers import code_digests, open_workers
+    from replication.batch.digests import code_digests
+    from replication.batch.workers import open_workers
     from replication.fuzz.campaign import open_journal
     from replication.fuzz.seeds import plan_for_seed, run_seeds
 

@@ -9,6 +9,7 @@ import click
 
 SEED_MAX = 2**63 - 1
 TEXT, JSON, MARKDOWN, CSV = "text", "json", "md", "csv"
+_DASK_ADDRESS = re.compile(r"(tcp|tls)://\S+:\d+")
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 
@@ -137,7 +138,7 @@ class WorkersType(click.ParamType[int | str]):
         text = str(value)
         if text.isdecimal() and int(text):
             return int(text)
-        if not re.fullmatch(r"(tcp|tls)://\S+:\d+", text):
+        if not _DASK_ADDRESS.fullmatch(text):
             also = " or tcp://host:8786" if self._cluster else ""
             self.fail(f"{text!r} is not a number of processes, expected for example 4{also}")
         if not self._cluster:
@@ -150,6 +151,23 @@ workers_option = click.option(
     type=WorkersType(),
     metavar="N|ADDRESS",
     help="Number of processes (default: one per core), or a Dask cluster: tcp://host:8786.",
+)
+
+
+def _check_dask_address(
+    context: click.Context, parameter: click.Parameter, text: str | None
+) -> str | None:
+    if text is not None and not _DASK_ADDRESS.fullmatch(text):
+        expected = "expected for example tcp://vm1:8786; `dask ssh vm1 vm2 vm3` starts one"
+        raise click.BadParameter(f"{text!r} is not the address of a Dask scheduler, {expected}")
+    return text
+
+
+hosts_option = click.option(
+    "--hosts",
+    metavar="ADDRESS",
+    callback=_check_dask_address,
+    help="Run the nodes on the machines of a Dask cluster, one on each: tcp://host:8786.",
 )
 
 

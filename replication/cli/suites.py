@@ -14,6 +14,8 @@ import click
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn
 
+from replication.backends.registry import load_addon
+from replication.batch.dask_cluster import dask_client
 from replication.batch.runs import split_values
 from replication.cli.arguments import refuse_databases, require_installed
 from replication.cli.browser import open_if_requested
@@ -61,8 +63,16 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
 def _start(request: Request, options: dict[str, Any]) -> tuple[Path, Results, list[Case]]:
     """Validate a suite, create its folder, and warn of options that have no effect."""
     names, control = options["scenarios"], options["control"]
+    if request.hosts:
+        load_addon("hosts.discovery:require_built_in")(request.systems.values())
+    request = _with_workers(request)
     (require_installed if request.real else refuse_databases)(options, request.sides)
-    check = _require_resizable if options["nodes"] else None
+
+    def check(suite: Suite, request: Request, cases: Sequence[Case]) -> None:
+        if options["nodes"]:
+            _require_resizable(suite, request, cases)
+        _check_dask_clusters(request, cases, options)
+
     folder, results, cases = start_suite(
         names, request, options["runs"], options["section"], control, check
     )
@@ -76,6 +86,24 @@ def _start(request: Request, options: dict[str, Any]) -> tuple[Path, Results, li
         scenarios = [case.scenario for case in cases if case.scenario and not case.fixed_system]
         warn_of_unused_settings(scenarios)
     return folder, results, cases
+
+
+def _with_workers(request: Request) -> Request:
+    """Return ``request`` with the current workers of its Dask scheduler, if it has one."""
+    if not request.hosts:
+        return request
+    return replace(request, workers=load_addon("hosts.discovery:find_hosts")(request.hosts, ()))
+
+
+def _check_dask_clusters(request: Request, cases: Sequence[Case], options: dict[str, Any]) -> None:
+    """Raise ConfigError if the machines of --hosts or --workers cannot run the cases."""
+    plans = [(case, case.scenario.plan) for case in cases if case.scenario and case.runs]
+    if request.hosts:
+        measured = [(plan, [case.family]) for case, plan in plans if case.measure]
+        load_addon("hosts.discovery:find_hosts")(request.hosts, measured)
+    if isinstance(scheduler := options.get("workers"), str):
+        with dask_client(scheduler, {plan.backends[case.family].path for case, plan in plans}):
+            pass
 
 
 def _require_resizable(suite: Suite, request: Request, cases: Sequence[Case]) -> None:
@@ -113,8 +141,14 @@ def _resume(request: Request, options: dict[str, Any]) -> tuple[Path, Results, l
         open_if_requested(folder / run_directory.PAGE)
         print_results(stored, folder, options["output"])
     keep_runs = stored.request.keep_runs or request.keep_runs
-    cases = plan_cases(stored.suite, stored.request)
-    results = start_results(stored.suite, replace(stored.request, keep_runs=keep_runs), cases)
+    request = _with_workers(replace(stored.request, keep_runs=keep_runs))
+    if len(request.workers) != len(stored.request.workers):
+        counts = f"began on {len(stored.request.workers)} machines, but {request.hosts} now has"
+        advice = "start the same Dask workers again"
+        raise ConfigError([f"{folder} {counts} {len(request.workers)}; {advice}"])
+    cases = plan_cases(stored.suite, request)
+    _check_dask_clusters(request, cases, options)
+    results = start_results(stored.suite, request, cases)
     if results.digest != stored.digest:
         changed = "a scenario or this software has changed since the suite began"
         raise ConfigError([f"{folder}: {changed}; start it again: {stored.command}"])
@@ -130,8 +164,6 @@ def _request(command: str, families: Sequence[Family], options: dict[str, Any]) 
     lists += [f"--nodes {options['nodes']}"] * ("," in (options["nodes"] or ""))
     if lists:
         raise click.UsageError(f"{lists[0]}: a list of values needs a single scenario, not a suite")
-    if isinstance(options.get("workers"), str):
-        raise click.UsageError("a suite runs on this machine; give --workers a number")
     seeds, seed = options["seeds"], options["seed"]
     if seeds is not None and seed is not None:
         raise click.UsageError("--seed and --seeds are mutually exclusive")
@@ -140,7 +172,8 @@ def _request(command: str, families: Sequence[Family], options: dict[str, Any]) 
     choices = {name: options[name] for name in ("seed", "seeds", "section", "control", "keep_runs")}
     names, overrides = options["scenarios"], options["overrides"]
     overrides += (NODES + options["nodes"],) if options["nodes"] else ()
-    return make_request(command, names, families, systems, overrides, **choices)
+    hosts = options.get("hosts") or ""
+    return make_request(command, names, families, systems, overrides, hosts=hosts, **choices)
 
 
 @contextmanager

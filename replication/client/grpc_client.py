@@ -29,7 +29,8 @@ from replication.errors import (
     decode_operation_error,
 )
 from replication.history import Phase
-from replication.host.config import MESSAGE_BYTES_MAX, split_address
+from replication.host.authentication import TOKEN_METADATA, bearer
+from replication.host.config import MESSAGE_BYTES_MAX, REDIRECT_METADATA, split_address
 from replication.node.messages import unpack_result, wrap_request
 from replication.plan.model import PlannedOperation
 from replication.protocol import MILLISECOND_NS, SECOND_NS, NodeId, StorageResponse
@@ -37,6 +38,8 @@ from replication.v1 import storage_pb2, storage_pb2_grpc
 
 BACKOFF_MS = 100  # after a refused connection; gRPC's minimum, whatever is configured
 CONNECT_TIMEOUT_MS = 1_000
+# A forwarded request would hide the search for the leader from the history.
+_WANTS_REDIRECTS = (REDIRECT_METADATA, "1")
 
 _OPTIONS: tuple[tuple[str, Any], ...] = (
     ("grpc.max_receive_message_length", MESSAGE_BYTES_MAX),
@@ -73,8 +76,15 @@ BATCH_BYTES_MAX = 1024 * 1024  # of values joined in one message; a larger one g
 class Pipeline:
     """A gRPC stream that carries batched requests to one node and reconnects if it breaks."""
 
-    def __init__(self, node: NodeId, address: str) -> None:
-        """Start connecting to the node in the background. Requires a running event loop."""
+    def __init__(
+        self, node: NodeId, address: str, token: str = "", *, shares_clock: bool = True
+    ) -> None:
+        """Start connecting to the node in the background. Requires a running event loop.
+
+        ``shares_clock`` must be false if the node is on another machine.
+        """
+        self._shares_clock = shares_clock
+        self._metadata = (_WANTS_REDIRECTS, *([(TOKEN_METADATA, bearer(token))] if token else ()))
         self.node = node
         self._address = address
         self._opened = asyncio.Event()
@@ -131,7 +141,7 @@ class Pipeline:
                 async with open_channel(self._address) as channel:
                     if await _wait_for_connection(channel):
                         stub = storage_pb2_grpc.StorageServiceStub(channel)
-                        await self._run_stream(stub.Pipeline())
+                        await self._run_stream(stub.Pipeline(metadata=self._metadata))
             # Avoid a busy loop if the server rejects every stream.
             await asyncio.sleep(RECONNECT_S)
 
@@ -163,8 +173,9 @@ class Pipeline:
                     await self._writable
                 queued_ns = self._queued_ns
                 if batch := self._next_batch():
-                    sent_ns = time.monotonic_ns()  # a clock that the nodes share
-                    self.requests.append((queued_ns, sent_ns))
+                    now_ns = time.monotonic_ns()
+                    self.requests.append((queued_ns, now_ns))
+                    sent_ns = now_ns if self._shares_clock else 0
                     await call.write(storage_pb2.PipelineRequest(operations=batch, sent_ns=sent_ns))
         except (grpc.RpcError, asyncio.InvalidStateError):
             pass  # the reader sees the failure too, and has the status
@@ -230,9 +241,14 @@ def _split_batch(
 class Pipelines:
     """One gRPC request stream (``Pipeline``) to each node, shared by this process's clients."""
 
-    def __init__(self, endpoints: Mapping[NodeId, str]) -> None:
+    def __init__(
+        self, endpoints: Mapping[NodeId, str], token: str = "", *, shares_clock: bool = True
+    ) -> None:
         """Start connecting to all nodes in the background. Requires a running event loop."""
-        self._pipelines = {node: Pipeline(node, address) for node, address in endpoints.items()}
+        self._pipelines = {
+            node: Pipeline(node, address, token, shares_clock=shares_clock)
+            for node, address in endpoints.items()
+        }
 
     async def wait_until_open(
         self, timeout_s: float, nodes: Iterable[NodeId] | None = None
@@ -313,7 +329,9 @@ class UnaryClient:
         try:
             name = type(attempt.request).__name__.removesuffix("Request")
             method = getattr(storage_pb2_grpc.StorageServiceStub(channel), name)
-            response: StorageResponse = await method(attempt.request, timeout=node_timeout_s)
+            response: StorageResponse = await method(
+                attempt.request, timeout=node_timeout_s, metadata=(_WANTS_REDIRECTS,)
+            )
             return response
         except grpc.aio.AioRpcError as error:
             return decode_rpc_error(error)

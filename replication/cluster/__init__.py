@@ -1,6 +1,7 @@
-"""Clusters of node processes on this machine.
+"""Clusters of node processes on this machine, or on several (``Machine``).
 
     launcher    ``Cluster``: starts all nodes of a cluster and stops them on every exit path
+    machine     the nodes on one machine: their folders, signals and ``ports``
     process     lifecycle of one node process, with evidence that each fault took effect
     control     calls to the nodes' control service
     processes   a cluster as a ``replication.system.System``, for a run or the cluster daemon

@@ -1,7 +1,8 @@
-"""Client for the nodes' control service. Every call carries the cluster secret and a deadline."""
+"""Client for the nodes' control service. Every call has a deadline and proves the secret."""
 
 import asyncio
-from collections.abc import Awaitable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import grpc
@@ -10,7 +11,7 @@ from google.protobuf.message import Message
 
 from replication.client.grpc_client import decode_rpc_error, open_channel
 from replication.errors import Indefinite
-from replication.host.config import SECRET_METADATA
+from replication.host.authentication import CHALLENGE_METADATA, PROOF_METADATA, control_proof
 from replication.system import NoAnswer
 from replication.v1 import control_pb2, control_pb2_grpc
 
@@ -49,7 +50,8 @@ class ControlClient:
         ``endpoints`` maps each node to its address (host:port).
         """
         self._endpoints = dict(endpoints)
-        self._metadata = ((SECRET_METADATA, secret),)
+        self._secret = secret
+        self._proofs: dict[str, bytes] = {}  # for the current connection to each node
         self._channels: dict[str, grpc.aio.Channel] = {}
 
     async def __aenter__(self) -> "ControlClient":
@@ -65,7 +67,7 @@ class ControlClient:
         """
         name = type(request).__name__.removesuffix("Request")
         method = getattr(self._stub(node), name)
-        call = method(request, timeout=timeout_s, metadata=self._metadata)
+        call = self._with_proof(node, partial(method, request, timeout=timeout_s))
         return await _await_response(node, name, call)
 
     async def statuses(
@@ -89,7 +91,7 @@ class ControlClient:
         self, node: str, request: control_pb2.CommandRequest, timeout_s: float
     ) -> control_pb2.CommandResponse:
         """Send an operator's command to a node; raise OperationError if it fails."""
-        call = self._stub(node).Command(request, timeout=timeout_s, metadata=self._metadata)
+        call = self._with_proof(node, partial(self._stub(node).Command, request, timeout=timeout_s))
         try:
             return await _await_unless_channel_closed(call)
         except grpc.aio.AioRpcError as error:
@@ -101,16 +103,28 @@ class ControlClient:
         self, node: str, timeout_s: float = CONTENTS_TIMEOUT_S
     ) -> list[control_pb2.KeyContents]:
         """Return every key that the replica holds, without the values."""
-        request = control_pb2.ListContentsRequest()
-        call = self._stub(node).ListContents(request, timeout=timeout_s, metadata=self._metadata)
+        method = self._stub(node).ListContents
 
-        async def collect_keys() -> list[control_pb2.KeyContents]:
-            return [key async for response in call for key in response.keys]
+        async def collect_keys(metadata: Any) -> list[control_pb2.KeyContents]:
+            call = method(control_pb2.ListContentsRequest(), timeout=timeout_s, metadata=metadata)
+            try:
+                return [key async for response in call for key in response.keys]
+            finally:
+                call.cancel()
 
+        return await _await_response(node, "ListContents", self._with_proof(node, collect_keys))
+
+    async def _with_proof(self, node: str, call: Callable[..., Awaitable[_T]]) -> _T:
+        """Make a call. The first one on a connection is refused with a challenge, and repeated."""
+        channel = self._channels[node]
         try:
-            return await _await_response(node, "ListContents", collect_keys())
-        finally:
-            call.cancel()
+            return await call(metadata=((PROOF_METADATA, self._proofs.get(node, b"")),))
+        except grpc.aio.AioRpcError as error:
+            challenge = (error.trailing_metadata() or grpc.aio.Metadata()).get(CHALLENGE_METADATA)
+            if not isinstance(challenge, bytes) or self._channels.get(node) is not channel:
+                raise
+        self._proofs[node] = control_proof(self._secret, challenge)
+        return await call(metadata=((PROOF_METADATA, self._proofs[node]),))
 
     async def disconnect(self, node: str) -> None:
         """Close the connection to a node that is being stopped; the next call reconnects."""

@@ -1,70 +1,31 @@
 """Starts and monitors the processes of one cluster, and stops them on every exit path.
 
-The cluster reserves two loopback ports per node, one for clients and one for peers, for its whole
-lifetime, even while a node is down.
+The cluster reserves two ports per node, one for clients and one for peers, for its whole lifetime,
+even while a node is down.
 """
 
 import asyncio
 import secrets
-import signal
-import socket
-from collections.abc import Iterable, Mapping
-from contextlib import ExitStack
-from dataclasses import asdict, dataclass
-from itertools import cycle
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Self
 
 from replication.backends.registry import load_backend
 from replication.cluster.control import ControlClient
-from replication.cluster.cores import choose_cores, cores_kept_awake
-from replication.cluster.process import ForkServerProcess, NodeProcess
-from replication.host.config import (
-    CONFIG_FILE,
-    EXIT_DATA_LOSS,
-    EXIT_OK,
-    EXIT_SYSTEM,
-    STORE_FILE,
-    STORE_MARKER_FILE,
-    SYNC_ALWAYS,
-    NodeConfig,
-)
+from replication.cluster.machine import STOP_TIMEOUT_S, LocalMachine, Machine, ProcessStatus
+from replication.cluster.ports import ClientAccess
+from replication.cluster.process import describe_exit_code
+from replication.host.config import EXIT_DATA_LOSS, EXIT_OK, EXIT_SYSTEM, SYNC_ALWAYS, NodeConfig
 from replication.plan.model import BackendChoice
 from replication.protocol import Family, NodeId
 from replication.system import NO_MAJORITY_LEFT, Evidence, NodeFailed, not_serving_reason
 from replication.tasks import gather_or_cancel, gather_to_completion
 from replication.v1 import control_pb2
 
-LOOPBACK = "127.0.0.1"
-
-
-class ReservedPorts:
-    """Free ports, reserved by sockets that are bound with SO_REUSEPORT and never listen.
-
-    A node binds to the same port as the reserving socket. While the node is down, connections are
-    refused and no other process gets the port: Linux never auto-assigns a port that is in use,
-    shared or not.
-    """
-
-    def __init__(self, count: int) -> None:
-        self._sockets = [socket.socket() for _ in range(count)]
-        for sock in self._sockets:
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-            sock.bind((LOOPBACK, 0))
-        self.numbers = [int(sock.getsockname()[1]) for sock in self._sockets]
-
-    def release(self) -> None:
-        for sock in self._sockets:
-            sock.close()
-        self._sockets.clear()
-
-
-READY_TIMEOUT_S = 20.0
 SERVING_TIMEOUT_NS = 15_000_000_000
 SERVING_POLL_S = 0.01
-STOP_TIMEOUT_S = 1.0  # a node stops within half a second of SIGTERM
 LONG_RUNNING_STOP_TIMEOUT_S = 5.0  # no schedule of faults depends on it
-FAILURE_TIMEOUT_S = 5.0  # from a failed disk write until the process exits
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +42,7 @@ class ClusterSpec:
     probes: bool = False  # nodes measure message latency
     progress: bool = False  # nodes record their replication progress
     cpu_share: float = 1.0  # of one core, for each node; 1: no limit
+    access: ClientAccess = field(default_factory=ClientAccess)
 
     @property
     def arbiters(self) -> tuple[NodeId, ...]:
@@ -98,14 +60,16 @@ class ClusterSpec:
 
 
 class Cluster:
-    """The nodes of one cluster on this machine, as processes that do not outlive this one.
+    """The nodes of one cluster, as processes that do not outlive this one.
 
     Use it as ``async with Cluster(spec) as cluster``: the nodes are started on entry and always
     stopped on exit. A cancellation while they are being stopped kills them immediately.
     """
 
-    def __init__(self, spec: ClusterSpec, *, long_running: bool = False) -> None:
-        """Create the cluster without starting it.
+    def __init__(
+        self, spec: ClusterSpec, machines: Sequence[Machine] = (), *, long_running: bool = False
+    ) -> None:
+        """Create the cluster without starting it, on ``machines`` or else on this machine.
 
         A ``long_running`` cluster belongs to the cluster daemon instead of a scenario run. It
         starts even if some members have corrupt data, leaving those down, and it gives nodes more
@@ -119,26 +83,26 @@ class Cluster:
         self.control = ControlClient({}, self.secret)
         self.failures: list[NodeFailed] = []  # nodes that exited unexpectedly
         self.failed = asyncio.Event()
-        self._zygote: ForkServerProcess | None = None
-        self._resources = ExitStack()  # the zygote and the ports
-        self._cores: dict[NodeId, int] = {}  # of CPU-limited nodes
+        self._peer_addresses: Mapping[NodeId, str] = {}
         self._paused: set[NodeId] = set()
         self._starting: set[NodeId] = set()  # restarted, and not yet ready for calls
-        self._processes = {
-            node: NodeProcess(node, spec.folder / node, self._on_unexpected_exit)
-            for node in spec.all_nodes
-        }
+        self._machines = machines or [
+            LocalMachine(
+                spec.all_nodes, spec.backend.path, spec.folder, spec.cpu_share, spec.access
+            )
+        ]
+        self._machine_of = {node: each for each in self._machines for node in each.nodes}
 
     async def __aenter__(self) -> Self:
         try:
             await self.start()
         except BaseException:
-            await self._stop_or_kill_all()
+            await self.stop_all()
             raise
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self._stop_or_kill_all()
+        await self.stop_all()
 
     async def start(self) -> None:
         """Start all members at once and wait until each serves its API.
@@ -146,66 +110,53 @@ class Cluster:
         Raises NodeFailed with the reason if one does not. The nodes know each other but may not
         have elected a leader yet: see ``wait_until_serving``.
         """
-        nodes = self.spec.all_nodes
-        if self.spec.cpu_share < 1:
-            cores = choose_cores(len(nodes) * self.spec.cpu_share)
-            self._resources.enter_context(cores_kept_awake(cores))
-            self._cores = dict(zip(nodes, cycle(cores), strict=False))
-        ports = ReservedPorts(2 * len(nodes))
-        self._resources.callback(ports.release)
-        # Start the zygote early: its imports take as long as the rest of the startup.
-        self._zygote = ForkServerProcess(self.spec.backend.path, self.spec.folder)
-        self._resources.callback(self._zygote.close)
-        addresses = [f"{LOOPBACK}:{port}" for port in ports.numbers]
-        self.endpoints = dict(zip(nodes, addresses[::2], strict=True))
+        spec = self.spec
+        opened = await gather_to_completion(each.open(self._on_failure) for each in self._machines)
+        addresses = {node: pair for of_machine in opened for node, pair in of_machine.items()}
+        self.endpoints = {node: addresses[node].client for node in spec.all_nodes}
+        self._peer_addresses = {node: addresses[node].peer for node in spec.all_nodes}
         self.control = ControlClient(self.endpoints, self.secret)
-        peers = dict(zip(nodes, addresses[1::2], strict=True))
-        for node in nodes:
-            self._write_config(node, peers)
-        members = [self._processes[node] for node in self.spec.nodes]
-        arbiters = [self._processes[node] for node in self.spec.arbiters]
-        await gather_or_cancel(map(self._start_member, [*members, *arbiters]))
-        if len(self.corrupt_nodes) == len(members):
+        await gather_or_cancel(map(self._start_member, [*spec.nodes, *spec.arbiters]))
+        if len(self.corrupt_nodes) == len(spec.nodes):
             raise next(iter(self.corrupt_nodes.values()))
 
-    async def _start_member(self, process: NodeProcess) -> None:
+    async def _start_member(self, node: NodeId) -> None:
         try:
-            await self._spawn_and_wait(process)
+            await self._machine_of[node].start(self._node_config(node))
         except NodeFailed as error:
-            if not (self._long_running and process.exit_evidence(EXIT_DATA_LOSS).confirmed):
+            if not (self._long_running and self._has_exited_with(node, EXIT_DATA_LOSS)):
                 raise
-            self.corrupt_nodes[process.node] = error
+            self.corrupt_nodes[node] = error
 
-    async def _spawn_and_wait(self, process: NodeProcess) -> None:
-        assert self._zygote is not None, "the cluster was started"
-        await process.spawn(self._zygote)
-        await process.wait_until_ready(READY_TIMEOUT_S)
+    @property
+    def advertised_endpoints(self) -> Mapping[NodeId, str]:
+        """The address of each node for other programs."""
+        return {
+            node: self.spec.access.advertised_address(index) or address
+            for index, (node, address) in enumerate(self.endpoints.items())
+        }
 
-    def _write_config(self, node: NodeId, peers: Mapping[NodeId, str]) -> None:
+    def _node_config(self, node: NodeId) -> NodeConfig:
         spec = self.spec
-        folder = spec.folder / node
-        folder.mkdir(parents=True, exist_ok=True)
-        config = NodeConfig(
+        return NodeConfig(
             node=node,
             address=self.endpoints[node],
-            addresses=peers,
+            addresses=self._peer_addresses,
             spares=[*spec.spares, *spec.arbiters],
             backend=spec.backend.path,
-            # Absolute, because the node may run in a different working directory.
-            folder=str(folder.resolve()),
+            folder="",  # the machine chooses it
             secret=self.secret,
             settings=asdict(spec.backend.settings),
             sync=spec.sync,
             seed=spec.seed,
             probes=spec.probes,
             progress=spec.progress,
-            client_addresses=self.endpoints,
+            client_addresses=self.advertised_endpoints,
             cpu_share=spec.cpu_share,
-            core=self._cores.get(node),
+            public_address=spec.access.public_address(spec.all_nodes.index(node)),
+            token=spec.access.token,
+            tls_file=spec.access.tls_file,
         )
-        path = folder / CONFIG_FILE
-        path.touch(mode=0o600)  # it holds the secret
-        path.write_text(config.to_json())
 
     async def wait_until_serving(self) -> None:
         """Wait until clients can be served: all nodes know the leader, or all are connected.
@@ -224,8 +175,8 @@ class Cluster:
                         raise self.failures[0]
                     if missing == NO_MAJORITY_LEFT:
                         raise NodeFailed("", f"the cluster cannot serve: {missing}")
-                    if missing:
-                        await asyncio.sleep(SERVING_POLL_S)
+                    if missing:  # a node pays for each poll from its CPU share
+                        await asyncio.sleep(SERVING_POLL_S / self.spec.cpu_share)
         except TimeoutError:
             message = f"the cluster was not ready after {timeout_s:g} s: {missing}"
             message = "\n".join([message, *map(str, self.corrupt_nodes.values())])
@@ -239,115 +190,94 @@ class Cluster:
 
     def is_running(self, node: NodeId) -> bool:
         """Return whether the node's process exists, even if it is paused."""
-        return self._processes[node].pid is not None
+        return self._status(node).pid is not None
 
     def pids(self) -> dict[NodeId, int]:
-        pids = {node: process.pid for node, process in self._processes.items()}
+        pids = {node: self._status(node).pid for node in self._machine_of}
         return {node: pid for node, pid in pids.items() if pid is not None}
+
+    def _status(self, node: NodeId) -> ProcessStatus:
+        return self._machine_of[node].status(node)
+
+    def _has_exited_with(self, node: NodeId, code: int) -> bool:
+        return self._status(node) == ProcessStatus(pid=None, last_exit_code=code)
 
     async def kill(self, node: NodeId) -> Evidence:
         """Kill a node with SIGKILL. Unlike in a power loss, the page cache survives."""
         self._paused.discard(node)
-        evidence = await self._processes[node].kill()
+        evidence = await self._machine_of[node].kill(node)
         await self.control.disconnect(node)
         return evidence
 
     async def terminate(self, node: NodeId) -> Evidence:
         """Stop a node with SIGTERM; kill it if it does not exit in time."""
-        process = self._processes[node]
-        pid = process.pid
+        pid = self._status(node).pid
         await self.resume(node)
         timeout_s = LONG_RUNNING_STOP_TIMEOUT_S if self._long_running else STOP_TIMEOUT_S
-        code = await self._stop_process(process, timeout_s)
+        code = await self._machine_of[node].terminate(node, timeout_s)
         await self.control.disconnect(node)
         return Evidence(f"{node} (pid {pid}) exited with code {code}", code == EXIT_OK)
 
     async def start_node(self, node: NodeId) -> Evidence:
         """Start a node that is down, and wait until it accepts requests."""
-        process = self._processes[node]
-        if process.pid is not None:
-            return Evidence(f"{node} is already running (pid {process.pid})", False)
-        started = "restarted" if process.start_count else "started"
+        before = self._status(node)
+        if before.pid is not None:
+            return Evidence(f"{node} is already running (pid {before.pid})", False)
+        started = "started" if before.last_exit_code is None else "restarted"
         self._starting.add(node)
         try:
             await self.control.disconnect(node)
-            await self._spawn_and_wait(process)
+            await self._machine_of[node].start(self._node_config(node))
         finally:
             self._starting.discard(node)
-        return Evidence(f"{node} {started} as pid {process.pid}", True)
+        return Evidence(f"{node} {started} as pid {self._status(node).pid}", True)
 
-    def expect_failure(self, node: NodeId, expected: bool = True) -> None:
+    async def expect_failure(self, node: NodeId, expected: bool = True) -> None:
         """Set whether the node is expected to exit on its own, as it does when its disk is full."""
-        self._processes[node].expect_exit(expected)
+        await self._machine_of[node].expect_exit(node, expected)
 
     async def wait_for_failure(self, node: NodeId) -> None:
-        """Wait until a node has exited on its own, for at most FAILURE_TIMEOUT_S."""
-        await self._processes[node].wait_for_exit(FAILURE_TIMEOUT_S)
+        """Wait a few seconds for a node to exit on its own."""
+        await self._machine_of[node].wait_for_exit(node)
 
     def disk_failure_evidence(self, node: NodeId) -> Evidence:
         """Return evidence of whether the node exited because a disk write failed."""
-        return self._processes[node].exit_evidence(EXIT_SYSTEM)
+        status = self._status(node)
+        if status.pid is not None or status.last_exit_code is None:
+            return Evidence(f"{node} (pid {status.pid}) is still running", False)
+        message = f"{node} exited with {describe_exit_code(status.last_exit_code)}"
+        return Evidence(message, status.last_exit_code == EXIT_SYSTEM)
 
-    def wipe(self, node: NodeId) -> Evidence:
+    async def wipe(self, node: NodeId) -> Evidence:
         """Delete the stored data of a node that is down, but keep its event log."""
-        assert self._processes[node].pid is None, "a running node's store is never deleted"
-        path = self.spec.folder / node / STORE_FILE
-        size = path.stat().st_size if path.exists() else 0
-        path.unlink(missing_ok=True)
-        path.with_name(STORE_MARKER_FILE).unlink(missing_ok=True)
-        return Evidence(f"the store of {node} ({size} bytes) was deleted", size > 0)
+        return await self._machine_of[node].wipe(node)
 
     async def pause(self, node: NodeId) -> Evidence:
         """Pause a node with SIGSTOP; its connections stay open."""
-        if self._processes[node].pid is not None:
+        if self.is_running(node):
             self._paused.add(node)
-        return await self._processes[node].pause()
+        return await self._machine_of[node].pause(node)
 
     async def resume(self, node: NodeId) -> Evidence:
         if node not in self._paused:
             return Evidence(f"{node} was not paused", True)
         self._paused.discard(node)
-        return await self._processes[node].resume()
+        return await self._machine_of[node].resume(node)
 
     # Shutdown.
 
     async def stop_all(self) -> None:
-        """Stop every node and release the ports. Idempotent, and safe after a failed start.
-
-        Paused nodes are resumed first. A node that has not exited after STOP_TIMEOUT_S is killed.
-        """
-        for process in self._processes.values():
-            process.expect_exit()
-            process.send_signal(signal.SIGCONT)
+        """Stop every node and release the ports. Idempotent, and safe after a failed start."""
         self._paused.clear()
-        await gather_to_completion(
-            self._stop_process(process) for process in self._processes.values()
-        )
-        await self.control.close()
-        self._resources.close()
-
-    async def _stop_process(
-        self, process: NodeProcess, timeout_s: float = STOP_TIMEOUT_S
-    ) -> int | None:
         try:
-            async with asyncio.timeout(timeout_s):
-                return await process.signal_and_wait(signal.SIGTERM)
-        except TimeoutError:
-            return await process.signal_and_wait(signal.SIGKILL)
+            await gather_to_completion(machine.stop() for machine in self._machines)
+            await self.control.close()
+        finally:
+            for machine in self._machines:
+                machine.close()
 
-    async def _stop_or_kill_all(self) -> None:
-        stopping = asyncio.ensure_future(self.stop_all())
-        try:
-            await asyncio.shield(stopping)
-        except BaseException:
-            stopping.cancel()
-            for process in self._processes.values():
-                process.expect_exit()
-            self._resources.close()  # kills them
-            raise
-
-    def _on_unexpected_exit(self, process: NodeProcess, code: int) -> None:
-        self.failures.append(NodeFailed(process.node, process.describe_exit(code)))
+    def _on_failure(self, failure: NodeFailed) -> None:
+        self.failures.append(failure)
         self.failed.set()
 
 

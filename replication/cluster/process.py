@@ -24,6 +24,7 @@ from replication.host.config import (
     EXIT_DATA_LOSS,
     EXIT_SYSTEM,
     FORK_MESSAGE_BYTES_MAX,
+    TEMPORARY,
     parse_ready_line,
 )
 from replication.host.pidfd import send_signal
@@ -78,10 +79,11 @@ class ForkServerProcess:
     All methods except ``close`` must be called on the event loop's thread.
     """
 
-    def __init__(self, backend: str, folder: Path) -> None:
+    def __init__(self, backend: str, folder: Path, is_temporary: bool = False) -> None:
         """Start the fork server for the nodes whose folders are in ``folder``.
 
-        ``backend`` is the import path of the nodes' backend, as ``module:attribute``.
+        ``backend`` is the import path of the nodes' backend, as ``module:attribute``. The
+        fork server deletes a temporary folder when it is closed, or when this process is killed.
         """
         self._backend = backend
         self._folder = folder
@@ -92,8 +94,9 @@ class ForkServerProcess:
         module = "replication.host.fork_server"
         with theirs:
             descriptor = theirs.fileno()
+            arguments = str(descriptor), backend, str(folder.resolve())
             self._process = subprocess.Popen(
-                [sys.executable, "-m", module, str(descriptor), backend, str(folder.resolve())],
+                [sys.executable, "-m", module, *arguments, *([TEMPORARY] if is_temporary else ())],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 pass_fds=[descriptor],
@@ -237,7 +240,6 @@ class NodeProcess:
         """
         self.node = node
         self.folder = folder
-        self.start_count = 0
         self.last_exit_code: int | None = None
         self._on_unexpected_exit = on_unexpected_exit
         self._child: ForkedProcess | None = None
@@ -259,7 +261,6 @@ class NodeProcess:
         except ForkFailed as error:
             raise NodeFailed(self.node, f"{self.node} could not be started: {error}") from None
         self._child = child
-        self.start_count += 1
         asyncio.get_running_loop().add_reader(child.stdout, self._read_ready_line, child)
         child.exited.add_done_callback(lambda _: self._on_exit(child))
 
@@ -282,7 +283,7 @@ class NodeProcess:
         code = await self.signal_and_wait(signal.SIGKILL)
         if code is None:
             return Evidence(f"{self.node} was not running", False)
-        message = f"{self.node} (pid {pid}) exited with {_describe_exit_code(code)}"
+        message = f"{self.node} (pid {pid}) exited with {describe_exit_code(code)}"
         return Evidence(message, code == -signal.SIGKILL)
 
     async def signal_and_wait(self, number: signal.Signals) -> int | None:
@@ -294,7 +295,7 @@ class NodeProcess:
         child.send_signal(number)
         return await asyncio.shield(child.exited)
 
-    async def wait_for_exit(self, timeout_s: float) -> None:
+    async def wait_for_exit(self, timeout_s: float | None) -> None:
         """Wait until the process has exited or the timeout expires."""
         if self._child is not None:
             await asyncio.wait((self._child.exited,), timeout=timeout_s)
@@ -324,13 +325,6 @@ class NodeProcess:
         """Set whether an exit of the process is expected, and so not reported as a failure."""
         if self._child is not None:
             self._child.is_exit_expected = expected
-
-    def exit_evidence(self, expected_code: int) -> Evidence:
-        """Return evidence of whether the node's process exited with ``expected_code``."""
-        if self.pid is not None or self.last_exit_code is None:
-            return Evidence(f"{self.node} (pid {self.pid}) is still running", False)
-        message = f"{self.node} exited with {_describe_exit_code(self.last_exit_code)}"
-        return Evidence(message, self.last_exit_code == expected_code)
 
     def _read_ready_line(self, child: ForkedProcess) -> None:
         try:
@@ -374,7 +368,7 @@ class NodeProcess:
         except OSError:
             tail = []
         excerpt = "".join(f"\n    {line}" for line in tail)
-        return f"node {self.node} exited with {_describe_exit_code(code)}; see {self.log}{excerpt}"
+        return f"node {self.node} exited with {describe_exit_code(code)}; see {self.log}{excerpt}"
 
 
 def is_stopped(pid: int) -> bool:
@@ -423,7 +417,7 @@ def has_no_free_space(folder: Path) -> bool:
         return False
 
 
-def _describe_exit_code(code: int) -> str:
+def describe_exit_code(code: int) -> str:
     if code < 0:
         return f"signal {-code} ({signal.Signals(-code).name})"
     reason = _EXIT_CODE_REASONS.get(code)

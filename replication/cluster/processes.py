@@ -1,4 +1,4 @@
-"""Runs a built-in protocol's nodes as local processes, behind the ``System`` interface.
+"""Runs a built-in protocol's nodes as processes, behind the ``System`` interface.
 
 It also collects the nodes' counters, events and delays for the history, and measures the machine:
 disk sync latency, and how long processes waited for a core.
@@ -12,7 +12,6 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
 from dataclasses import asdict
-from itertools import chain
 from pathlib import Path
 
 from replication.backends.registry import load_backend
@@ -22,6 +21,7 @@ from replication.cluster.control import ControlCallFailed, ControlClient
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.cluster.links import ClientLink, ClientLinks, LinkFaults
+from replication.cluster.machine import Machine
 from replication.cluster.timers import TimerfdClock
 from replication.errors import ConfigError
 from replication.history import LinkTotals, NodeEvent
@@ -144,15 +144,17 @@ def measure_fdatasync(folder: Path) -> tuple[int, int]:
     return durations_ns[len(durations_ns) // 2], durations_ns[int(len(durations_ns) * 0.99)]
 
 
-def read_events(folder: Path, nodes: Iterable[NodeId], zero_ns: int) -> list[NodeEvent]:
+def read_events(folder: Path, zeros_ns: Mapping[NodeId, int]) -> list[NodeEvent]:
     """Return the events that the nodes have logged, sorted by time.
 
-    Nodes use the kernel's monotonic clock, as this process does; ``zero_ns`` on it is time 0. A
-    line that was truncated by a kill is skipped.
+    ``zeros_ns`` has, for each node, the time on its machine's monotonic clock that becomes time 0.
+    A line that was truncated by a kill is skipped.
     """
-    paths = [folder / node / EVENTS_FILE for node in nodes]
-    events_by_node = (parse_events(path.read_bytes(), zero_ns) for path in paths if path.exists())
-    return sorted(chain.from_iterable(events_by_node), key=lambda event: event.time_ns)
+    events: list[NodeEvent] = []
+    for node, zero_ns in zeros_ns.items():
+        with suppress(FileNotFoundError):
+            events += parse_events((folder / node / EVENTS_FILE).read_bytes(), zero_ns)
+    return sorted(events, key=lambda event: event.time_ns)
 
 
 def parse_events(lines: bytes, zero_ns: int) -> Iterator[NodeEvent]:
@@ -166,13 +168,13 @@ def parse_events(lines: bytes, zero_ns: int) -> Iterator[NodeEvent]:
         yield NodeEvent(time_ns, fields.pop("node"), fields.pop("event"), fields)
 
 
-def read_progress(folder: Path, nodes: Iterable[NodeId], zero_ns: int) -> list[ProgressReport]:
+def read_progress(folder: Path, zeros_ns: Mapping[NodeId, int]) -> list[ProgressReport]:
     """Return the replication progress reports that the nodes recorded, sorted by time.
 
-    Times are relative to ``zero_ns`` on the monotonic clock.
+    Times are relative to ``zeros_ns``, as in ``read_events``.
     """
     reports: list[ProgressReport] = []
-    for node in nodes:
+    for node, zero_ns in zeros_ns.items():
         with suppress(FileNotFoundError):
             reports += decode_reports((folder / node / PROGRESS_FILE).read_bytes(), node, zero_ns)
     return sorted(reports, key=lambda report: report[0])
@@ -194,14 +196,16 @@ def check_can_run_processes(plan: Plan) -> None:
 
 
 class ProcessSystem:
-    """A cluster with one local process per node, implementing the ``System`` interface.
+    """A cluster with one process per node, implementing the ``System`` interface.
 
     It must be created inside a running event loop.
     """
 
     simulated = False
 
-    def __init__(self, spec: ClusterSpec, *, long_running: bool = False) -> None:
+    def __init__(
+        self, spec: ClusterSpec, machines: Sequence[Machine] = (), *, long_running: bool = False
+    ) -> None:
         """Create the cluster that ``spec`` describes, without starting it.
 
         A ``long_running`` cluster serves external applications instead of a scenario's workload, so
@@ -210,12 +214,13 @@ class ProcessSystem:
         self.clock = TimerfdClock()
         self._spec = spec
         self._long_running = long_running
-        cluster = self.cluster = Cluster(spec, long_running=long_running)
+        self._is_local = not machines
+        cluster = self.cluster = Cluster(spec, machines, long_running=long_running)
         # These are delegated to the cluster unchanged.
         self.failures, self.failed = cluster.failures, cluster.failed
         self.is_running, self.is_up = cluster.is_running, cluster.is_up
         self.kill, self.terminate, self.pause = cluster.kill, cluster.terminate, cluster.pause
-        self.full_disk_evidence = cluster.disk_failure_evidence
+        self.wipe, self.full_disk_evidence = cluster.wipe, cluster.disk_failure_evidence
         self._links = LinkFaults(self.cluster)
         self._rng = named_rng(spec.seed, "wires", spec.family.value)
         self._client_rules: Sequence[LinkRule] = ()
@@ -238,7 +243,7 @@ class ProcessSystem:
     async def start(self) -> None:
         """Start all members and connect to them; raise NodeFailed if they do not serve."""
         self._spec.folder.mkdir(parents=True, exist_ok=True)
-        if not self._long_running:
+        if self._is_local and not self._long_running:
             self._sync_ns = await asyncio.to_thread(measure_fdatasync, self._spec.folder)
         await self._resources.enter_async_context(self.cluster)
         await gather_to_completion(
@@ -247,7 +252,9 @@ class ProcessSystem:
         await self.cluster.wait_until_serving()
         if self._long_running:
             return
-        pipelines = self._pipelines = Pipelines(self.cluster.endpoints)
+        pipelines = self._pipelines = Pipelines(
+            self.cluster.endpoints, self._spec.access.token, shares_clock=self._is_local
+        )
         self._resources.push_async_callback(pipelines.close)
         await pipelines.wait_until_open(CONNECT_TIMEOUT_S, self._spec.nodes)
         self._clients = ClientLinks(pipelines, self.clock, self._rng)
@@ -290,9 +297,6 @@ class ProcessSystem:
         torn_note = f"; a torn write kept {lost.kept_bytes} bytes" if torn else ""
         message = f"{node} lost {lost.lost_bytes} unsynced bytes{torn_note}"
         return [Evidence(message, True), await self.kill(node)]
-
-    async def wipe(self, node: NodeId) -> Evidence:
-        return self.cluster.wipe(node)
 
     async def resume(self, node: NodeId) -> Evidence:
         """Resume a paused node with SIGCONT, and send it the currently active faults."""
@@ -344,7 +348,7 @@ class ProcessSystem:
         if not self.is_running(node):
             return DiskCounts()
         if state.full:
-            self.cluster.expect_failure(node)
+            await self.cluster.expect_failure(node)
         request = control_pb2.SetDiskFaultRequest(**asdict(state))
         try:
             response = await self._control.call(node, request)
@@ -355,7 +359,7 @@ class ProcessSystem:
         if response.refused_write:
             await self.cluster.wait_for_failure(node)
         elif not state.full:
-            self.cluster.expect_failure(node, False)
+            await self.cluster.expect_failure(node, False)
         return DiskCounts(response.syncs_slowed, response.syncs_stalled)
 
     # Monitoring.
@@ -374,16 +378,20 @@ class ProcessSystem:
     async def measure_cpu_contention(self, until_ns: int) -> None:
         await self._contention.measure_until(until_ns + self.clock.zero_ns)
 
+    def _zeros_ns(self) -> Mapping[NodeId, int]:
+        """Return what the monotonic clock of each node's machine read when ``clock`` read 0."""
+        return dict.fromkeys(self._spec.all_nodes, self.clock.zero_ns)
+
     def observations(self) -> SystemObservations:
         p50_ns, p99_ns = self._sync_ns or (None, None)
         return SystemObservations(
-            events=read_events(self._spec.folder, self._spec.all_nodes, self.clock.zero_ns),
+            events=read_events(self._spec.folder, self._zeros_ns()),
             links=self._counters.link_totals(),
             link_bytes=self._counters.link_counts("bytes_sent"),
             cpu_seconds=self._counters.cpu_seconds(),
             counters=self._counters.counters(),
             delays=self._delays,
-            progress=read_progress(self._spec.folder, self._spec.all_nodes, self.clock.zero_ns),
+            progress=read_progress(self._spec.folder, self._zeros_ns()),
             machine=self._contention.report(),
             sync_ns_p50=p50_ns,
             sync_ns_p99=p99_ns,
@@ -401,22 +409,26 @@ class ProcessSystem:
         return await self._control.command(node, request, timeout_s)
 
 
+def planned_spec(plan: Plan, family: Family, folder: Path) -> ClusterSpec:
+    """Return the cluster of the side ``family`` of a plan, with its files in ``folder``."""
+    choice = plan.backends[family]
+    promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
+    return ClusterSpec(
+        plan.nodes,
+        choice,
+        family,
+        folder,
+        plan.sync,
+        plan.seed,
+        plan.spares,
+        probes=promises.partial_quorums,
+        progress=True,
+        cpu_share=plan.cpu_share,
+    )
+
+
 class PlannedProcessSystem(ProcessSystem):
-    """The node processes of the side ``family`` of a plan, with their files in ``folder``."""
+    """The node processes of the side ``family`` of a plan, on this machine."""
 
     def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
-        choice = plan.backends[family]
-        promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
-        spec = ClusterSpec(
-            plan.nodes,
-            choice,
-            family,
-            folder,
-            plan.sync,
-            plan.seed,
-            plan.spares,
-            probes=promises.partial_quorums,
-            progress=True,
-            cpu_share=plan.cpu_share,
-        )
-        super().__init__(spec)
+        super().__init__(planned_spec(plan, family, folder))

@@ -230,15 +230,38 @@ WAITED_SHARE_MAX = 0.25
 
 
 @dataclass(slots=True)
-class MachineReport:
-    """How much the processes of a run had to compete for the CPU during the workload.
+class HostReport:
+    """One of several machines on which the nodes of a run were placed."""
 
-    Each field is a fraction from 0 to 1, or None if it was not measured.
+    name: str  # host name of the machine
+    address: str  # IP address on which its nodes listened
+    cores: int  # cores that the nodes could use
+    nodes: list[str]  # nodes that were placed on the machine
+    driver_round_trip_ns: int | None = None  # median round trip from the load driver
+    peer_round_trip_ns: int | None = None  # median round trip to the farthest other machine
+    clock_uncertainty_ns: int = 0  # bound on the error of the times of its nodes' events
+    wall_offset_ns: int = 0  # lead of its wall clock over the load driver's; nodes subtract it
+    fdatasync_ns_p50: int | None = None  # median fdatasync latency of its disk
+
+
+@dataclass(slots=True)
+class MachineReport:
+    """Where the nodes ran, and how much the processes competed for the CPU during the workload.
+
+    Each share is a fraction from 0 to 1, or None if it was not measured. Of several machines, the
+    busiest counts.
     """
 
     nodes_waited_share: float | None = None  # mean CPU wait fraction of nodes; real databases: None
     driver_waited_share: float | None = None  # CPU wait fraction of the load driver and any proxy
     others_share: float | None = None  # fraction of all cores used by programs outside the run
+    hosts: list[HostReport] = field(default_factory=list)  # empty: the load driver's machine
+    failure: str = ""  # the loss of a machine, which ended the run and is not a result
+
+    @property
+    def clock_uncertainty_ns(self) -> int:
+        """By how much a node's clocks may differ from those of the run, apart from faults."""
+        return max((host.clock_uncertainty_ns for host in self.hosts), default=0)
 
     @property
     def too_busy(self) -> bool:

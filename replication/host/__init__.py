@@ -14,9 +14,11 @@ durable. All persists of a turn, and of the turns that run while the disk is bus
     effects      effect ordering and group commit
     progress     the file of replication progress, for replication lag
     store        the append-only log on disk and the ordered maps in memory
-    links        connections to the peers, and probes that measure message latency
+    links        connections to the peers (``framing``), and probes that measure message latency
     server       the gRPC server, which accepts waiting calls in batches
     services     the gRPC storage and control services
+    forwarding   passes clients' operations from a follower to the leader
+    interceptor  checks credentials (``authentication``), and turns errors into gRPC statuses
 
 A node must start in a fraction of a second with five nodes on two cores, so nothing here imports
 numpy, pydantic, or the packages plan, run, analysis, report and cli.

@@ -12,9 +12,11 @@ DRIFT_PPM_MAX = 200_000
 class NodeClock:
     """A node's monotonic and wall clocks, with injected faults. Use on the event loop only."""
 
-    __slots__ = ("_clock", "_is_accurate")
+    __slots__ = ("_clock", "_correction_ns", "_is_accurate")
 
-    def __init__(self) -> None:
+    def __init__(self, wall_correction_ns: int = 0) -> None:
+        """``wall_correction_ns`` cancels the offset of this machine's clock from the run's."""
+        self._correction_ns = wall_correction_ns
         self._clock = FaultyClock()
         self._is_accurate = True  # both clocks equal the machine's: the fast path
 
@@ -23,11 +25,11 @@ class NodeClock:
 
     def now(self) -> Instant:
         """Return the node's monotonic and wall-clock time, including injected clock faults."""
+        true_ns, wall_ns = time.monotonic_ns(), time.time_ns() + self._correction_ns
         if self._is_accurate:
-            return Instant(time.monotonic_ns(), time.time_ns())
-        true_ns = time.monotonic_ns()
+            return Instant(true_ns, wall_ns)
         shown = self._clock.instant(true_ns)
-        return Instant(shown.monotonic_ns, time.time_ns() + shown.wall_ns - true_ns)
+        return Instant(shown.monotonic_ns, wall_ns + shown.wall_ns - true_ns)
 
     def wall_error_ns(self) -> int:
         """Return how many ns the node's wall clock is ahead of real time; negative if behind."""

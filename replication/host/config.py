@@ -91,7 +91,8 @@ EXIT_BUG = 70  # an exception out of the core or the host: the traceback is in t
 EXIT_SYSTEM = 71  # the operating system refused a write or a sync of the store
 EXIT_DATA_LOSS = 74  # the store is corrupt: the log says DATA_LOSS
 
-SECRET_METADATA = "replication-secret"
+LOOPBACK = "127.0.0.1"
+REDIRECT_METADATA = "replication-redirect"  # a follower answers NotLeader instead of forwarding
 
 # The largest message on any connection. Clients need it too: siblings of 1 MiB each exceed gRPC's
 # own limit of 4 MiB.
@@ -104,6 +105,7 @@ EVENTS_FILE = "events.jsonl"
 PROGRESS_FILE = "progress.jsonl"
 
 FORK_MESSAGE_BYTES_MAX = 256  # bytes of one message between a launcher and the fork server
+TEMPORARY = "--temporary"  # the fork server's option to delete the nodes' folder at its end
 
 SYNC_ALWAYS = "always"  # a write is synced to disk before any dependent effect is performed
 SYNC_OFF = "off"  # it is only handed to the operating system: survives kill -9, not power loss
@@ -116,11 +118,11 @@ class NodeConfig:
     """The configuration of one node."""
 
     node: str
-    address: str  # host:port where this node serves clients; it listens to peers on the same host
+    address: str  # host:port of its gRPC services; it listens to peers on the same host
     addresses: Mapping[str, str]  # peer address of every node, including this one and spares
     backend: str  # package.module:attribute; a registered name would cost a scan at start-up
     folder: str  # exists; holds the store and the events of this node alone
-    secret: str  # required from ControlService callers and from peers
+    secret: str  # callers of ControlService and peers prove that they know it
     settings: Mapping[str, Any] = field(default_factory=dict)  # of the backend, resolved
     sync: str = SYNC_ALWAYS
     seed: int = 0
@@ -130,6 +132,11 @@ class NodeConfig:
     client_addresses: Mapping[str, str] = field(default_factory=dict)  # by node, for redirects
     cpu_share: float = 1.0  # of one core; 1: no limit
     core: int | None = None  # the only core that it runs on; None: any
+    public_address: str = ""  # another host:port, which serves only the storage service
+    # The storage service requires it at ``public_address``, or at ``address`` if there is none.
+    token: str = ""
+    tls_file: str = ""  # the certificate chain and private key of ``public_address``, as PEM
+    wall_correction_ns: int = 0  # added to the machine's wall clock
 
     @property
     def members(self) -> tuple[str, ...]:
@@ -185,6 +192,10 @@ class NodeConfig:
 def split_address(address: str) -> tuple[str, int]:
     host, _, port = address.rpartition(":")
     return host.strip("[]"), int(port)
+
+
+def join_address(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def format_ready_line(node: str, address: str) -> str:

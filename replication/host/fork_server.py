@@ -1,6 +1,6 @@
 """Fork server: imports a node's modules once, then forks a node on each launcher request.
 
-``python -m replication.host.fork_server DESCRIPTOR BACKEND FOLDER``
+``python -m replication.host.fork_server DESCRIPTOR BACKEND FOLDER [--temporary]``
 
 Five interpreters that import the same modules at the same time keep two cores busy for half a
 second; here only one imports them. gRPC allows a fork as long as none of its objects exists, so
@@ -15,7 +15,8 @@ DESCRIPTOR is one end of a Unix socket pair (SOCK_SEQPACKET). Its messages are:
     ended PID CODE                 a node has exited; CODE is as in ``subprocess``
 
 When the launcher closes the socket, this process kills all nodes with SIGKILL and exits. Its death
-kills them too: every node asks the kernel to be killed when its parent dies.
+kills them too: every node asks the kernel to be killed when its parent dies. With
+--temporary it first deletes FOLDER, also if the launcher was killed.
 """
 
 import contextlib
@@ -23,12 +24,19 @@ import ctypes
 import gc
 import os
 import select
+import shutil
 import signal
 import socket
 import sys
 from pathlib import Path
 
-from replication.host.config import CONFIG_FILE, EXIT_BUG, EXIT_OK, FORK_MESSAGE_BYTES_MAX
+from replication.host.config import (
+    CONFIG_FILE,
+    EXIT_BUG,
+    EXIT_OK,
+    FORK_MESSAGE_BYTES_MAX,
+    TEMPORARY,
+)
 from replication.host.pidfd import open_pidfd
 from replication.portability import die_with_launcher
 
@@ -37,7 +45,6 @@ _PR_SET_NAME = 15
 
 def main(descriptor: int, backend: str, folder: Path) -> None:
     """Fork a node for each request on the socket ``descriptor``, until it is closed."""
-    die_with_launcher()
     launcher = socket.socket(fileno=descriptor)
     _preload_modules(backend)
     nodes: dict[int, int] = {}  # pidfd -> process id
@@ -141,6 +148,11 @@ def _kill_nodes(nodes: dict[int, int]) -> None:
 
 
 if __name__ == "__main__":
+    is_temporary = TEMPORARY in sys.argv[4:]
+    if not is_temporary:
+        die_with_launcher()
     main(int(sys.argv[1]), sys.argv[2], Path(sys.argv[3]))
+    if is_temporary:
+        shutil.rmtree(sys.argv[3], ignore_errors=True)
     # Everything has ended. Finalising the interpreter would only cost time.
     os._exit(EXIT_OK)

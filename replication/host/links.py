@@ -13,8 +13,8 @@ comes back is reconnected within about a tenth of a second.
 
 import asyncio
 import contextlib
-import hmac
 import logging
+import secrets
 import socket
 import time
 from collections import deque
@@ -23,17 +23,18 @@ from functools import partial
 from random import Random
 from typing import TypeVar
 
-from google.protobuf.message import DecodeError, Message
+from google.protobuf.message import Message
 
+from replication.host.authentication import CHALLENGE_BYTES, matches, peer_proof
 from replication.host.config import MESSAGE_BYTES_MAX, split_address
 from replication.host.effects import EffectExecutor
+from replication.host.framing import FramedConnection, OutboundConnection
 from replication.node.link_faults import LinkFaultInjector, MessageFault
 from replication.v1 import control_pb2, peer_pb2
 
 log = logging.getLogger("replication.host")
 
 FRAME_BYTES = 1024 * 1024  # size limit of a frame; a larger message is sent alone
-HELLO_BYTES_MAX = 1024  # frame size limit before authentication
 QUEUE_BYTES_MAX = 16 * 1024 * 1024
 HELLO_SECONDS = 5.0  # a connection that sends no hello within this time is closed
 PROBES_MAX = 10_000
@@ -49,80 +50,24 @@ _T = TypeVar("_T")
 MessageHandler = Callable[[str, Message], None]  # called with the sender and its message
 
 
-class _FramedConnection(asyncio.Protocol):
-    """One end of a connection: splits the byte stream into length-prefixed frames."""
-
-    transport: asyncio.Transport
-
-    def __init__(self, on_frame: Callable[[bytes], None]) -> None:
-        """``on_frame`` may raise DecodeError or ConnectionError to end the connection."""
-        self.on_frame = on_frame
-        self.frame_bytes_max = HELLO_BYTES_MAX
-        self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # the reason
-        self._buffer = bytearray()
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self.transport = transport  # type: ignore[assignment]  # uvloop's is no asyncio subclass
-
-    def connection_lost(self, error: Exception | None) -> None:
-        self.end(str(error or "the peer closed the connection"))
-
-    def data_received(self, data: bytes) -> None:
-        self._buffer += data
-        try:
-            while len(self._buffer) >= 4 and not self.ended.done():
-                size = int.from_bytes(self._buffer[:4], "big")
-                if size > self.frame_bytes_max:
-                    reason = f"frame of {size} bytes exceeds the limit of {self.frame_bytes_max}"
-                    raise ConnectionError(reason)
-                if len(self._buffer) < 4 + size:
-                    break
-                frame = bytes(self._buffer[4 : 4 + size])
-                del self._buffer[: 4 + size]
-                self.on_frame(frame)
-        except DecodeError:
-            self.end("cannot decode the message for this backend")
-        except ConnectionError as error:
-            self.end(str(error))
-
-    def write(self, frame: bytes) -> None:
-        if not self.transport.is_closing():  # uvloop would raise; connection_lost is on its way
-            self.transport.write(len(frame).to_bytes(4, "big") + frame)
-
-    def end(self, reason: str) -> None:
-        if not self.ended.done():
-            self.ended.set_result(reason)
-
-
-class _OutboundConnection(_FramedConnection):
-    """A connection to a peer, which reports when its socket accepts data again."""
-
-    def __init__(self, on_frame: Callable[[bytes], None], on_writable: Callable[[], None]) -> None:
-        super().__init__(on_frame)
-        self.is_writable = True
-        self._on_writable = on_writable
-
-    def pause_writing(self) -> None:
-        self.is_writable = False
-
-    def resume_writing(self) -> None:
-        self.is_writable = True
-        self._on_writable()
-
-
-class InboundConnection(_FramedConnection):
+class InboundConnection(FramedConnection):
     """A connection from a peer: checks the cluster secret, then delivers the peer's messages."""
 
     def __init__(self, links: Mapping[str, "Link"], secret: str) -> None:
         super().__init__(self._on_hello)
         self._links = links
-        self._secret = secret.encode()
+        self._challenge = secrets.token_bytes(CHALLENGE_BYTES)
+        self._expected_proof = peer_proof(secret, self._challenge)
         loop = asyncio.get_running_loop()
         self._hello_timer = loop.call_later(HELLO_SECONDS, self.end, "handshake timed out")
 
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        self.write(self._challenge)
+
     def _on_hello(self, frame: bytes) -> None:
         hello = peer_pb2.Hello.FromString(frame)
-        if not hmac.compare_digest(hello.secret.encode(), self._secret):
+        if not matches(hello.proof, self._expected_proof):
             raise ConnectionError("wrong cluster secret")
         if hello.sender not in self._links:
             raise ConnectionError(f"{hello.sender!r} is not a peer of this node")
@@ -136,6 +81,8 @@ class InboundConnection(_FramedConnection):
     def _on_batch(self, frame: bytes) -> None:
         batch = peer_pb2.Batch.FromString(frame)
         self._link.deliver_inbound(batch.messages, batch.probes)
+        if batch.HasField("forwarded"):
+            self._link.deliver_forwarded(batch.forwarded)
         if batch.wants_ack:
             self.write(b"")
 
@@ -163,7 +110,9 @@ class Link:
         """``parse`` decodes a received message, and raises DecodeError if it is malformed."""
         self.peer = peer
         self.connected = False  # the peer accepts messages, as far as this node knows
-        self._hello = peer_pb2.Hello(sender=node, secret=secret)
+        self.on_forwarded: Callable[[peer_pb2.Forwarded], None] = lambda _forwarded: None
+        self._node = node
+        self._secret = secret
         self._address = address
         self._parse = parse
         self._receive: MessageHandler = lambda _sender, _message: None
@@ -175,7 +124,7 @@ class Link:
         self._queued_probes: list[peer_pb2.Probe] = []  # go with the next frame
         self._has_output = asyncio.Event()  # set once there is something to send
         self._incoming: InboundConnection | None = None
-        self._outgoing: _OutboundConnection | None = None
+        self._outgoing: OutboundConnection | None = None
         self._ack_timer: asyncio.TimerHandle | None = None  # while an acknowledgement is awaited
         self._heard_at_s = 0.0
         self._is_frame_scheduled = False
@@ -248,6 +197,23 @@ class Link:
             asyncio.get_running_loop().call_later(distance_ns / 1e9, self._enqueue_probe, probe)
         else:
             self._enqueue_probe(probe)
+
+    def send_forwarded(self, forwarded: peer_pb2.Forwarded) -> bool:
+        """Send a forwarded operation or its result; return False if nothing was sent.
+
+        Link faults may lose or delay it, but never duplicate it: it would be executed twice.
+        """
+        outgoing = self._outgoing
+        if outgoing is None or not self.connected:
+            return False
+        if outgoing.transport.get_write_buffer_size() > QUEUE_BYTES_MAX:
+            return False
+        frame = peer_pb2.Batch(forwarded=forwarded).SerializeToString()
+        _apply_loss_and_delay(self.outbound, outgoing.write, frame)
+        return True
+
+    def deliver_forwarded(self, forwarded: peer_pb2.Forwarded) -> None:
+        _apply_loss_and_delay(self.inbound, self.on_forwarded, forwarded)
 
     def deliver_inbound(
         self, messages: Iterable[bytes], probes: Iterable[peer_pb2.Probe] = ()
@@ -351,9 +317,8 @@ class Link:
         while True:
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
-                    transport, self._outgoing = await loop.create_connection(
-                        partial(_OutboundConnection, self._on_ack, self._schedule_frame),
-                        *split_address(self._address),
+                    transport, outgoing = await loop.create_connection(
+                        self._new_connection, *split_address(self._address)
                     )
                 transport.get_extra_info("socket").setsockopt(
                     socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, TCP_USER_TIMEOUT_MS
@@ -364,19 +329,28 @@ class Link:
                 try:
                     # A connection alone proves nothing: the kernel accepts it for a process that is
                     # stopped.
-                    self._expect_ack()
-                    self._outgoing.write(self._hello.SerializeToString())
-                    self._on_connection_lost(await self._outgoing.ended)
+                    if not self.connected:
+                        self._expect_ack()
+                    self._on_connection_lost(await outgoing.ended)
                 finally:
                     transport.abort()
             await asyncio.sleep(RETRY_SECONDS)
+
+    def _new_connection(self) -> OutboundConnection:
+        def answer_challenge(challenge: bytes) -> None:
+            hello = peer_pb2.Hello(sender=self._node, proof=peer_proof(self._secret, challenge))
+            outgoing.on_frame = self._on_ack
+            outgoing.write(hello.SerializeToString())
+
+        outgoing = self._outgoing = OutboundConnection(answer_challenge, self._schedule_frame)
+        return outgoing
 
     def _expect_ack(self) -> None:
         self._ack_timer = asyncio.get_running_loop().call_later(
             STALL_SECONDS, self._mark_unreachable, "stalled", "no answer"
         )
 
-    def _write_frame(self, outgoing: _OutboundConnection) -> None:
+    def _write_frame(self, outgoing: OutboundConnection) -> None:
         queued_bytes = self._queued_bytes
         messages = self._dequeue_frame()
         self.frames_sent += bool(messages)
@@ -462,6 +436,19 @@ def _apply_link_fault(
             # Reuse the same clock reading, so that throttled messages stay in order.
             due_s = (now_ns + delay_ns) / 1e9
             asyncio.get_running_loop().call_at(due_s, _deliver_delayed, injector, deliver, message)
+
+
+def _apply_loss_and_delay(
+    injector: LinkFaultInjector, deliver: Callable[[_T], None], message: _T
+) -> None:
+    """Pass ``message`` to ``deliver`` now, late or never, but not twice."""
+    delay_ns = injector.delay_ns()
+    if delay_ns == 0:
+        deliver(message)
+    elif delay_ns is not None:
+        injector.in_flight += 1
+        loop = asyncio.get_running_loop()
+        loop.call_later(delay_ns / 1e9, _deliver_delayed, injector, deliver, message)
 
 
 def _deliver_delayed(

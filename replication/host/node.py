@@ -104,6 +104,7 @@ class HostNode:
         sync_writes: bool,
         progress: ProgressLog | None = None,
         client_addresses: Mapping[NodeId, str] | None = None,
+        wall_correction_ns: int = 0,
     ) -> None:
         """Wrap a core that has not been started yet. Requires a running event loop.
 
@@ -115,7 +116,7 @@ class HostNode:
         self._events = events
         self._progress = progress
         self._client_addresses = client_addresses or {}
-        self.clock = NodeClock()
+        self.clock = NodeClock(wall_correction_ns)
         self._loop = asyncio.get_running_loop()
         self._messages: list[tuple[NodeId, Message]] = []
         self._submitted: list[tuple[RequestId, Request, int]] = []  # with the start of the wait
@@ -133,6 +134,7 @@ class HostNode:
         self._drained: asyncio.Future[None] = self._loop.create_future()
         self.failed: asyncio.Future[BaseException] = self._loop.create_future()
         self.serving = False
+        self.leader: NodeId = ""  # the one that the core last reported
         self.serving_changed = asyncio.Event()
         self.inbox_refused = 0
         self.disk = DiskThread(store, self._loop, self._on_synced, self.fail)
@@ -289,6 +291,8 @@ class HostNode:
                 else:
                     self.inbox_refused += 1
                     self.reply(Reply(request_id, refused))
+            if self._cpu_limit is not None and self._timer is None:
+                self._wake_if_due()
             self._end_turn()
         except Exception as error:
             self.fail(error)
@@ -297,14 +301,23 @@ class HostNode:
         self._timer = None
         if self._halted:
             return
+        if self._cpu_limit is not None:
+            # The timer waits for the next turn, as in the simulator. Otherwise timeouts could use
+            # up the whole share, and starve the messages that would prevent them.
+            if not self._is_turn_scheduled:
+                self._schedule_turn()
+            return
         try:
-            now = self.clock.now()
-            wake_at = self.core.wake_at()
-            if wake_at is not None and wake_at <= now.monotonic_ns:
-                self.executor.perform(self.core.wake(now))
+            self._wake_if_due()
             self._end_turn()
         except Exception as error:
             self.fail(error)
+
+    def _wake_if_due(self) -> None:
+        now = self.clock.now()
+        wake_at = self.core.wake_at()
+        if wake_at is not None and wake_at <= now.monotonic_ns:
+            self.executor.perform(self.core.wake(now))
 
     def _end_turn(self) -> None:
         self.executor.perform(self.core.flush(self.clock.now()))
@@ -338,7 +351,8 @@ class HostNode:
 
     def _check_status(self) -> None:
         self._status_due = False
-        serving = self.core.status().serving
+        status = self.core.status()
+        serving, self.leader = status.serving, status.leader
         if serving != self.serving:
             self.serving = serving
             log.info("serving=%s", str(serving).lower())

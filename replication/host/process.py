@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
+import grpc
 from grpc_health.v1 import health_pb2_grpc
 from grpc_health.v1._async import HealthServicer
 from grpc_health.v1.health_pb2 import HealthCheckResponse
@@ -25,16 +26,13 @@ from replication.host.config import (
     build_settings,
     split_address,
 )
+from replication.host.forwarding import Forwarder, FutureSink
+from replication.host.interceptor import AuthAndErrorInterceptor
 from replication.host.links import InboundConnection, Link, send_probes
 from replication.host.node import EventLog, HostNode
 from replication.host.progress import ProgressLog
 from replication.host.server import LazyReflection, make_server
-from replication.host.services import (
-    AuthAndErrorInterceptor,
-    ControlService,
-    StorageService,
-    UnaryResultSink,
-)
+from replication.host.services import ControlService, StorageService
 from replication.host.store import Store
 from replication.node.progress import get_progress_reporter
 from replication.protocol import HostedCore, Membership, validate_request
@@ -47,7 +45,8 @@ LEADERSHIP_TRANSFER_SECONDS = 0.1  # for a leader to transfer leadership at shut
 RESPONSE_FLUSH_SECONDS = 0.005  # for the last answers to be written to their connections
 
 STORAGE_SERVICE = "replication.v1.StorageService"
-_SERVICES = (STORAGE_SERVICE, "replication.v1.ControlService", "grpc.health.v1.Health")
+_CONTROL_SERVICE = "replication.v1.ControlService"
+_HEALTH_SERVICE = "grpc.health.v1.Health"
 
 _SERVER_OPTIONS = (
     ("grpc.max_receive_message_length", MESSAGE_BYTES_MAX),
@@ -96,21 +95,42 @@ class HostProcess:
             sync_writes=synced,
             progress=self._progress,
             client_addresses=config.client_addresses,
+            wall_correction_ns=config.wall_correction_ns,
         )
         if backend.hosted:
             hosted: HostedCore = core  # type: ignore[assignment]
             hosted.attach(folder, self.node.perform)
         self._tasks: list[asyncio.Task[None]] = []  # background tasks, cancelled at shutdown
-        self._server = make_server([AuthAndErrorInterceptor(config.secret)], _SERVER_OPTIONS)
-        storage_pb2_grpc.add_StorageServiceServicer_to_server(
-            StorageService(self.node, check_request), self._server
-        )
-        control_pb2_grpc.add_ControlServiceServicer_to_server(
-            ControlService(self.node, check_request, power_rng), self._server
-        )
+        forwarder = Forwarder(self.node, has_single_leader=promises.has_leader)
+        self._storage = StorageService(self.node, check_request, forwarder)
         self._health = HealthServicer()
-        health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
-        self._server.add_generic_rpc_handlers((LazyReflection(_SERVICES),))
+        control = ControlService(self.node, check_request, power_rng)
+        self._servers = [self._make_server("" if config.public_address else config.token, control)]
+        if config.public_address:
+            self._servers.append(self._make_server(config.token))
+
+    def _make_server(self, token: str, control: ControlService | None = None) -> grpc.aio.Server:
+        server = make_server([AuthAndErrorInterceptor(self._config.secret, token)], _SERVER_OPTIONS)
+        storage_pb2_grpc.add_StorageServiceServicer_to_server(self._storage, server)
+        health_pb2_grpc.add_HealthServicer_to_server(self._health, server)
+        services = [STORAGE_SERVICE, _HEALTH_SERVICE]
+        if control is not None:
+            control_pb2_grpc.add_ControlServiceServicer_to_server(control, server)
+            services.append(_CONTROL_SERVICE)
+        server.add_generic_rpc_handlers((LazyReflection(tuple(services)),))
+        return server
+
+    def _open_grpc_ports(self) -> None:
+        config = self._config
+        own, *others = self._servers
+        own.add_insecure_port(config.address)
+        for public in others:
+            if config.tls_file:
+                pem = Path(config.tls_file).read_bytes()
+                credentials = grpc.ssl_server_credentials([(pem, pem)])
+                public.add_secure_port(config.public_address, credentials)
+            else:
+                public.add_insecure_port(config.public_address)
 
     async def start(self) -> None:
         """Open the node's ports, start the core and begin serving clients and peers.
@@ -121,7 +141,7 @@ class HostProcess:
         for endpoint in (split_address(address), peer_address):
             _ensure_address_free(*endpoint)
         try:
-            self._server.add_insecure_port(address)
+            self._open_grpc_ports()
             self._listener = await asyncio.get_running_loop().create_server(
                 partial(InboundConnection, self._links, self._config.secret),
                 *peer_address,
@@ -149,7 +169,8 @@ class HostProcess:
             probing = send_probes(self.node.executor, [*self._links.values()])
             self._tasks.append(asyncio.create_task(probing))
         await self._listener.start_serving()
-        await self._server.start()
+        for server in self._servers:
+            await server.start()
         self.node.limit_cpu(self._config.cpu_share)
 
     @property
@@ -175,7 +196,7 @@ class HostProcess:
         """
         if self.node.core.status().role != event_pb2.ROLE_LEADER:
             return
-        answer = UnaryResultSink()
+        answer = FutureSink()
         request = control_pb2.CommandRequest(transfer_leadership=control_pb2.TransferLeadership())
         deadline_ns = self.node.now_ns() + int(LEADERSHIP_TRANSFER_SECONDS * 1e9)
         with contextlib.suppress(OperationError, TimeoutError):
@@ -202,7 +223,8 @@ class HostProcess:
             await asyncio.sleep(RESPONSE_FLUSH_SECONDS)
         # Only once. Of two calls that overlap in grpc.aio, one frees the server and the other may
         # still use it: the process then dies before its last sync.
-        await self._server.stop(None)
+        for server in self._servers:
+            await server.stop(None)
         for task in self._tasks:
             task.cancel()
         self._listener.close()

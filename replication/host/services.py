@@ -1,8 +1,5 @@
 """The gRPC services of a node: storage for clients, control for the runner.
 
-``AuthAndErrorInterceptor`` authenticates calls, and is the only place where errors become gRPC
-statuses.
-
 ``Pipeline`` serves operations without a task, future or coroutine per operation. All results that
 complete during one event loop iteration, or while a response is being written, share the next
 response. If a caller sends faster than it is answered, or does not read, the node stops reading
@@ -10,130 +7,31 @@ from it and the stream's flow control applies backpressure.
 """
 
 import asyncio
-import hmac
 import os
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any
 
 import grpc
 import grpc.aio
 
-from replication.errors import ERROR_DOMAIN, InvalidRequest, OperationError, Overloaded
+from replication.errors import InvalidRequest, NotLeader, OperationError, Overloaded
 from replication.host import large_batches
 from replication.host.clock import validate_clock_fault
-from replication.host.config import SECRET_METADATA
+from replication.host.config import REDIRECT_METADATA
+from replication.host.forwarding import Forwarder, FutureSink, Result
 from replication.host.message_limits import (
     PIPELINE_OPERATIONS_MAX,
     limit_reply_size,
-    limit_request_size,
-    parse_small_batch,
     too_many_operations,
 )
 from replication.host.node import HostNode
 from replication.node.clock import ClockFault
 from replication.node.link_faults import FAULT_NS_MAX, group_faults_by_link, validate_link_faults
 from replication.node.messages import pack_result
-from replication.protocol import Observe, RequestBody, RequestValidator, Response
+from replication.protocol import Observe, RequestBody, RequestValidator, Response, StorageRequest
 from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2, storage_pb2_grpc
-
-_AUTHENTICATED_PREFIX = "/replication.v1.ControlService/"
-_PIPELINE_METHOD = "/replication.v1.StorageService/Pipeline"
-_DETAILS_METADATA = "grpc-status-details-bin"
-
-# Quoted: generic in the type stubs alone.
-_Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any] | None"
-_Continuation: TypeAlias = Callable[[grpc.HandlerCallDetails], Awaitable[_Handler]]
-
-
-class AuthAndErrorInterceptor(grpc.aio.ServerInterceptor):
-    """Requires the cluster secret for control calls; maps errors of unary calls to statuses."""
-
-    def __init__(self, secret: str) -> None:
-        self._secret = secret.encode()
-        self._handlers: dict[str, _Handler] = {}  # cache, of unauthenticated methods only
-
-    async def intercept_service(
-        self, continuation: _Continuation, details: grpc.HandlerCallDetails
-    ) -> _Handler:
-        method = details.method
-        known = self._handlers.get(method)
-        if known is not None:
-            return known
-        guarded = method.startswith(_AUTHENTICATED_PREFIX)
-        if guarded and not self._has_valid_secret(details):
-            return _UNAUTHENTICATED_HANDLER
-        handler = _with_error_mapping(await continuation(details))
-        if handler is not None and method == _PIPELINE_METHOD:
-            assert handler.stream_stream is not None, "Pipeline streams in both directions"
-            handler = grpc.stream_stream_rpc_method_handler(
-                handler.stream_stream, parse_small_batch, handler.response_serializer
-            )
-        if handler is not None and not guarded:
-            self._handlers[method] = handler
-        return handler
-
-    def _has_valid_secret(self, details: grpc.HandlerCallDetails) -> bool:
-        presented = dict(details.invocation_metadata).get(SECRET_METADATA, "")
-        presented_bytes = presented.encode() if isinstance(presented, str) else presented
-        return hmac.compare_digest(presented_bytes, self._secret)
-
-
-async def _abort_unauthenticated(
-    _requests: Any, context: grpc.aio.ServicerContext[Any, Any]
-) -> None:
-    problem = f"metadata {SECRET_METADATA} does not match the cluster secret"
-    await context.abort(grpc.StatusCode.UNAUTHENTICATED, problem)
-
-
-# A streaming handler rejects any kind of call at once; a unary handler would wait for the request
-# first.
-_UNAUTHENTICATED_HANDLER: _Handler = grpc.stream_stream_rpc_method_handler(_abort_unauthenticated)
-
-
-def _with_error_mapping(handler: _Handler) -> _Handler:
-    """Wrap a unary handler to turn OperationErrors into gRPC statuses; return others as is.
-
-    The wrapped handler also refuses an oversized request.
-    """
-    if handler is None or handler.unary_unary is None:
-        return handler
-    inner = handler.unary_unary
-
-    async def call(request: Any, context: Any) -> Any:
-        try:
-            if isinstance(request, InvalidRequest):  # it was too large to parse
-                raise request
-            return await inner(request, context)
-        except OperationError as error:
-            details = ((_DETAILS_METADATA, encode_error_details(error)),)
-            await context.abort(grpc.StatusCode[error.grpc_status], error.message, details)
-
-    return grpc.unary_unary_rpc_method_handler(
-        call, limit_request_size(handler.request_deserializer), handler.response_serializer
-    )
-
-
-def encode_error_details(error: OperationError) -> bytes:
-    """Serialise an error as a google.rpc.Status."""
-    # Imported at the first failed operation, to keep start-up fast.
-    from google.rpc import error_details_pb2, status_pb2
-
-    code = grpc.StatusCode[error.grpc_status].value[0]
-    status = status_pb2.Status(code=code, message=error.message)
-    status.details.add().Pack(
-        error_details_pb2.ErrorInfo(
-            reason=error.reason, domain=ERROR_DOMAIN, metadata=error.metadata
-        )
-    )
-    if error.retry_after_ms is not None:
-        retry = error_details_pb2.RetryInfo()
-        retry.retry_delay.FromMilliseconds(error.retry_after_ms)
-        status.details.add().Pack(retry)
-    data: bytes = status.SerializeToString()
-    return data
-
 
 DEFAULT_TIMEOUT_NS = 10_000_000_000  # for operations without a deadline
 UNANSWERED_MAX = 4096  # operations of one stream whose results are not written yet
@@ -148,8 +46,18 @@ class PipelineCall:
     The node calls ``complete`` exactly once per operation.
     """
 
-    def __init__(self, node: HostNode, check: RequestValidator, context: _StreamContext) -> None:
+    def __init__(
+        self,
+        node: HostNode,
+        check: RequestValidator,
+        context: _StreamContext,
+        forwarder: Forwarder | None = None,
+    ) -> None:
+        """Without a ``forwarder``, a follower answers NotLeader."""
         self._node = node
+        self._forwarder = forwarder
+        self._forwardable: dict[int, tuple[StorageRequest, int]] = {}  # with the deadline
+        self._forwarding: set[asyncio.Task[None]] = set()
         self._check = check
         self._context = context
         self._responses: list[storage_pb2.PipelineResponse] = []
@@ -168,6 +76,8 @@ class PipelineCall:
                 problem = await self._read_requests()
         finally:
             self._is_closed = True
+            for task in self._forwarding:
+                task.cancel()
         if problem is not None:
             await self._context.abort(grpc.StatusCode.INVALID_ARGUMENT, problem)
 
@@ -231,16 +141,33 @@ class PipelineCall:
         if problem is not None:
             self.complete(number, InvalidRequest(problem))
             return
+        deadline_ns = since_ns + (operation.timeout_ms * 1_000_000 or DEFAULT_TIMEOUT_NS)
+        if self._forwarder is not None:
+            self._forwardable[number] = body, deadline_ns
         try:
-            timeout_ns = operation.timeout_ms * 1_000_000 or DEFAULT_TIMEOUT_NS
-            self._node.submit(self, number, body, since_ns + timeout_ns, since_ns)
+            self._node.submit(self, number, body, deadline_ns, since_ns)
         except Overloaded as error:
             self.complete(number, error)
 
-    def complete(self, token: int, result: Response | OperationError) -> None:
-        """Add the result of operation number ``token`` to the next response to the client."""
+    def complete(self, token: int, result: Result) -> None:
+        """Answer operation number ``token`` with the next response, or forward it to the leader."""
         if self._is_closed:
             return
+        operation = self._forwardable.pop(token, None)
+        if operation is not None and isinstance(result, NotLeader):
+            task = asyncio.create_task(self._forward(token, result, *operation))
+            self._forwarding.add(task)
+            task.add_done_callback(self._forwarding.discard)
+        else:
+            self._add_result(token, result)
+
+    async def _forward(
+        self, token: int, refusal: NotLeader, body: StorageRequest, deadline_ns: int
+    ) -> None:
+        assert self._forwarder is not None, "only then are operations kept for forwarding"
+        self._add_result(token, await self._forwarder.forward(body, refusal, deadline_ns))
+
+    def _add_result(self, token: int, result: Result) -> None:
         result, size = limit_reply_size(result)
         if not self._responses or self._result_bytes >= RESPONSE_BYTES:
             self._responses.append(storage_pb2.PipelineResponse(left_ns=time.monotonic_ns()))
@@ -272,46 +199,45 @@ _Context = grpc.aio.ServicerContext[Any, Any]
 class StorageService(storage_pb2_grpc.StorageServiceServicer):
     """The gRPC storage service: passes client operations to the core and returns results."""
 
-    def __init__(self, node: HostNode, check: RequestValidator) -> None:
+    def __init__(self, node: HostNode, check: RequestValidator, forwarder: Forwarder) -> None:
         self._node = node
         self._check = check
+        self._forwarder = forwarder
 
     async def _handle_unary(self, request: Any, context: _Context) -> Any:
-        return await _execute_request(self._node, self._check, request, context)
+        deadline_ns = self._node.now_ns() + _core_timeout_ns(context)
+        result = await _execute_request(self._node, self._check, request, deadline_ns)
+        if isinstance(result, NotLeader) and not _wants_redirects(context):
+            result = await self._forwarder.forward(request, result, deadline_ns)
+        return _response_or_raise(result)
 
     Get = Put = Delete = CompareAndSet = Transact = _handle_unary
 
     # The stubs only allow iterator handlers; grpc.aio also accepts the read/write style.
     async def Pipeline(self, _requests: Any, context: _Context) -> None:  # type: ignore[override]
-        await PipelineCall(self._node, self._check, context).run()
+        forwarder = None if _wants_redirects(context) else self._forwarder
+        await PipelineCall(self._node, self._check, context, forwarder).run()
+
+
+def _wants_redirects(context: _Context) -> bool:
+    return (REDIRECT_METADATA, "1") in tuple(context.invocation_metadata() or ())
 
 
 async def _execute_request(
-    node: HostNode, check: RequestValidator, request: RequestBody, context: _Context
-) -> Response:
+    node: HostNode, check: RequestValidator, request: RequestBody, deadline_ns: int
+) -> Result:
     if (problem := check(request)) is not None:
         raise InvalidRequest(problem)
-    answer = UnaryResultSink()
-    node.submit(answer, 0, request, node.now_ns() + _core_timeout_ns(context))
+    answer = FutureSink()
+    node.submit(answer, 0, request, deadline_ns)
     return await answer.future
 
 
-class UnaryResultSink:
-    """Delivers the result of one unary gRPC call through an asyncio future."""
-
-    __slots__ = ("future",)
-
-    def __init__(self) -> None:
-        self.future: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
-
-    def complete(self, token: int, result: Response | OperationError) -> None:
-        if self.future.done():
-            return  # The caller has left; its operation still ran, as it must.
-        result, _ = limit_reply_size(result)
-        if isinstance(result, OperationError):
-            self.future.set_exception(result)
-        else:
-            self.future.set_result(result)
+def _response_or_raise(result: Result) -> Response:
+    result, _ = limit_reply_size(result)
+    if isinstance(result, OperationError):
+        raise result
+    return result
 
 
 def _core_timeout_ns(context: _Context) -> int:
@@ -399,7 +325,9 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
                 raise InvalidRequest(
                     f"{joins!r} cannot join: unknown node; known nodes are {', '.join(nodes)}"
                 )
-        return await _execute_request(self._node, self._check, request, context)
+        deadline_ns = self._node.now_ns() + _core_timeout_ns(context)
+        result = await _execute_request(self._node, self._check, request, deadline_ns)
+        return _response_or_raise(result)
 
     async def SetClockFault(
         self, request: control_pb2.SetClockFaultRequest, _context: _Context

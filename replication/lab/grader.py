@@ -13,7 +13,8 @@ from pathlib import Path
 
 import msgspec
 
-from replication.batch.workers import code_digests, open_workers, submit_in_order
+from replication.batch.digests import code_digests
+from replication.batch.workers import open_workers, submit_in_order
 from replication.errors import ConfigError
 from replication.history.files import write_history
 from replication.lab.catalogue import LOCK, Lab, Task, find_lab, read_task

@@ -81,7 +81,7 @@ def _describe_cpu_contention(machine: MachineReport) -> str:
         for who, share in shares.items()
         if share is not None
     ]
-    sentences = ["This machine was too busy.", *waited]
+    sentences = [f"{'A' if machine.hosts else 'This'} machine was too busy.", *waited]
     if (others := machine.others_share) is not None:
         sentences.append(f"Other programs used {format_percentage(others)} of the CPU.")
     sentences.append("This side's latencies, throughput and success rates are unreliable.")
@@ -118,11 +118,16 @@ def _side_caveats(name: str, side: SideFindings, answer: str) -> Iterable[Caveat
         yield Caveat(name, f"Latency plot: {side.thinned}", False)
 
 
+def is_driver_bottleneck(side: SideFindings) -> bool:
+    """Return whether the load driver was saturated, or late enough to distort the latencies."""
+    is_late = side.lag_share is None or side.lag_share > LAG_SHARE_MAX
+    return side.generator_bound and (side.driver.cpu_share > CPU_SHARE_MAX or is_late)
+
+
 def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
     driver = side.driver
     if side.generator_bound:
-        busy = driver.cpu_share > CPU_SHARE_MAX
-        significant = busy or side.lag_share is None or side.lag_share > LAG_SHARE_MAX
+        significant = is_driver_bottleneck(side)
         share = format_percentage(side.lag_share)
         verdict = (
             f"up to {share} of the measured latency is the driver's own lag"

@@ -49,7 +49,9 @@ def simulate_command(runs: Sequence[RunFindings]) -> str:
     words = _split(reproduce_commands(runs)[0])
     if not words or words[1] not in _REAL_COMMANDS:
         return ""
-    return shell_join([words[0], "simulate", *words[2:]])
+    options = zip(words[3::2], words[4::2], strict=True)
+    kept = (word for option in options if option[0] != "--hosts" for word in option)
+    return shell_join([words[0], "simulate", words[2], *kept])
 
 
 def _split(command: str) -> list[str]:

@@ -36,6 +36,7 @@ from replication.report.documents.model import (
 )
 from replication.report.documents.single_run import had_conflict, had_failover
 from replication.report.formats import EXPECTATION_LABELS, format_utc, sanitize, verdict_mark
+from replication.report.hosts import hosts_table
 from replication.report.trace import trace_chart
 from replication.report.variants import series_of
 from replication.report.verdicts import describe_verdict
@@ -201,6 +202,8 @@ def _settings_blocks(run: RunFindings) -> Iterator[Block]:
             differing.append([name, *values])
     columns = ["setting", *(side.title for side in run.sides.values())]
     yield Table(columns, differing, "Settings that differ" if len(sides) > 1 else "Settings")
+    if any(side.machine.hosts for side in run.sides.values()):
+        yield hosts_table(run.sides.values())
     versions = [f"{name} {version}" for name, version in run.versions.items()]
     for label, items in (
         ("Common settings", common),

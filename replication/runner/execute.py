@@ -379,6 +379,8 @@ class SideRun:
         )
         failures = map(str, self._system.failures)
         history.problems += [failure for failure in failures if failure not in history.problems]
+        if account.machine.failure:  # the other problems are its consequences
+            history.problems = [account.machine.failure]
 
     # Progress.
 

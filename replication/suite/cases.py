@@ -22,6 +22,7 @@ from replication.suite.schema import Design, ExperimentTable, Suite, VariantTabl
 from replication.version import VERSION, installed_commit
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
+WHOLE_CORE = "cluster.cpu_share=100%"
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +36,8 @@ class Request:
     seeds: Sequence[int] = ()  # for all runs; by default the suite's, and one for real processes
     sides: Sequence[str] = tuple(Family)
     keep_runs: bool = False  # every run keeps all its files
+    hosts: str = ""  # the address of the Dask scheduler whose machines run the real nodes
+    workers: Sequence[str] = ()  # the addresses of its workers, one on each machine
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +59,7 @@ class Case:
     generic: bool = False  # it runs without the variant's settings, which this system lacks
     fixed_system: bool = False  # the variant names its own system, whichever the user chose
     unavailable: str = ""  # why it does not run, or only as ``generic``
+    unshared: bool = False  # each node has a machine instead of its scenario's CPU share
 
     @property
     def experiment(self) -> str:
@@ -95,6 +99,9 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
                 found = _problems_as_written(experiment, variant)
             problems += (f"{place}{case_id}: {problem}" for problem in found)
             cases.append(case)
+        own = slice(len(cases) - len(experiment.variants), None)
+        if _needs_no_cpu_shares(cases[own], request):
+            cases[own] = _without_cpu_shares(cases[own], experiment, request)
     cases = [*_without_redundant_runs(cases, request.sides)]
     for family in request.sides:
         of_side = [case for case in cases if case.family == family and not case.fixed_system]
@@ -106,6 +113,35 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
         raise ConfigError([f"{place}no experiment can run: {cases[0].unavailable}"])
     titles = {case.family: case.system for case in cases if case.system and not case.fixed_system}
     return [replace(c, system=c.system or titles.get(c.family, c.family.title())) for c in cases]
+
+
+def _needs_no_cpu_shares(cases: Sequence[Case], request: Request) -> bool:
+    """Return whether an experiment's CPU shares only imitate machines that ``request`` provides.
+
+    That is so if it measures the throughput of saturated clusters, and the largest of them fits.
+    """
+    plans = [case.scenario.plan for case in cases if case.scenario and case.runs]
+    is_chosen = any("cpu_share" in override.partition("=")[0] for override in request.overrides)
+    return (
+        bool(plans)
+        and not is_chosen
+        and all(case.measure for case in cases if case.runs)
+        and all(plan.cpu_share < 1 and plan.closed_loop and not plan.faults for plan in plans)
+        and all(len(plan.nodes) <= len(request.workers) for plan in plans)
+    )
+
+
+def _without_cpu_shares(
+    cases: Sequence[Case], experiment: ExperimentTable, request: Request
+) -> Iterator[Case]:
+    """Yield the cases with whole machines. They are only measured: simulating them is too slow."""
+    for case, variant in zip(cases, experiment.variants, strict=True):
+        if case.runs:
+            whole = variant.model_copy(update={"set": [*variant.set, WHOLE_CORE]})
+            case = replace(
+                _plan_case(case, experiment, whole, request), simulate=False, unshared=True
+            )
+        yield case
 
 
 def _without_redundant_runs(cases: Sequence[Case], sides: Sequence[str]) -> Iterator[Case]:

@@ -30,6 +30,7 @@ from replication.report.documents.tables import (
     series_by_row,
     source_note,
 )
+from replication.report.hosts import host_blocks
 from replication.suite.charts import draw_chart, metrics_shown
 from replication.suite.claims import claims_about_the_systems
 from replication.suite.results import Results
@@ -43,7 +44,7 @@ _REPORT_METRICS = {
     "conflicts": ("lost-elements", "lost-increments", "updates-completed", "update-p99"),
 }
 _SOURCES = (
-    '"Measured" means real processes on one machine, and "simulated" the deterministic simulator. '
+    '"Measured" means real processes on {machines}, and "simulated" the deterministic simulator. '
     "A number is the median of its runs, and links to the command of the run that has it."
 )
 
@@ -54,6 +55,7 @@ def compose(results: Results) -> Document:
     blocks: list[Block] = [*warning_blocks(results), *_setup(results)]
     blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
     blocks += filter(None, [main_figure(results)])
+    blocks += host_blocks(results.measured_sides())
     blocks += _paragraphs([StatementTable(text=suite.introduction)], results)
     if suite.figure:
         ranges = ranges_table(metrics_shown(suite.figure, results))
@@ -64,7 +66,8 @@ def compose(results: Results) -> Document:
         blocks += [Heading(count_verdicts(judged), anchor="claims"), claims_table(judged, results)]
     for section in suite.section:
         blocks += section_blocks(section, results)
-    runs = [Paragraph(_SOURCES), *_runs(results)]
+    machines = "the machines listed above" if results.request.hosts else "one machine"
+    runs = [Paragraph(_SOURCES.format(machines=machines)), *_runs(results)]
     blocks.append(Details("Every run and its command", runs, "runs"))
     return Document(suite.title, [*blocks, Command(results.command, "Reproduce")])
 

@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 from replication.analysis.findings import RunFindings
 from replication.batch.execute import Batch, Outcome
-from replication.batch.runs import PlannedRun, format_reproduce_command
-from replication.batch.workers import Workers, open_workers
+from replication.batch.runs import PlannedRun, format_reproduce_command, place_on_hosts
+from replication.batch.workers import Workers, WorkerSpec, open_workers
 from replication.checker.findings import Verdict
 from replication.plan.plan import Plan
 from replication.protocol import Family
@@ -68,7 +68,8 @@ class Execution:
     """Executes the runs that ``results`` lacks, and updates ``suite.json`` after each.
 
     If the machine is too busy for a valid measurement, the remaining cases that have a simulation
-    are not measured. A run that fails adds to ``errors``, and the others continue.
+    are not measured. A run that fails adds to ``errors``, and the others continue. The loss of a
+    machine ends the execution.
     """
 
     def __init__(self, results: Results, cases: Sequence[Case], folder: Path) -> None:
@@ -86,6 +87,7 @@ class Execution:
         measurements = [run for turn in turns for run in turn]
         self._waiting = dict.fromkeys([*self._simulations, *measurements, *self._fallbacks])
         self._done = 0
+        self._has_lost_machine = False
         self._finished: dict[Hashable, RunFindings] = {}  # before the suite was resumed
         for run, key in self._keys.items():
             if name := results.finished.get(str(key)):
@@ -94,7 +96,7 @@ class Execution:
                 self._skip([run])
         self._store()
 
-    def run(self, workers: int | None, on_progress: Callable[[SuiteProgress], None]) -> None:
+    def run(self, workers: WorkerSpec, on_progress: Callable[[SuiteProgress], None]) -> None:
         """Execute all runs. After any exception, the results have those that had finished."""
         is_small = sum(not run.real for run in self._keys) <= SIMULATIONS_WITH_FILES_MAX
         batch = Batch(self._folder / RUNS, workers, finished=self._finished)
@@ -103,7 +105,9 @@ class Execution:
 
         def execute(runs: Sequence[PlannedRun], isolated: int | Workers = 0) -> None:
             wanted = [run for run in runs if run in self._waiting or run.key in self._finished]
-            for run, outcome in batch.attempt(wanted, isolated=isolated) if wanted else ():
+            if not wanted or self._has_lost_machine:
+                return
+            for run, outcome in batch.attempt(wanted, isolated=isolated):
                 self._record(run, outcome)
                 on_progress(self._progress())
 
@@ -153,6 +157,7 @@ class Execution:
         command = format_reproduce_command(verb, scenario, sides, str(key.seed))
         group = experiment.name, key._replace(case_id="")
         run = PlannedRun(scenario, key.seed, sides, command, key.real, key=key, group=group)
+        run = place_on_hosts(run, self._results.request.hosts, self._results.request.workers)
         self._keys[run] = key
         return run
 
@@ -161,6 +166,10 @@ class Execution:
         if isinstance(outcome, Exception):
             self._fail(case, str(outcome))
         elif (side := outcome.sides[case.family]).interrupted:
+            return
+        elif side.machine.failure:
+            self._has_lost_machine = True
+            results.warnings.append(f"The suite ended early: {side.machine.failure}.")
             return
         elif side.problems:
             self._fail(case, f"{side.problems[0]} ({outcome.again})")

@@ -7,6 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from replication.analysis.metrics.lookup import metrics_row
+from replication.batch.dask_cluster import DaskClusterLost
+from replication.batch.workers import WorkerSpec
 from replication.errors import ConfigError, DiskFull, is_disk_full
 from replication.plan.load import find_suite
 from replication.plan.stretch import stretch_notice
@@ -36,6 +38,7 @@ def make_request(
     section: str | None = None,
     control: bool = False,
     keep_runs: bool = False,
+    hosts: str = "",
 ) -> Request:
     """Return the request for these options of ``command``, with its command line."""
     words = ["replication", command, *names]
@@ -46,6 +49,7 @@ def make_request(
     words += ["--seed", str(seed)] if seed is not None else []
     words += ["--section", section] if section else []
     words += ["--control"] if control else []
+    words += ["--hosts", hosts] if hosts else []
     return Request(
         shell_join(words),
         real=command != "simulate" and HAS_REAL_PROCESSES,
@@ -54,6 +58,7 @@ def make_request(
         seeds=list(seeds or ([] if seed is None else [seed])),
         sides=sides,
         keep_runs=keep_runs,
+        hosts=hosts,
     )
 
 
@@ -103,7 +108,7 @@ def execute_suite(
     progress: AbstractContextManager[Callable[[SuiteProgress], None]],
     notify: Callable[[str], None],
     *,
-    workers: int | None = None,
+    workers: WorkerSpec = None,
     resume: bool = False,
 ) -> tuple[list[str], bool]:
     """Execute the runs that ``results`` lacks, and write the report, even after Ctrl-C.
@@ -126,6 +131,8 @@ def execute_suite(
         except KeyboardInterrupt:
             interrupted = True
             notify("interrupted; writing the report of the finished runs")
+        except DaskClusterLost as error:
+            results.warnings.append(f"The suite ended early: {error}.")
         except (DiskFull, OSError) as error:
             if isinstance(error, OSError) and not is_disk_full(error):
                 raise

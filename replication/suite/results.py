@@ -7,12 +7,13 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Literal
 
-from replication.analysis.findings import RunFindings, Verdict, indented_json
+from replication.analysis.findings import RunFindings, SideFindings, Verdict, indented_json
 from replication.errors import ConfigError, check_format
 from replication.plan.quantity import Quantity
 from replication.plan.stretch import stretch_notice
 from replication.report import run_directory
-from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
+from replication.report.documents.series import RATIO, Figure, Run, Series, needs_simulated_runs
+from replication.report.hosts import is_driver_saturated
 from replication.suite.cases import Case, Request, digest_cases
 from replication.suite.references import Reference, parse_condition
 from replication.suite.schema import Suite
@@ -95,6 +96,10 @@ class Results:
             for name, run in zip(names, getattr(self.series[case_id], role), strict=True)
         }
 
+    def measured_sides(self) -> list[SideFindings]:
+        """Return the findings of the runs on real processes."""
+        return [run.side for run in self.runs().values() if not run.side.simulated]
+
     def find_pages(self, folder: Path) -> None:
         """Note the path of each run's page, if it has one in the suite's ``folder``."""
         paths = {
@@ -139,7 +144,21 @@ class Results:
                 return series.unavailable.rstrip(".")
             if not self.figure(reference):
                 return f"the runs of {series.name} have no {reference.metric}"
+            if limited := self._limited_by_driver(reference):
+                return f"the load driver limited the throughput of {limited[0].name}"
         return ""
+
+    def _limited_by_driver(self, reference: Reference) -> list[Series]:
+        """Return the series that a reference uses and whose throughput the load driver limited."""
+        if "throughput" not in reference.metric:
+            return []
+        own = self.series[reference.case_id]
+        baseline = own.relative_to if reference.metric.startswith(RATIO) else None
+        return [
+            series
+            for series in (own, baseline)
+            if series is not None and any(is_driver_saturated(run.side) for run in series.measured)
+        ]
 
     def needs_simulated_runs(self, references: Sequence[Reference]) -> bool:
         """Return whether only the simulator has runs for all of these references."""
@@ -177,6 +196,9 @@ class Results:
             for run in series.runs
             if run.side.unserved or run.side.machine.too_busy
         ]
+        limited = sum(is_driver_saturated(run.side) for series in ran for run in series.measured)
+        if limited:
+            doubts.append(f"The load driver limited the throughput in {pluralize(limited, 'run')}.")
         # A variant may guarantee nothing on purpose, but each side needs one that can be checked.
         for family in dict.fromkeys(series.family for series in ran):
             sides = [run.side for series in ran if series.family == family for run in series.runs]
@@ -198,6 +220,8 @@ class Results:
         parsed = [parse_condition(condition) for condition in conditions]
         references = [reference for condition in parsed for reference in condition.references]
         if not all(self.figure(r) and self.series[r.case_id].runs for r in references):
+            return None
+        if any(map(self._limited_by_driver, references)):
             return None
         involved = [self.series[reference.case_id] for reference in references]
         rounds: list[tuple[bool, int]] = []
@@ -242,7 +266,10 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
         for case in cases
     }
     notice = stretch_notice(case.scenario.plan.stretch for case in cases if case.scenario)
-    return Results(suite, request, stored, [notice] if notice else [], digest=digest_cases(cases))
+    notices = [notice] if notice else []
+    for name in dict.fromkeys(case.experiment for case in cases if case.unshared):
+        notices.append(f'Each node has its own machine, so "{name}" runs without CPU shares.')
+    return Results(suite, request, stored, notices, digest=digest_cases(cases))
 
 
 def write_results(folder: Path, results: Results) -> None:

@@ -17,6 +17,7 @@ from replication.report.documents.model import (
     Table,
 )
 from replication.report.documents.terminal import blocks_to_text, print_blocks
+from replication.report.hosts import describe_hosts
 from replication.suite.claims import Outcome
 from replication.suite.compose import (
     compose,
@@ -60,6 +61,8 @@ def _answer_parts(results: Results) -> Iterator[Sequence[Block]]:
         more = f"The report has {len(warnings) - _WARNINGS_MAX} more warnings."
         warnings[_WARNINGS_MAX:] = [Paragraph(more, "warning")]
     yield warnings
+    if place := describe_hosts(results.measured_sides()):
+        yield [Paragraph([Span(place, "note")])]
     yield from ([Paragraph(line, "conclusion")] for line in conclusion_lines(results))
     if figure := main_figure(results):
         yield _summary([figure])

@@ -7,6 +7,9 @@ Keys are text of at most 1 KiB in UTF-8, values are bytes of at most 1 MiB. A mi
 result, not an error. Errors carry google.rpc.ErrorInfo (domain "replication", reason = the class
 of the error) in rich details; replication/errors.py is the table of classes.
 
+Any node serves any request: a follower forwards it to the leader. With the metadata
+"replication-redirect: 1", a follower answers NotLeader instead.
+
 This is the public API: a client written for an earlier release keeps working. The other services
 are for nodes and tools of the same release, and answer UNIMPLEMENTED to what they don't know.
 """

@@ -25,13 +25,14 @@ _sym_db = _symbol_database.Default()
 from replication.v1 import storage_pb2 as replication_dot_v1_dot_storage__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dreplication/v1/versions.proto\x12\x0ereplication.v1\x1a\x1creplication/v1/storage.proto\"D\n\rVersionVector\x12\x33\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\".replication.v1.VersionVectorEntry\"?\n\x12VersionVectorEntry\x12\r\n\x05\x61\x63tor\x18\x01 \x01(\t\x12\x0b\n\x03top\x18\x02 \x01(\x04\x12\r\n\x05holes\x18\x03 \x03(\x04\"\x91\x01\n\x08Siblings\x12)\n\x08versions\x18\x01 \x03(\x0b\x32\x17.replication.v1.Version\x12-\n\x06vector\x18\x02 \x01(\x0b\x32\x1d.replication.v1.VersionVector\x12+\n\x04seen\x18\x03 \x01(\x0b\x32\x1d.replication.v1.VersionVector\"a\n\x07\x43ontext\x12\x11\n\tkey_check\x18\x01 \x01(\x07\x12-\n\x06vector\x18\x02 \x01(\x0b\x32\x1d.replication.v1.VersionVector\x12\x14\n\x0ctimestamp_ns\x18\x03 \x01(\x03\"C\n\x05Tally\x12\x0f\n\x07settled\x18\x01 \x01(\x12\x12)\n\x06latest\x18\x02 \x03(\x0b\x32\x19.replication.v1.Increment\"F\n\tIncrement\x12)\n\x08write_id\x18\x01 \x01(\x0b\x32\x17.replication.v1.WriteId\x12\x0e\n\x06\x61mount\x18\x02 \x01(\x12\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dreplication/v1/versions.proto\x12\x0ereplication.v1\x1a\x1creplication/v1/storage.proto\"D\n\rVersionVector\x12\x33\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\".replication.v1.VersionVectorEntry\"?\n\x12VersionVectorEntry\x12\r\n\x05\x61\x63tor\x18\x01 \x01(\t\x12\x0b\n\x03top\x18\x02 \x01(\x04\x12\r\n\x05holes\x18\x03 \x03(\x04\"\x91\x01\n\x08Siblings\x12)\n\x08versions\x18\x01 \x03(\x0b\x32\x17.replication.v1.Version\x12-\n\x06vector\x18\x02 \x01(\x0b\x32\x1d.replication.v1.VersionVector\x12+\n\x04seen\x18\x03 \x01(\x0b\x32\x1d.replication.v1.VersionVector\"a\n\x07\x43ontext\x12\x11\n\tkey_check\x18\x01 \x01(\x07\x12-\n\x06vector\x18\x02 \x01(\x0b\x32\x1d.replication.v1.VersionVector\x12\x14\n\x0ctimestamp_ns\x18\x03 \x01(\x03\"C\n\x05Tally\x12\x0f\n\x07settled\x18\x01 \x01(\x12\x12)\n\x06latest\x18\x02 \x03(\x0b\x32\x19.replication.v1.Increment\"F\n\tIncrement\x12)\n\x08write_id\x18\x01 \x01(\x0b\x32\x17.replication.v1.WriteId\x12\x0e\n\x06\x61mount\x18\x02 \x01(\x12\x42\x30\n\x0ereplication.v1P\x01Z\x1creplication/v1;replicationv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'replication.v1.versions_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
-  DESCRIPTOR._loaded_options = None
+  _globals['DESCRIPTOR']._loaded_options = None
+  _globals['DESCRIPTOR']._serialized_options = b'\n\016replication.v1P\001Z\034replication/v1;replicationv1'
   _globals['_VERSIONVECTOR']._serialized_start=79
   _globals['_VERSIONVECTOR']._serialized_end=147
   _globals['_VERSIONVECTORENTRY']._serialized_start=149

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from replication.batch import workers
+from replication.batch import dask_cluster, digests, workers
 from replication.batch.workers import open_workers, submit_in_order
 from replication.errors import ConfigError
 from replication.fuzz.seeds import SeedResult, run_seeds
@@ -94,7 +94,7 @@ def test_a_dask_cluster_gives_the_same_results_although_it_loses_a_worker(
         first = next(results)
         cluster.workers[0].send_signal(signal.SIGKILL)  # both workers have queued jobs
         assert [first, *results] == single_process
-    monkeypatch.setattr(workers, "_code_digest", lambda name: "of another version")
+    monkeypatch.setattr(digests, "code_digest", lambda name: "of another version")
     with (
         pytest.raises(ConfigError, match="replication differs between this machine"),
         open_workers(address, 1),
@@ -134,14 +134,14 @@ def test_the_code_digest_covers_imported_modules(
     seen = set()
     for text in ("x = 1\n", "x = 2\n", "x = 2\n"):
         (tmp_path / "helper.py").write_text(text)
-        workers._code_digest.cache_clear()
-        seen.add(workers._code_digest("alone"))
+        digests.code_digest.cache_clear()
+        seen.add(digests.code_digest("alone"))
     assert len(seen) == 2
 
 
 def test_an_unreachable_dask_scheduler_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     pytest.importorskip("distributed")
-    monkeypatch.setattr(workers, "CONNECT_S", 1)
+    monkeypatch.setattr(dask_cluster, "CONNECT_S", 1)
     nowhere = open_workers("tcp://127.0.0.1:1", 1)
     with pytest.raises(ConfigError, match="cannot connect to a Dask scheduler"), nowhere:
         pass

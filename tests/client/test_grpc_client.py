@@ -12,7 +12,7 @@ import pytest
 
 from replication.client.grpc_client import BATCH_BYTES_MAX, Pipeline, Pipelines, UnaryClient
 from replication.client.session import Attempt, Session
-from replication.cluster.launcher import LOOPBACK, ReservedPorts
+from replication.cluster.ports import ReservedPorts
 from replication.errors import (
     Conflict,
     Indefinite,
@@ -26,7 +26,8 @@ from replication.errors import (
     Unreachable,
 )
 from replication.history import OperationKind, Outcome
-from replication.host.services import AuthAndErrorInterceptor
+from replication.host.config import LOOPBACK
+from replication.host.interceptor import AuthAndErrorInterceptor
 from replication.node.messages import pack_result
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.protocol import Family, StorageRequest, StorageResponse

@@ -14,6 +14,8 @@ from replication.node.admission import QUEUE_DELAY_NS_MAX, check_admission
 from replication.node.cpu_limit import BURST_NS, CpuLimit
 from replication.plan.hardware import UNFITTED_PROCESSOR, ProcessorSettings
 from replication.protocol import CpuCosts, Family
+from replication.v1 import storage_pb2
+from tests.support.harness.host_cluster import eventually, run_on_one_node
 
 SMALL = ["run.duration=1500ms", "run.warmup=500ms", "workload.clients=30", "workload.keys.count=30"]
 
@@ -33,6 +35,21 @@ def test_an_idle_node_saves_up_only_a_short_burst():
     limit = CpuLimit(0.1, 0, 0)
     assert limit.wait_ns(10**12, 0) == 0
     assert limit.wait_ns(10**12, 10_000_000) == 100_000_000 - BURST_NS
+
+
+def test_a_timer_does_not_overtake_messages_that_wait_for_the_share(tmp_path):
+    async def scenario(nodes, _client):
+        node, waiting = nodes.processes["n1"].node, []
+        node.limit_cpu(0.5)
+        node.cpu_wait_s = lambda: 0.05
+        node.core.wake_at = lambda: 0  # always due
+        node.core.wake = lambda _now: waiting.append(node.inbox_length) or []
+        node.receive("n2", storage_pb2.PutRequest(key="k"))
+        node.on_clock_changed()  # arms the timer
+        await eventually(lambda: len(waiting) >= 3, "the timer keeps firing")
+        assert set(waiting) == {0}
+
+    run_on_one_node(tmp_path, scenario)
 
 
 def test_the_queue_may_be_longer_in_proportion():

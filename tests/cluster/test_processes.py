@@ -14,11 +14,12 @@ from pathlib import Path
 import pytest
 
 from replication.backends.registry import load_backend
-from replication.cluster.launcher import LOOPBACK, Cluster, ClusterSpec, ReservedPorts
+from replication.cluster.launcher import Cluster, ClusterSpec
+from replication.cluster.ports import ReservedPorts
 from replication.cluster.process import ForkFailed, ForkServerProcess, NodeProcess, process_state
 from replication.cluster.processes import read_events
 from replication.history import NodeEvent
-from replication.host.config import CONFIG_FILE, EXIT_DATA_LOSS, STORE_FILE
+from replication.host.config import CONFIG_FILE, EXIT_DATA_LOSS, LOOPBACK, STORE_FILE
 from replication.plan.model import BackendChoice
 from replication.protocol import Family
 from replication.system import NodeFailed
@@ -156,7 +157,7 @@ def test_a_killed_cluster_keeps_its_ports_and_link_faults_reach_it(tmp_path: Pat
             events: list[NodeEvent] = []
 
             def is_logged() -> bool:  # the event is queued behind the core's writes to disk
-                found = read_events(tmp_path, ["n1"], 0)
+                found = read_events(tmp_path, {"n1": 0})
                 events[:] = [event for event in found if event.name == "link_faults_changed"]
                 return bool(events)
 
@@ -250,7 +251,7 @@ def test_a_start_that_was_cancelled_before_there_was_a_process_leaves_none(tmp_p
     async def scenario() -> None:
         async with Cluster(spec(tmp_path)) as cluster:
             await cluster.terminate("n1")
-            zygote = cluster._zygote
+            zygote = cluster._machines[0]._zygote
             assert zygote is not None
             starting = asyncio.create_task(zygote.fork("n1", tmp_path / "n1" / "node.log"))
             await asyncio.sleep(0)
@@ -266,7 +267,7 @@ def test_a_start_that_was_cancelled_before_there_was_a_process_leaves_none(tmp_p
 def test_without_a_zygote_no_node_is_left_and_none_is_started(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with Cluster(spec(tmp_path)) as cluster:
-            zygote = cluster._zygote
+            zygote = cluster._machines[0]._zygote
             assert zygote is not None
             pids = cluster.pids().values()
             await cluster.pause("n1")

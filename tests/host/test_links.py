@@ -12,6 +12,7 @@ import uvloop
 from google.protobuf.message import Message
 
 from replication.host import links as links_module
+from replication.host.authentication import CHALLENGE_BYTES, peer_proof
 from replication.host.links import Link
 from replication.host.process import HostProcess
 from replication.node.link_faults import (
@@ -22,7 +23,6 @@ from replication.node.link_faults import (
 )
 from replication.v1 import control_pb2, event_pb2, peer_pb2
 from tests.support.harness.host_cluster import (
-    AUTH_METADATA,
     SECRET,
     Client,
     Nodes,
@@ -31,6 +31,8 @@ from tests.support.harness.host_cluster import (
     nodes_in_process,
     reserve_ports,
 )
+
+CHALLENGE = bytes(range(CHALLENGE_BYTES))
 
 
 class FakePeer(asyncio.Protocol):
@@ -46,6 +48,7 @@ class FakePeer(asyncio.Protocol):
         self.transport = transport
         self.data = b""
         self.has_hello = False
+        self.send_frame(CHALLENGE)
 
     def data_received(self, data: bytes) -> None:
         self.data += data
@@ -120,7 +123,7 @@ def test_messages_of_one_turn_form_one_frame_and_do_not_wait_for_an_acknowledgem
             [b"%d" % number for number in range(1, 50)],
         ]
         assert [frame.wants_ack for frame in peer.frames] == [True, False]
-        assert peer.hellos == [peer_pb2.Hello(sender="n1", secret=SECRET)]
+        assert peer.hellos == [peer_pb2.Hello(sender="n1", proof=peer_proof(SECRET, CHALLENGE))]
         assert (link.frames_sent, link.messages_sent, link.bytes_sent) == (2, 50, 10 + 2 * 40)
 
     with_peer(scenario)
@@ -225,20 +228,30 @@ def test_link_reconnects_after_the_peer_closes_the_connection(last: bytes) -> No
     with_peer(scenario)
 
 
+def hello(challenge, sender="n2", secret=SECRET):
+    return peer_pb2.Hello(sender=sender, proof=peer_proof(secret, challenge))
+
+
 @pytest.mark.parametrize(
-    ("frames", "error_text"),
+    ("answer", "error_text"),
     [
-        ([peer_pb2.Hello(sender="n2", secret="a guess")], "wrong cluster secret"),
-        ([peer_pb2.Hello(sender="n9", secret=SECRET)], "'n9' is not a peer of this node"),
-        ([peer_pb2.Hello(sender="n" * 2000)], "frame of 2003 bytes exceeds the limit of 1024"),
+        (lambda challenge: [hello(challenge, secret="a guess")], "wrong cluster secret"),
+        (lambda challenge: [hello(CHALLENGE)], "wrong cluster secret"),
+        (lambda challenge: [peer_pb2.Hello(sender="n2")], "wrong cluster secret"),
+        (lambda challenge: [hello(challenge, "n9")], "'n9' is not a peer of this node"),
         (
-            [peer_pb2.Hello(sender="n2", secret=SECRET), peer_pb2.Batch(messages=[b"\xff"])],
+            lambda challenge: [peer_pb2.Hello(sender="n" * 2000)],
+            "frame of 2003 bytes exceeds the limit of 1024",
+        ),
+        (
+            lambda challenge: [hello(challenge), peer_pb2.Batch(messages=[b"\xff"])],
             "cannot decode the message for this backend",
         ),
     ],
+    ids=["wrong-secret", "replayed-proof", "no-proof", "unknown-peer", "too-large", "malformed"],
 )
 def test_invalid_frame_gets_an_error_and_is_disconnected(
-    tmp_path: Path, frames: list[Message], error_text: str
+    tmp_path: Path, answer: Callable[[bytes], list[Message]], error_text: str
 ) -> None:
     async def run() -> None:
         with reserve_ports(2) as ports:
@@ -246,6 +259,7 @@ def test_invalid_frame_gets_an_error_and_is_disconnected(
             node = HostProcess(config)
             await node.start()
             reader, writer = await asyncio.open_connection(*config.peer_address)
+            frames = answer((await reader.readexactly(4 + CHALLENGE_BYTES))[4:])
             for frame in frames:
                 assert not reader.at_eof()
                 data = frame.SerializeToString()
@@ -295,7 +309,7 @@ def test_connection_without_a_hello_times_out_and_peers_stay_connected(
             address = nodes.processes["n1"]._config.peer_address
             reader, writer = await asyncio.open_connection(*address)
             writer.write(b"\0\0")  # half of a length prefix
-            assert (await reader.read())[4:] == b"handshake timed out"
+            assert (await reader.read())[8 + CHALLENGE_BYTES :] == b"handshake timed out"
             writer.close()
             await nodes.clients["n2"].put("k")
             await eventually(lambda: received_count(nodes, "n1", "n2") == 1, "the peer is heard")
@@ -305,7 +319,7 @@ def test_connection_without_a_hello_times_out_and_peers_stay_connected(
 
 async def set_faults(client: Client, *faults: event_pb2.LinkFault) -> None:
     request = control_pb2.SetLinkFaultsRequest(faults=faults)
-    await client.control.SetLinkFaults(request, metadata=AUTH_METADATA)
+    await client.control.SetLinkFaults(request, metadata=await client.proof())
 
 
 @pytest.mark.parametrize("inbound", [False, True])
@@ -512,7 +526,7 @@ def test_a_frame_for_a_connection_that_has_just_ended_is_dropped() -> None:
         near, far = socket.socketpair()
         with far:
             transport, connection = await asyncio.get_running_loop().create_connection(
-                lambda: links_module._FramedConnection(print), sock=near
+                lambda: links_module.FramedConnection(print), sock=near
             )
             transport.abort()
             await connection.ended

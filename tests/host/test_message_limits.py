@@ -15,7 +15,6 @@ from replication.protocol import SEQUENCE_MAX, validate_request
 from replication.v1 import control_pb2
 from replication.v1 import storage_pb2 as pb
 from tests.support.harness.host_cluster import (
-    AUTH_METADATA,
     Client,
     Nodes,
     eventually,
@@ -120,7 +119,7 @@ def test_control_calls_refuse_times_that_would_overflow(tmp_path: Path) -> None:
             "SetClockFault": control_pb2.SetClockFaultRequest(offset_ns=huge),
             "SetLinkFaults": control_pb2.SetLinkFaultsRequest(faults=[{"delay_ns": huge}] * 500),
         }.items():
-            call = getattr(client.control, method)(request, metadata=AUTH_METADATA)
+            call = getattr(client.control, method)(request, metadata=await client.proof())
             assert str(3650 * 86_400 * 10**9) in await refusal(call)
 
     run_on_one_node(tmp_path, scenario)

@@ -8,7 +8,6 @@ from typing import Any
 
 from replication.v1 import control_pb2, event_pb2, peer_pb2, storage_pb2
 from tests.support.harness.host_cluster import (
-    AUTH_METADATA,
     Client,
     Nodes,
     eventually,
@@ -33,7 +32,7 @@ def with_nodes(
 
 async def probes_of(client: Client) -> list[peer_pb2.Probe]:
     request = control_pb2.ListProbesRequest()
-    return [*(await client.control.ListProbes(request, metadata=AUTH_METADATA)).probes]
+    return [*(await client.control.ListProbes(request, metadata=await client.proof())).probes]
 
 
 async def wait_for_probes(client: Client, min_count: int = 5) -> list[peer_pb2.Probe]:
@@ -76,7 +75,7 @@ def test_no_probes_are_sent_when_disabled(tmp_path: Path) -> None:
 def test_a_probe_waits_for_the_disk_as_messages_do(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         slow = control_pb2.SetDiskFaultRequest(slow_ns=200 * MS)
-        await client.control.SetDiskFault(slow, metadata=AUTH_METADATA)
+        await client.control.SetDiskFault(slow, metadata=await client.proof())
         await client.put("k")
 
         async def waited() -> bool:
@@ -100,7 +99,7 @@ def test_probe_includes_the_delay_between_regions(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         faults = [event_pb2.LinkFault(peer=peer, delay_ns=150 * MS) for peer in ("n2", "n3")]
         request = control_pb2.SetLinkFaultsRequest(faults=faults)
-        await client.control.SetLinkFaults(request, metadata=AUTH_METADATA)
+        await client.control.SetLinkFaults(request, metadata=await client.proof())
 
         async def has_delayed_probe() -> bool:
             found = await probes_of(nodes.clients["n2"])
@@ -114,7 +113,7 @@ def test_probe_includes_the_delay_between_regions(tmp_path: Path) -> None:
 def test_clock_fault_does_not_affect_probes(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         request = control_pb2.SetClockFaultRequest(offset_ns=3600 * 1000 * MS, drift_ppm=200_000)
-        await client.control.SetClockFault(request, metadata=AUTH_METADATA)
+        await client.control.SetClockFault(request, metadata=await client.proof())
         found = await wait_for_probes(nodes.clients["n2"], 20)
         assert all(probe.decided_ns <= probe.taken_ns <= time.monotonic_ns() for probe in found)
 

@@ -17,12 +17,11 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from grpc_status import rpc_status
 
-from replication.host.config import SECRET_METADATA
+from replication.host.authentication import PROOF_METADATA
 from replication.host.process import HostProcess
 from replication.protocol import Send
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from tests.support.harness.host_cluster import (
-    AUTH_METADATA,
     Client,
     Nodes,
     eventually,
@@ -143,21 +142,24 @@ def test_calls_that_wait_share_turns_and_syncs(
 
 def test_control_service_requires_the_secret_and_storage_does_not(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
-        wrong = grpc.aio.Metadata((SECRET_METADATA, "a guess"))
-        for metadata in (None, wrong):
+        other = Client(nodes.processes["n1"]._config.address)
+        recorded = await other.proof()
+        assert await other.control.Status(control_pb2.StatusRequest(), metadata=recorded)
+        for metadata in (None, await client.proof("a guess"), recorded):
             for call in (
                 client.control.Status(control_pb2.StatusRequest(), metadata=metadata),
                 client.control.SetLinkFaults(control_pb2.SetLinkFaultsRequest(), metadata=metadata),
                 client.control.Command(control_pb2.CommandRequest(), metadata=metadata),
             ):
-                with pytest.raises(grpc.aio.AioRpcError, match=SECRET_METADATA) as caught:
+                with pytest.raises(grpc.aio.AioRpcError, match=PROOF_METADATA) as caught:
                     await call
                 assert caught.value.code() is grpc.StatusCode.UNAUTHENTICATED
             request = control_pb2.ListContentsRequest()
             stream = client.control.ListContents(request, metadata=metadata)
-            with pytest.raises(grpc.aio.AioRpcError, match=SECRET_METADATA) as caught:
+            with pytest.raises(grpc.aio.AioRpcError, match=PROOF_METADATA) as caught:
                 await stream.read()
             assert caught.value.code() is grpc.StatusCode.UNAUTHENTICATED
+        await other.channel.close()
         assert (await client.status()).status.backend == "echo"
         await client.put("k")
 
@@ -168,10 +170,12 @@ def test_a_command_reaches_the_core_and_an_empty_one_does_not(tmp_path: Path) ->
     async def scenario(nodes: Nodes, client: Client) -> None:
         transfer = control_pb2.TransferLeadership(to="n1")
         command = control_pb2.CommandRequest(transfer_leadership=transfer)
-        response = await client.control.Command(command, metadata=AUTH_METADATA)
+        response = await client.control.Command(command, metadata=await client.proof())
         assert (response.served.node, response.words) == ("n1", "heard of transfer_leadership")
         with pytest.raises(grpc.aio.AioRpcError, match="no command") as caught:
-            await client.control.Command(control_pb2.CommandRequest(), metadata=AUTH_METADATA)
+            await client.control.Command(
+                control_pb2.CommandRequest(), metadata=await client.proof()
+            )
         assert caught.value.code() is grpc.StatusCode.INVALID_ARGUMENT
 
     run_on_one_node(tmp_path, scenario)
@@ -181,7 +185,9 @@ def test_unknown_node_cannot_join(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         for name in ("n9", ""):
             add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node=name))
-            code, info = await call_error(client.control.Command(add, metadata=AUTH_METADATA))
+            code, info = await call_error(
+                client.control.Command(add, metadata=await client.proof())
+            )
             assert (code, info.reason) == (grpc.StatusCode.INVALID_ARGUMENT, "InvalidRequest")
         # A node whose log already lists such a member drops messages to it.
         nodes.processes["n1"].node.perform([Send("n9", storage_pb2.PutRequest())])
@@ -257,9 +263,9 @@ def test_event_file_records_each_fault_change_once(tmp_path: Path) -> None:
         fault = event_pb2.LinkFault(peer="client-7", loss=1)
         request = control_pb2.SetLinkFaultsRequest(faults=[fault])
         for _ in range(2):
-            await client.control.SetLinkFaults(request, metadata=AUTH_METADATA)
+            await client.control.SetLinkFaults(request, metadata=await client.proof())
         await client.control.SetLinkFaults(
-            control_pb2.SetLinkFaultsRequest(), metadata=AUTH_METADATA
+            control_pb2.SetLinkFaultsRequest(), metadata=await client.proof()
         )
 
     before_ns = time.monotonic_ns()
@@ -281,7 +287,7 @@ def test_a_fault_out_of_range_is_refused(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         fault = event_pb2.LinkFault(peer="n2", loss=1.5)
         request = control_pb2.SetLinkFaultsRequest(faults=[fault])
-        call = client.control.SetLinkFaults(request, metadata=AUTH_METADATA)
+        call = client.control.SetLinkFaults(request, metadata=await client.proof())
         code, info = await call_error(call)
         assert (code, info.reason) == (grpc.StatusCode.INVALID_ARGUMENT, "InvalidRequest")
 
@@ -300,7 +306,7 @@ def test_contents_come_in_chunks_and_completely(
         while await stream.read() is not grpc.aio.EOF:
             pass
         listing = client.control.ListContents(
-            control_pb2.ListContentsRequest(), metadata=AUTH_METADATA
+            control_pb2.ListContentsRequest(), metadata=await client.proof()
         )
         chunks = [[entry.key for entry in response.keys] async for response in listing]
         assert [len(chunk) for chunk in chunks] == [10, 10, 10, 5]

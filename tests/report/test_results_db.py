@@ -25,6 +25,7 @@ from replication.analysis.records.service import (
     StandbyEvent,
 )
 from replication.errors import ConfigError
+from replication.history import HostReport
 from replication.plan.metrics import METRICS
 from replication.report import results_db
 from replication.report.results_db import SCHEMA_VERSION
@@ -67,6 +68,7 @@ def run_with_all_records() -> RunFindings:
     leader.split_brains.append(
         SplitBrain("n1", 1, "n2", 2, origin_ns, origin_ns + 2_000_000, 7, 9, 1, ["c1:4"])
     )
+    leader.machine.hosts.append(HostReport("vm1", "192.0.2.1", 4, ["n1"]))
     leader.standbys.append(StandbyEvent("n1", 5, "n2 lags behind"))
     leader.leases.append(LeasePeriod("n2", 2, origin_ns + 5_000_000))
     leader.snapshots.append(SnapshotInstall(0, 9, 9, during, before, "n3", "n2", 40, 1000, 1200))

@@ -299,7 +299,7 @@ def test_events_of_all_nodes_are_put_on_the_clock_of_the_run(tmp_path: Path) -> 
         (tmp_path / node).mkdir()
         line = json.dumps({"t": moment, "node": node, "event": "role_changed", "term": 3})
         (tmp_path / node / "events.jsonl").write_text(line + '\n{"t": 4')  # cut short by a kill
-    events = read_events(tmp_path, NODES, 150)
+    events = read_events(tmp_path, dict.fromkeys(NODES, 150))
     assert [(event.time_ns, event.node, event.name) for event in events] == [
         (50, "n2", "role_changed"),
         (150, "n1", "role_changed"),

@@ -103,7 +103,6 @@ def test_a_choice_that_fits_no_experiment_is_an_error(suite_file, choice):
         (["--set", "w=1,2"], "needs a single scenario"),
         (["--leader", "raft,etcd"], "needs a single scenario"),
         (["--seeds", "1-500"], "at most 20 seeds"),
-        (["--workers", "tcp://127.0.0.1:1"], "give --workers a number"),
     ],
 )
 def test_options_for_one_scenario_are_refused_before_anything_runs(suite_file, options, message):

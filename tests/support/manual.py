@@ -77,6 +77,7 @@ ROWS = {
     "handoffs": "recovered node for which other nodes had stored hints",
     "ladder_rungs": "consistency level, and whether it held",
     "leases": "period in which a leader held a lease",
+    "machine_hosts": "machine of a run with `--hosts`",
     "measures": "metric",
     "member_changes": "node that joined, left or was replaced",
     "pbs_bins": "interval of time since the last write, with the fraction of fresh reads",

@@ -6,7 +6,7 @@
 import json
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -15,10 +15,13 @@ from click.core import ParameterSource
 
 from replication.cli.options import format_option, runs_option
 from replication.errors import ConfigError
+from replication.portability import require_linux
 from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:
     from replication.addons.service.state import ClusterState
+    from replication.cluster.launcher import ClusterSpec
+    from replication.cluster.ports import ClientAccess
     from replication.protocol import Backend
 
 UP_FOLDER = "up"
@@ -104,6 +107,25 @@ def running_clusters(runs: Path) -> "list[ClusterState]":
     show_default=True,
     help="Whether writes are synced to disk before they are acknowledged.",
 )
+@click.option(
+    "--port",
+    type=click.IntRange(1, 65_535),
+    help="Port of the first node; the others get the following ports. Default: the cluster's "
+    "previous ports.",
+)
+@click.option(
+    "--listen",
+    metavar="IP",
+    help="Serve clients on this address, such as 0.0.0.0, and require a token from them. "
+    "Default: only this machine, without a token.",
+)
+@click.option(
+    "--tls",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="With --listen: encrypt with this PEM file, a certificate chain and its private key.",
+)
+@click.option("--no-token", is_flag=True, help="With --listen: accept any client.")
 @_load_option
 @runs_option
 @format_option("text", "json")
@@ -116,13 +138,14 @@ def up_command(
     load: Path | None,
     runs: Path,
     output: str,
+    **access_options: Any,
 ) -> None:
     """Start a cluster of BACKEND and keep it running.
 
     BACKEND is one of `replication systems`, a model, or module:attribute. A built-in protocol
-    keeps its data in runs/up/NAME for the next start, which reuses the number of nodes and the
-    settings unless they are given. A node whose data is corrupt stays down, and the command prints
-    how to rebuild it; the other nodes serve if there are enough of them.
+    keeps its data in runs/up/NAME for the next start, which reuses the number of nodes, the ports
+    and the settings unless they are given. A node whose data is corrupt stays down, and the command
+    prints how to rebuild it; the other nodes serve if there are enough of them.
 
     A real database starts empty, and `replication down` deletes its data. The first address is a
     proxy to the current leader. It accepts only your own programs and root's.
@@ -130,17 +153,17 @@ def up_command(
     \b
     $ replication up dynamo --set w=1 --set r=1
     dynamo is up: 5 nodes
-    n1  127.0.0.1:41873
+    n1  127.0.0.1:21873
     ...
     $ replication kv put color blue
     $ replication down
+    $ replication up raft --listen 0.0.0.0 --port 7000
     $ replication up postgresql
     postgresql is up: 3 nodes
     leader  postgresql://lab@127.77.1.100:10432/test
     ...
     """
-    from replication.addons.service.detached import describe_corrupt_node, start_protocol_cluster
-    from replication.addons.service.requests import query_overview
+    from replication.addons.service.detached import start_protocol_cluster
     from replication.backends.registry import backend_path, load_backend
     from replication.cluster.launcher import ClusterSpec
     from replication.plan.model import BackendChoice
@@ -155,8 +178,10 @@ def up_command(
         raise ConfigError([f"up: --name: {problem}"])
     folder = runs / UP_FOLDER / name
     if definition.engine is not None:
-        if sync != "always":
-            raise ConfigError(["up: --sync applies only to built-in protocols"])
+        for option, value in {"sync": sync != "always", **access_options}.items():
+            if value not in (None, False):
+                flag = f"--{option.replace('_', '-')}"
+                raise ConfigError([f"up: {flag} applies only to built-in protocols"])
         nodes = nodes or DEFAULT_DATABASE_NODES
         _up_database(definition, name, nodes, overrides, folder, load, output)
         return
@@ -176,14 +201,46 @@ def up_command(
         folder=folder,
         sync=sync,
     )
-    state = start_protocol_cluster(name, spec)
-    overview = query_overview(state)
-    running = f"{len(state.pids)} of " if len(state.pids) < nodes else ""
-    lines = [f"{name} is up: {running}{pluralize(nodes, 'node')}. {promises.sentence}"]
-    for node, address in state.endpoints.items():
-        if node in state.pids:
-            leads = overview["cluster"]["nodes"][node]["role"] == "leader"
-            lines.append(f"{node:4} {address}  pid {state.pids[node]}{'  leader' if leads else ''}")
+    spec = replace(spec, access=_resolve_access(name, spec, access_options))
+    _print_protocol_cluster(start_protocol_cluster(name, spec), spec, promises.sentence, output)
+
+
+def _resolve_access(name: str, spec: "ClusterSpec", options: Mapping[str, Any]) -> "ClientAccess":
+    from replication.addons.service.access import choose_access
+    from replication.addons.service.detached import remove_stale_state
+    from replication.addons.service.state import SPEC_FILE, read_spec
+
+    def warn(text: str) -> None:
+        click.echo(f"warning: {text}", err=True)
+
+    require_linux()
+    folder = spec.folder.resolve()
+    remove_stale_state(name, folder)  # a cluster that is still up would look like a port conflict
+    previous_port = read_spec(folder).access.first_port if (folder / SPEC_FILE).exists() else 0
+    return choose_access(folder, len(spec.all_nodes), previous_port, warn, **options)
+
+
+def _print_protocol_cluster(
+    state: "ClusterState", spec: "ClusterSpec", guarantees: str, output: str
+) -> None:
+    from replication.addons.service.access import TOKEN_FILE
+    from replication.addons.service.detached import describe_corrupt_node
+    from replication.addons.service.requests import query_overview
+
+    overview, access, count = query_overview(state), spec.access, len(spec.nodes)
+    running = f"{len(state.pids)} of " if len(state.pids) < count else ""
+    lines = [f"{state.name} is up: {running}{pluralize(count, 'node')}. {guarantees}"]
+    for node, pid in state.pids.items():
+        if about := overview["cluster"]["nodes"].get(node):
+            role = "  leader" if about["role"] == "leader" else ""
+            lines.append(f"{node:4} {about['url']}  pid {pid}{role}")
+    if access.token:
+        token_file = spec.folder / TOKEN_FILE
+        lines.append(f'Clients send "authorization: Bearer TOKEN", with the token in {token_file}.')
+    elif access.host:
+        lines.append("Any client that can reach these ports can read and write.")
+    if access.host and not access.tls_file:
+        lines.append("Connections are not encrypted; --tls encrypts them.")
     click.echo(json.dumps(overview, indent=2) if output == "json" else "\n".join(lines))
     for node in state.endpoints:
         if node not in state.pids:

@@ -64,7 +64,7 @@ def start_protocol_cluster(name: str, spec: ClusterSpec) -> ClusterState:
 
     require_linux()
     folder = spec.folder.resolve()
-    _remove_stale_state(name, folder)
+    remove_stale_state(name, folder)
     folder.mkdir(parents=True, exist_ok=True)
     write_spec(name, replace(spec, folder=folder))
     daemon = start_daemon(spec.backend.name, spec.nodes, folder, {})
@@ -89,7 +89,7 @@ def start_database_cluster(
     from replication.addons.service.launcher import load_startable_backend, node_names, start_daemon
 
     folder = folder.resolve()
-    _remove_stale_state(name, folder)
+    remove_stale_state(name, folder)
     if (folder / SPEC_FILE).exists():
         raise ConfigError(
             [f"{folder} holds the data of another cluster; remove it or use another --name"]
@@ -113,7 +113,7 @@ def start_database_cluster(
     return state
 
 
-def _remove_stale_state(name: str, folder: Path) -> None:
+def remove_stale_state(name: str, folder: Path) -> None:
     """Remove the state file in ``folder``; raise ConfigError if its cluster is still up."""
     if not (folder / SOCKET_FILE).exists():
         _wait_for_abandoned_daemons(name, folder)

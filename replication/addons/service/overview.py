@@ -11,6 +11,7 @@ from replication.addons.service.addresses import Addresses
 from replication.addons.service.deployment import Deployment
 from replication.addons.service.messages import LEADER, READER
 from replication.client.command import role_name
+from replication.host.config import split_address
 from replication.protocol import NodeId
 from replication.v1 import control_pb2, event_pb2
 
@@ -35,8 +36,8 @@ def describe_cluster(
         if node in addresses.hosts:
             host, port, url = addresses.hosts[node], addresses.ports[0], addresses.urls[node]
         else:  # without a proxy, applications connect to the node itself
-            url = processes[node].address
-            host, port = url.rpartition(":")[0], int(url.rpartition(":")[2])
+            url = processes[node].advertised_address
+            host, port = split_address(url)
         if not deployment.system.is_running(node):
             state = "down"
         elif not deployment.system.is_up(node):

@@ -34,7 +34,7 @@ class ProtocolDeployment:
     engine = None
 
     def __init__(self, config: DaemonConfig) -> None:
-        spec = self._spec = read_spec(Path(config.folder))
+        spec = self._spec = read_spec(Path(config.folder), with_token=True)
         backend = load_backend(spec.backend.name)
         promises = backend.promises(spec.backend.settings, len(spec.nodes))
         is_manual = promises.election is not None and promises.election.manual
@@ -106,7 +106,12 @@ class ProtocolDeployment:
         cluster = self.system.cluster
         pids = {node: pid for node, pid in cluster.pids().items() if not has_exited(pid)}
         return {
-            node: ProcessInfo(address, pids.get(node), node in pids and is_stopped(pids[node]))
+            node: ProcessInfo(
+                address,
+                pids.get(node),
+                node in pids and is_stopped(pids[node]),
+                cluster.advertised_endpoints[node],
+            )
             for node, address in cluster.endpoints.items()
         }
 

@@ -1,6 +1,7 @@
 """The files that describe a long-running cluster. ``replication up`` uses ``runs/up/NAME``:
 
     spec.json     the configuration of a built-in protocol, which the nodes' data belongs to
+    token         what clients must send to a cluster that was started with --listen
     cluster.json  addresses and PIDs while the cluster is up; owner-only, as it holds the secret
     daemon.sock   the daemon's control socket, while the cluster is up
     daemon.log    the daemon's log
@@ -95,10 +96,12 @@ def list_states(root: Path) -> list[ClusterState]:
     return [state for state in states if state is not None]
 
 
-def read_spec(folder: Path) -> "ClusterSpec":
+def read_spec(folder: Path, *, with_token: bool = False) -> "ClusterSpec":
     """Return the spec of the cluster in ``folder``; raise ConfigError when it cannot be read."""
+    from replication.addons.service.access import read_token
     from replication.backends.registry import load_backend
     from replication.cluster.launcher import ClusterSpec
+    from replication.cluster.ports import ClientAccess
     from replication.host.config import build_settings
     from replication.plan.model import BackendChoice
 
@@ -115,6 +118,12 @@ def read_spec(folder: Path) -> "ClusterSpec":
             folder=folder,
             sync=record["sync"],
             seed=record["seed"],
+            access=ClientAccess(
+                first_port=int(record.get("port", 0)),
+                host=record.get("listen", ""),
+                token=read_token(folder) if with_token and record.get("needs_token") else "",
+                tls_file=record.get("tls", ""),
+            ),
         )
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise ConfigError([f"{path}: {error}"]) from None
@@ -133,6 +142,10 @@ def write_spec(name: str, spec: "ClusterSpec") -> None:
         "nodes": list(spec.nodes),
         "sync": spec.sync,
         "seed": spec.seed,
+        "port": spec.access.first_port,
+        "listen": spec.access.host,
+        "needs_token": bool(spec.access.token),
+        "tls": spec.access.tls_file,
     }
     path = spec.folder / SPEC_FILE
     if path.exists():

@@ -89,7 +89,8 @@ def _lost_to_higher_timestamp(view: View, write: Operation) -> bool:
         for window in view.faults
     )
     wall_start_ns = view.history.wall_start_ns
-    return skewed or (wall_start_ns > 0 and winner_ns >= wall_start_ns + write.invoke_ns)
+    earliest_ns = wall_start_ns + write.invoke_ns - view.history.machine.clock_uncertainty_ns
+    return skewed or (wall_start_ns > 0 and winner_ns >= earliest_ns)
 
 
 def _build_update_race_predicate(view: View) -> Callable[[Operation], bool]:

@@ -10,6 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 from replication.cli import main
+from replication.host.config import REDIRECT_METADATA
 from replication.v1 import storage_pb2, storage_pb2_grpc
 from tests.support.harness.shell import Shell
 from tests.support.paths import ROOT
@@ -21,13 +22,14 @@ CLIENT, TRANSACTIONS = re.findall(
     (ROOT / "docs/api.md").read_text(encoding="utf-8"),
     re.DOTALL | re.MULTILINE,
 )
+RELEASED_CLIENT = (ROOT / "tests/earlier/3f521462/client.py").read_text(encoding="utf-8")
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("backend", "script"),
-    [("raft", CLIENT + TRANSACTIONS), ("dynamo", CLIENT)],
-    ids=["raft", "dynamo"],
+    [("raft", CLIENT + TRANSACTIONS), ("raft", RELEASED_CLIENT + TRANSACTIONS), ("dynamo", CLIENT)],
+    ids=["raft", "raft-released", "dynamo"],
 )
 def test_the_documented_client_can_run_twice_against_a_node_that_does_not_lead(
     backend: str,
@@ -50,7 +52,7 @@ def test_the_documented_client_can_run_twice_against_a_node_that_does_not_lead(
             with grpc.insecure_channel(address) as channel:
                 store = storage_pb2_grpc.StorageServiceStub(channel)
                 with pytest.raises(grpc.RpcError) as error:
-                    store.Get(storage_pb2.GetRequest(key="color"), timeout=5)
+                    store.Get(storage_pb2.GetRequest(key="color"), 5, [(REDIRECT_METADATA, "1")])
             assert error.value.details().endswith(f"try {leaders[0][0]} at {leaders[0][1]}")
             assert shell.output("kv transact ada bob").split() == ["ada=45", "bob=55"]
     finally:

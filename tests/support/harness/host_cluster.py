@@ -16,7 +16,8 @@ from typing import Any
 import grpc
 import grpc.aio
 
-from replication.host.config import SECRET_METADATA, NodeConfig, parse_ready_line
+from replication.host.authentication import CHALLENGE_METADATA, PROOF_METADATA, control_proof
+from replication.host.config import NodeConfig, parse_ready_line
 from replication.host.process import HostProcess
 from replication.v1 import (
     control_pb2,
@@ -27,7 +28,6 @@ from replication.v1 import (
 
 ROOT = Path(__file__).resolve().parents[3]
 SECRET = "the secret of the test"
-AUTH_METADATA = grpc.aio.Metadata((SECRET_METADATA, SECRET))
 TIMEOUT_SECONDS = 60.0  # generous: only a failing test waits this long
 
 
@@ -86,9 +86,15 @@ class Client:
         response = await self.storage.Get(request, timeout=deadline_s)
         return response.versions[0].value if response.versions else None
 
+    async def proof(self, secret: str = SECRET) -> grpc.aio.Metadata:
+        """Return the metadata with which control calls on this connection prove ``secret``."""
+        refused = self.control.Status(control_pb2.StatusRequest())
+        challenge = (await refused.trailing_metadata())[CHALLENGE_METADATA]
+        return grpc.aio.Metadata((PROOF_METADATA, control_proof(secret, challenge)))
+
     async def status(self) -> Any:
         """Return the node's status."""
-        return await self.control.Status(control_pb2.StatusRequest(), metadata=AUTH_METADATA)
+        return await self.control.Status(control_pb2.StatusRequest(), metadata=await self.proof())
 
 
 @dataclass

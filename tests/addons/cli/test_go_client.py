@@ -1,0 +1,56 @@
+"""A Go client, generated from ``protos/`` as it is, works without knowing the leader."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support.codegen import proto_files
+from tests.support.harness.shell import cluster
+from tests.support.paths import ROOT
+
+pytestmark = [pytest.mark.long, pytest.mark.processes]
+
+PROTOBUF = "google.golang.org/protobuf"
+GRPC = "google.golang.org/grpc"
+MODULES = (f"{PROTOBUF}@v1.36.12", f"{GRPC}@v1.86.0", f"{GRPC}/cmd/protoc-gen-go-grpc@v1.6.2")
+
+
+def build_client(folder):
+    module = folder / "replication"
+    environment = {**os.environ, "PATH": f"{folder}{os.pathsep}{os.environ['PATH']}"}
+
+    def run(*command):
+        subprocess.run(command, cwd=module, env=environment, check=True)
+
+    module.mkdir()
+    run("go", "mod", "init", "replication")
+    run("go", "get", *MODULES)
+    plugins = (f"{PROTOBUF}/cmd/protoc-gen-go", f"{GRPC}/cmd/protoc-gen-go-grpc")
+    run("go", "build", "-mod=mod", "-o", folder, *plugins)
+    outputs = (f"--go_out={folder}", f"--go-grpc_out={folder}")
+    run(sys.executable, "-m", "grpc_tools.protoc", f"-I{ROOT}/protos", *outputs, *proto_files())
+    shutil.copy(Path(__file__).with_name("round_robin_client.go"), module)
+    run("go", "build", "-mod=mod", "-o", folder / "client", ".")
+    run("go", "build", "-mod=mod", "./leader/...", "./leaderless/...")
+    return folder / "client"
+
+
+@pytest.mark.skipif(not shutil.which("go"), reason="Go is not installed")
+def test_a_round_robin_client_succeeds_and_continues_after_the_leader_is_killed(tmp_path):
+    client = build_client(tmp_path)
+    for backend in ("raft", "dynamo", "epaxos"):
+        with cluster(tmp_path, f"{backend} --listen 127.0.0.1") as shell:
+            status = json.loads(shell.output("status --format json"))["cluster"]
+            token = (shell.folder / "up" / backend / "token").read_text().strip()
+            command = [client, token, *(node["url"] for node in status["nodes"].values())]
+            pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+            with subprocess.Popen(command, text=True, **pipes) as running:
+                print(file=running.stdin, flush=True)
+                assert running.stdout.readline() == "3\n", backend
+                shell.output(f"fault kill {status['leader'] or 'n1'}")
+                assert running.communicate("\n")[0] == "2\n", backend

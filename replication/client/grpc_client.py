@@ -136,7 +136,7 @@ class Pipeline:
 
     async def _maintain_stream(self) -> None:
         while True:
-            if await _is_listening(self._address):
+            if await is_listening(self._address, CONNECT_TIMEOUT_MS / 1000):
                 # A new channel connects at once; one that was refused would first back off.
                 async with open_channel(self._address) as channel:
                     if await _wait_for_connection(channel):
@@ -342,10 +342,10 @@ class UnaryClient:
         self._channels.clear()
 
 
-async def _is_listening(address: str) -> bool:
+async def is_listening(address: str, timeout_s: float) -> bool:
     """Return whether ``address`` accepts TCP connections, at a tenth of the cost of using gRPC."""
     try:
-        async with asyncio.timeout(CONNECT_TIMEOUT_MS / 1000):
+        async with asyncio.timeout(timeout_s):
             _, writer = await asyncio.open_connection(*split_address(address))
     except OSError:
         return False

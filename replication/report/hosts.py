@@ -48,7 +48,9 @@ def describe_hosts(sides: Iterable[SideFindings]) -> str:
         sentences.append(f"Round trips between them took {trips}.")
     uncertainty = format_duration_ns(max(host.clock_uncertainty_ns for host in hosts))
     sentences.append(f"The times of node events are accurate to {uncertainty}.")
-    return " ".join([*sentences, _describe_driver(runs)])
+    if loaded := [run for run in runs if run.driver.sent]:
+        sentences.append(_describe_driver(loaded))
+    return " ".join(sentences)
 
 
 def _describe_driver(runs: Sequence[SideFindings]) -> str:

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterable, Sequence
 
+from replication.addons.hosts.connectivity import require_connectivity
 from replication.backends.registry import load_backend
 from replication.batch.dask_cluster import dask_client
 from replication.errors import ConfigError
@@ -23,7 +24,7 @@ def find_hosts(scheduler: str, plans: Sequence[tuple[Plan, Sequence[Family]]]) -
     """Return the address of one worker on each machine, after preparing it to run nodes.
 
     ``plans`` has the plans that will run, each with its sides. Raises ConfigError if a worker
-    cannot run them.
+    cannot run them, or if the machines cannot connect to each other.
     """
     require_linux()
     backends = {plan.backends[side].path for plan, sides in plans for side in sides}
@@ -36,8 +37,10 @@ def find_hosts(scheduler: str, plans: Sequence[tuple[Plan, Sequence[Family]]]) -
             by_host.setdefault(get_address_host(address), address)
         workers = [*by_host.values()]
         errors = client.run(_prepare_worker, workers=workers, on_error="return")
-    if problems := [f"the Dask worker {name}: {error}" for name, error in errors.items() if error]:
-        raise ConfigError(problems)
+        problems = [f"the Dask worker {name}: {error}" for name, error in errors.items() if error]
+        if problems:
+            raise ConfigError(problems)
+        require_connectivity(client, workers)
     return workers
 
 

@@ -1,6 +1,7 @@
 """Real nodes on machines that are imitated with namespaces (``harness.machines``)."""
 
 import json
+import re
 import signal
 import socket
 import subprocess
@@ -11,6 +12,7 @@ import grpc
 import numpy as np
 import pytest
 
+from replication.addons.hosts.discovery import find_hosts
 from replication.batch import digests
 from replication.checker.findings import Verdict
 from replication.history.files import read_history
@@ -232,6 +234,31 @@ def test_suites_simulate_and_measure_on_dask_and_end_when_a_worker_is_lost(tmp_p
         resumed = invoke("compare", "--resume", *out)
         assert resumed.exit_code == 2
         assert "began on 3 machines" in resumed.stderr
+
+
+@pytest.mark.long
+@pytest.mark.rotating(core=["link"])
+@pytest.mark.parametrize("blocked", ["link", "ports"])
+@run_isolated
+def test_a_firewall_is_reported_before_anything_runs(blocked, tmp_path):
+    with machines(tmp_path, 3) as rig:
+        one, two, three = (f"the Dask worker {worker}" for worker in find_hosts(SCHEDULER, ()))
+        if blocked == "link":
+            rules = f"route add blackhole {SUBNET}.2"
+            expected = {two: ["3"], three: ["2"]}
+        else:
+            rules = (
+                f"rule add pref 1 ipproto tcp sport {three.rpartition(':')[2]} lookup main\n"
+                f"rule add pref 2 ipproto tcp dport {SCHEDULER.rpartition(':')[2]} lookup main\n"
+                "rule add pref 3 ipproto tcp blackhole"
+            )
+            expected = {"this machine": ["3"], one: ["3"], two: ["3"], three: ["1", "2"]}
+        rig.configure(3, rules)
+        result = invoke("compare", *HOSTS, "--out", tmp_path / "runs")
+    assert result.exit_code == 2
+    lines = re.findall(r"(this machine|the Dask worker \S+) cannot connect to (.*)", result.stderr)
+    assert {source: re.findall(r"(\d+):", targets) for source, targets in lines} == expected
+    assert not (tmp_path / "runs").exists()
 
 
 def verdicts(folder):

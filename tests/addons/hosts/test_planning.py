@@ -64,7 +64,7 @@ def measured_on_hosts(run, driver_share):
         HostReport("<b>vm1", "192.0.2.1", 2, ["n1", "n3"], 100_000, 300_000, 500_000),
         HostReport("vm2", "192.0.2.2", 8, ["n2"], 200_000, 2_000_000, 700_000, -(10**9)),
     ]
-    driver = DriverReport(cpu_share=driver_share, generator_bound=driver_share > 0.6)
+    driver = DriverReport(sent=100, cpu_share=driver_share, generator_bound=driver_share > 0.6)
     machine = MachineReport(hosts=hosts)
     side = replace(run.side, simulated=False, machine=machine, driver=driver)
     side.generator_bound = driver.generator_bound
@@ -81,6 +81,8 @@ def test_the_report_states_machines_round_trips_uncertainty_and_bottleneck(folde
         "was a bottleneck in 1 of 2 runs; it used up to 90.0 % of a core."
     )
     assert describe_hosts(sides[:1]).endswith("not the bottleneck; it used up to 10.0 % of a core.")
+    never_loaded = replace(sides[0], driver=DriverReport())
+    assert "load driver" not in describe_hosts([never_loaded])
     late = replace(sides[0], generator_bound=True, lag_share=0.5)
     assert describe_hosts([sides[0], late]).endswith("to affect the latencies in 1 of 2 runs.")
     assert "&lt;b&gt;vm1 (192.0.2.1)" in to_html(Document("t", [*host_blocks(sides)]))

@@ -111,6 +111,10 @@ class Machines:
     def disconnect(self, number):
         ip(f"link set vm{number} down")
 
+    def configure(self, number, commands):
+        """Run commands of ``ip`` on one machine."""
+        ip(commands, "nsenter", f"--net=/proc/{self.workers[number - 1].pid}/ns/net")
+
 
 @contextlib.contextmanager
 def machines(folder, count):

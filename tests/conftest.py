@@ -1,6 +1,7 @@
 """Settings of the whole suite."""
 
 import gc
+import signal
 
 import pytest
 from hypothesis import settings
@@ -23,6 +24,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Rotation(config))
+    # A script's background job ignores SIGINT, and so would the commands that tests interrupt.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_collection_finish() -> None:

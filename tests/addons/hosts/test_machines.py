@@ -71,9 +71,10 @@ WIPE = {"kind": "wipe", "target": "n5", "for": "200ms"}  # Raft does not tolerat
 FAULTS = {
     "raft": [*PROCESS_FAULTS, *OTHER_FAULTS],
     "dynamo": [*PROCESS_FAULTS, *OTHER_FAULTS, WIPE],
-    # The library can livelock once logs have diverged, so its leader is spared.
-    "raftos": [{"kind": "kill", "target": "follower", "for": "500ms"}],
+    "raftos": [{**fault, "target": "follower"} for fault in PROCESS_FAULTS],
 }
+# With more writes, a raftos follower does not catch up, on one machine either (docs/systems.md).
+OPTIONS = {"raftos": ("--set", "workload.mix.get=0.9", "--set", "workload.mix.put=0.1")}
 
 
 def write_scenario(folder, faults=(), nodes=5, duration=None, rest=""):
@@ -92,9 +93,10 @@ def write_scenario(folder, faults=(), nodes=5, duration=None, rest=""):
 )
 @run_isolated
 def test_faults_work_on_five_machines_and_their_clocks_are_mapped(system, tmp_path):
-    faults = FAULTS.get(system, PROCESS_FAULTS)
+    scenario = write_scenario(tmp_path, FAULTS.get(system, PROCESS_FAULTS))
+    options = (*OPTIONS.get(system, ()), *HOSTS, "--out", tmp_path)
     with machines(tmp_path, 5) as rig:
-        result = invoke("run", system, write_scenario(tmp_path, faults), *HOSTS, "--out", tmp_path)
+        result = invoke("run", system, scenario, *options)
         assert (node_pids(), rig.node_folders()) == ({}, [])
     run = tmp_path / "latest"
     findings = read_findings(run)

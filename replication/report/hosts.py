@@ -39,7 +39,7 @@ def describe_hosts(sides: Iterable[SideFindings]) -> str:
     most = max(len(host.nodes) for host in hosts)
     placement = "one node" if most == 1 else f"up to {most} nodes"
     sentences = [
-        f"Measured on {pluralize(len(machines), 'machine')} with {cores} "
+        f"Real processes ran on {pluralize(len(machines), 'machine')} with {cores} "
         f"{'core' if cores == '1' else 'cores'}, {placement} on each."
     ]
     peers = sorted(filter(None, (_median(h.peer_round_trip_ns for h in m) for m in machines)))

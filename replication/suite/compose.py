@@ -55,13 +55,13 @@ def compose(results: Results) -> Document:
     blocks: list[Block] = [*warning_blocks(results), *_setup(results)]
     blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
     blocks += filter(None, [main_figure(results)])
-    blocks += host_blocks(results.measured_sides())
     blocks += _paragraphs([StatementTable(text=suite.introduction)], results)
     if suite.figure:
         ranges = ranges_table(metrics_shown(suite.figure, results))
         blocks.append(Details("Method and ranges", [*_paragraphs(suite.note, results), ranges]))
     else:
         blocks += _paragraphs(suite.note, results)
+    blocks += host_blocks(results.measured_sides())
     if judged := judge_claims(suite.section, results):
         blocks += [Heading(count_verdicts(judged), anchor="claims"), claims_table(judged, results)]
     for section in suite.section:

@@ -107,7 +107,7 @@ def test_faults_work_on_five_machines_and_their_clocks_are_mapped(system, tmp_pa
     assert [fault.problem for fault in side.faults if not fault.effective] == []
     assert findings.again.endswith(" ".join(HOSTS))
     assert simulate_command([findings]).split()[1:] == ["simulate", *findings.again.split()[2:-2]]
-    assert "Measured on 5 machines" in (run / "report.md").read_text()
+    assert "Real processes ran on 5 machines" in (run / "report.md").read_text()
 
     hosts = side.machine.hosts
     assert [(host.name, host.address, host.nodes) for host in hosts] == [

@@ -76,9 +76,9 @@ def test_the_report_states_machines_round_trips_uncertainty_and_bottleneck(folde
     assert describe_hosts([run.side]) == ""
     sides = [measured_on_hosts(run, share).side for share in (0.1, 0.9)]
     assert describe_hosts(sides) == (
-        "Measured on 2 machines with 2 to 8 cores, up to 2 nodes on each. Round trips between them "
-        "took 300 µs to 2.00 ms. The times of node events are accurate to 700 µs. The load driver "
-        "was a bottleneck in 1 of 2 runs; it used up to 90.0 % of a core."
+        "Real processes ran on 2 machines with 2 to 8 cores, up to 2 nodes on each. Round trips "
+        "between them took 300 µs to 2.00 ms. The times of node events are accurate to 700 µs. The "
+        "load driver was a bottleneck in 1 of 2 runs; it used up to 90.0 % of a core."
     )
     assert describe_hosts(sides[:1]).endswith("not the bottleneck; it used up to 10.0 % of a core.")
     never_loaded = replace(sides[0], driver=DriverReport())

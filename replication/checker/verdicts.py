@@ -86,7 +86,7 @@ def guarantees_durability(view: View) -> bool:
 def versions_identify_writes(view: View) -> bool:
     """Return whether each stored version comes from exactly one write.
 
-    This is false if the store merges updates of counters and sets, since one version then combines
+    This is false if the store itself updates counters and sets, since one version then combines
     many writes. Call this through ``View.cached``.
     """
     return all(op.update is None for op in view.operations)

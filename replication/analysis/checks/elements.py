@@ -30,6 +30,7 @@ from replication.checker.verdicts import (
     build_finding,
     coverage,
     guarantees_durability,
+    is_weak_read,
     versions_identify_writes,
 )
 from replication.checker.view import View
@@ -233,7 +234,7 @@ def uses_only_cas(view: View) -> bool:
 def _guarantees_no_lost_additions(view: View) -> bool:
     """Return whether the store guarantees to keep every added element and every increment.
 
-    It does if all writes are compare-and-sets in a total order, or if it is durable and merges
+    It does if all writes are compare-and-sets in a total order, or if it is durable and applies
     updates. A plain put gives no such guarantee, since it replaces values that it has not read.
     """
     if view.cached(versions_identify_writes):
@@ -262,10 +263,17 @@ def _may_lose_unacknowledged_writes(view: View) -> bool:
     )
 
 
-def _elements_in_transit(view: View, key: str) -> set[str]:
+def _elements_in_transit(view: View, key: str, outcomes: ElementOutcomes) -> set[str]:
     """Return the elements that any replica holds at the end, if the replicas of ``key`` differ."""
     if key not in view.cached(convergence.convergence_report).differing_at_end:
         return set()
+    if view.history.promises.one_order and not view.cached(versions_identify_writes):
+        # A replica lists only its last update, so it may hold whatever a weak read has missed.
+        return {
+            addition.element
+            for addition, read in outcomes.lost
+            if is_weak_read(view, view.by_index[read.operation])
+        }
     replicas = (replica for replica in view.history.contents if replica.key == key)
     writes = view.source_writes(version for replica in replicas for version in replica.versions)
     held = {_added_element(write) for write in writes}
@@ -281,7 +289,7 @@ def _check_elements(view: View) -> Finding:
         for key, operations in view.by_key.items()
     }
     for key, result in by_key.items():
-        held = _elements_in_transit(view, key)
+        held = _elements_in_transit(view, key, result)
         result.late = [addition for addition, _ in result.lost if addition.element in held]
         result.lost = [loss for loss in result.lost if loss[0].element not in held]
         if _may_lose_unacknowledged_writes(view):
@@ -381,7 +389,14 @@ def _check_counters(view: View) -> Finding:
     if view.cached(convergence.convergence_report).differing_at_end:
         note = "the replicas had not converged, so increments that are late do not count as lost"
         covered.notes.append(f"{note}; {convergence.SETTLE_ADVICE}")
-    promised = _guarantees_no_lost_additions(view) and _reads_are_fresh(view)
+    has_bounds = _reads_are_fresh(view)
+    if violations and view.history.promises.one_order:
+        # A read at a weak level may lag, but must not count an increment twice.
+        has_bounds = any(
+            read.number > upper or not is_weak_read(view, view.by_index[read.operation])
+            for _, read, _, upper in violations
+        )
+    promised = _guarantees_no_lost_additions(view) and has_bounds
     return build_finding(COUNTER, summary, covered, witnesses, len(violations), promised, **counts)
 
 

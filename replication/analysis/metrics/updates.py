@@ -1,6 +1,6 @@
 """Measures updates from end to end, in the same way for every conflict strategy.
 
-An update is a read-modify-write with its retries, or one write that the store applies to a CRDT.
+An update is a read-modify-write with its retries, or one write that the store applies itself.
 """
 
 from collections.abc import Iterator

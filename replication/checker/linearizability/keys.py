@@ -4,7 +4,8 @@
 
 Keys with only get, put and delete are checked together by the zone algorithm; keys with
 compare-and-set by a bounded search. The value of a deleted key is its delete's tombstone; a read
-that found nothing has read the initial value. Reads after healing count too.
+that found nothing has read the initial value. Reads after healing count too. Counters and sets that
+the store updates itself are checked in ``updates``, if it orders the writes of a key.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -28,6 +29,7 @@ from replication.checker.linearizability.search import (
     first_violation,
     search_objects,
 )
+from replication.checker.linearizability.updates import update_violations
 from replication.checker.linearizability.zones import (
     INITIAL_VALUE,
     RegisterColumns,
@@ -41,6 +43,7 @@ from replication.checker.verdicts import (
     coverage,
     guarantees_durability,
     is_weak_read,
+    versions_identify_writes,
 )
 from replication.checker.view import NEVER, View, end_ns
 from replication.history import Operation, OperationKind, Outcome
@@ -106,6 +109,9 @@ def is_linearizable(view: View) -> bool:
 def _check_keys(
     view: View, budget: Budget | None = None, skip: frozenset[int] = frozenset()
 ) -> _LinearizabilityResult:
+    if not view.cached(versions_identify_writes):
+        found = [*update_violations(view, skip)]
+        return _LinearizabilityResult(len(found), found, [], 0)
     by_register = register_histories(view, skip=skip)
     swapped: dict[str, list[Operation]] = {}
     plain: list[Operation] = []
@@ -316,5 +322,6 @@ CHECK = Check(
     "that no client wrote, several values at once",
     "Herlihy and Wing 1990; zones: Gibbons and Korach 1997; search: Wing and Gong 1993, Lowe 2017",
     check_linearizability,
+    lambda view: view.history.promises.one_order or view.cached(versions_identify_writes),
     may_be_guaranteed=lambda promises: promises.one_order,
 )

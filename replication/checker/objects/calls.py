@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Callable, Container, Hashable, Iterable, Mapping
 from dataclasses import dataclass, field
 from operator import attrgetter
-from typing import Any, TypeAlias
+from typing import Any, ClassVar, TypeAlias
 
 from replication.checker.findings import Witness
 from replication.checker.linearizability.models import NO_RESULT
@@ -24,6 +24,8 @@ class Call:
     If the file has no timestamps, the times are positions in the file, and only their order
     matters.
     """
+
+    position_name: ClassVar[str] = "line"  # what ``line`` counts, for witnesses
 
     process: str | None  # None: the file names no process
     name: str  # action name in the model; "refused": a compare-and-set whose comparison failed
@@ -192,7 +194,7 @@ def describe_process(call: Call) -> str:
 def format_line_numbers(call: Call) -> str:
     """Format the call's line numbers in the history file, as "lines 17, 20" or "line 17"."""
     if call.end_line is None or call.end_line == call.line:
-        return f"line {call.line}"
+        return f"{call.position_name} {call.line}"
     return f"lines {call.line}, {call.end_line}"
 
 

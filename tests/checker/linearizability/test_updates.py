@@ -1,0 +1,88 @@
+"""Linearizability of the counters and sets of a run, compared with trying every order."""
+
+from collections import Counter
+from random import Random
+
+import pytest
+
+from replication.analysis.checks.elements import ELEMENTS
+from replication.checker.findings import Verdict
+from replication.checker.linearizability.keys import CHECK
+from replication.checker.view import View
+from replication.history import Outcome, SeenVersion
+from tests.support.histories import Script
+
+
+def add(script, client, start, end, outcome=Outcome.OK):
+    script.write(client, "k", start, end, outcome=outcome)
+    write = script.history.operations[-1]
+    is_counter = script.history.workload == "counter"
+    write.update, write.value = ("count", "1") if is_counter else ("add", f"{client}-1")
+    return write
+
+
+def read(script, client, start, end, *values, **fields):
+    operation = script.read(client, "k", start, end, **fields)
+    operation.seen = [SeenVersion("a:1", value=value) for value in values if value]
+    return operation
+
+
+def value_after(workload, updates):
+    if workload == "counter":
+        return str(len(updates) or "")
+    return ",".join(sorted(update.value for update in updates))
+
+
+def has_order(workload, remaining, applied=()):
+    ends = [op.complete_ns for op in remaining if op.outcome is Outcome.OK]
+    if not ends:
+        return True
+    for op in (op for op in remaining if op.invoke_ns <= min(ends)):
+        rest = [other for other in remaining if other is not op]
+        fits = op.update or "".join(one.value for one in op.seen) == value_after(workload, applied)
+        if fits and has_order(workload, rest, (*applied, op) if op.update else applied):
+            return True
+    return False
+
+
+@pytest.mark.parametrize("workload", ["counter", "set"])
+def test_verdicts_agree_with_brute_force(workload):
+    rng, verdicts = Random(1), Counter()
+    for _ in range(300):
+        script, updates = Script(workload=workload), []
+        for client in "abcde":
+            start = rng.randrange(6)
+            end = start + rng.randrange(6)
+            if client in "abc":
+                updates.append(add(script, client, start, end, rng.choice([*Outcome, Outcome.OK])))
+            else:
+                shown = rng.sample(updates, rng.randrange(3))
+                read(script, client, start, end, value_after(workload, shown))
+        possible = [op for op in script.history.operations if op.outcome is not Outcome.FAIL]
+        verdict = CHECK.look(View(script.history)).verdict
+        assert (verdict is Verdict.VALID) == has_order(workload, possible)
+        verdicts[verdict] += 1
+    assert min(verdicts[Verdict.VALID], verdicts[Verdict.VIOLATED]) > 30
+
+
+@pytest.mark.parametrize(
+    ("workload", "values"), [("counter", ["1", "1"]), ("counter", ["x"]), ("set", ["a-1,a-1"])]
+)
+def test_a_malformed_result_is_a_violation(workload, values):
+    script = Script(workload=workload)
+    add(script, "a", 0, 1)
+    culprit = read(script, "b", 2, 3, *values)
+    [witness] = CHECK.look(View(script.history)).witnesses
+    assert witness.operations == [culprit.index]
+
+
+@pytest.mark.parametrize(("level", "lost"), [("local", 0), ("linearizable", 1)])
+def test_only_a_fresh_read_proves_a_loss_while_replicas_differ(level, lost):
+    script = Script(workload="set")
+    add(script, "a", 0, 1)
+    add(script, "b", 2, 3)
+    read(script, "c", 4, 5, "b-1", consistency=level)
+    script.sample(100, 1, "k")
+    script.final_contents("n1", "k", "b:1")
+    script.final_contents("n2", "k")
+    assert ELEMENTS.run(script.history).counts["lost"] == lost

@@ -316,7 +316,7 @@ def _entries(replica: Replica) -> dict[Index, object]:
 
 def _sessions(machine: StateMachine) -> list[tuple[object, ...]]:
     return [
-        (client, sequence, outcome.term, outcome.index, outcome.conflict, time_ms)
+        (client, sequence, outcome, time_ms)
         for client, (sequence, outcome, time_ms) in machine._sessions.items()
     ]
 

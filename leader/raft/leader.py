@@ -19,6 +19,7 @@ from leader.v1 import raft_pb2
 from replication.errors import LeadershipLost, NotLeader, Overloaded, QuorumTimeout
 from replication.protocol import MILLISECOND_NS, NodeId, RequestId
 from replication.v1 import control_pb2, storage_pb2
+from replication.values.ordered_updates import malformed_update_error
 from replication.values.writes import Command
 
 _Batch: TypeAlias = tuple[raft_pb2.RaftMessage, Index, int]  # the last index and the size
@@ -103,7 +104,8 @@ class Leader:
         ``extension`` is extra data for a subclass of the state machine, and is stored in the log
         entry of a transaction.
         """
-        replica, refusal = self.replica, self.write_rejection_error()
+        replica = self.replica
+        refusal = malformed_update_error(body) or self.write_rejection_error()
         if refusal is not None:
             replica.reply(request_id, refusal)
             return

@@ -151,6 +151,7 @@ def promises(settings: RaftSettings, members: int) -> Promises:
         fresh=settings.default_read is not DefaultRead.LOCAL,
         converges=True,
         idempotent=settings.sessions,
+        counters_and_sets=True,
         transactions=True,
         read_level=settings.default_read.value,
         has_leader=True,

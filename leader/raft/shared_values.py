@@ -19,7 +19,8 @@ class SharedVersion:
     __slots__ = ("_metadata", "value")
 
     def __init__(self, version: storage_pb2.Version, value: memoryview) -> None:
-        self._metadata = storage_pb2.Version(write_id=version.write_id).SerializeToString()
+        metadata = storage_pb2.Version(write_id=version.write_id, update=version.update)
+        self._metadata = metadata.SerializeToString()
         self.value = value
 
     def to_message(self) -> storage_pb2.Version:

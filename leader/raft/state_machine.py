@@ -13,7 +13,8 @@ outcome:
                          is indefinite. A client with one write in flight never sees this.
 
 A request that reuses a sequence for a different key or value changes nothing either, and is refused
-if the stored versions prove the reuse. Snapshots hold no extra data for this check.
+if the stored versions prove the reuse. The version of a counter or set does not show the update
+that made it, so the session keeps a checksum of that update instead.
 
 Sessions expire, or memory would grow with every client that ever wrote. A session ends when its
 last write is older than ``session_timeout``, by the cluster's time that every entry carries, or
@@ -32,10 +33,11 @@ from leader.raft.log import Index, Term
 from leader.raft.settings import RaftSettings
 from leader.raft.shared_values import SHARED_BYTES_MIN, StoredVersion, as_message, share_value
 from leader.v1 import raft_pb2
-from replication.errors import Indefinite, OperationError
+from replication.errors import Indefinite, InvalidRequest, OperationError
 from replication.protocol import NodeId, StorageResponse
 from replication.v1 import storage_pb2
-from replication.values.write_ids import reused_write_id_error
+from replication.values.ordered_updates import apply_update
+from replication.values.write_ids import reused_write_id_error, update_checksum
 from replication.values.writes import (
     WRITE_RESPONSES,
     Command,
@@ -63,6 +65,7 @@ class Outcome:
     refusal: OperationError | None = None  # why the write was refused, without any effect
     # The first key written. A snapshot restores it only if the key still holds that version.
     written_key: str = field(default="", compare=False)
+    update_checksum: int | None = None  # None: the write is not a counter or set update
 
 
 # The last write of one client: its sequence, its outcome, and when, by the cluster's time.
@@ -158,6 +161,8 @@ class StateMachine:
                 conflict=outcome.conflict,
                 conflict_key=outcome.conflict_key,
                 cluster_time_ms=time_ms,
+                update_checksum=outcome.update_checksum,
+                refusal=None if outcome.refusal is None else outcome.refusal.message,
             )
             size += CHUNK_OVERHEAD_BYTES + len(client_id)
             if size >= chunk_bytes:
@@ -188,6 +193,9 @@ class StateMachine:
         for session in chunk.sessions:
             outcome = Outcome(session.term, session.index, session.conflict, session.conflict_key)
             outcome.written_key = self._restored_keys.get((session.client_id, session.sequence), "")
+            if session.HasField("update_checksum"):
+                outcome.update_checksum = session.update_checksum
+                outcome.refusal = InvalidRequest(session.refusal) if session.refusal else None
             last = (session.sequence, outcome, session.cluster_time_ms)
             self._sessions[session.client_id] = last
 
@@ -217,6 +225,8 @@ class StateMachine:
             else:
                 sessions.move_to_end(client_id)
             sessions[client_id] = (sequence, outcome, self.time_ms)
+        if isinstance(command, storage_pb2.PutRequest) and command.update:
+            return self._apply_update(outcome, command)
         key = self._find_conflict_key(command)
         if key is not None:
             outcome.conflict, outcome.conflict_key = True, key
@@ -226,14 +236,29 @@ class StateMachine:
             outcome.written_key = outcome.written_key or changed
         return outcome
 
+    def _apply_update(self, outcome: Outcome, update: storage_pb2.PutRequest) -> Outcome:
+        outcome.update_checksum = update_checksum(update)
+        result = apply_update(self.get(update.key), update)
+        if isinstance(result, InvalidRequest):
+            outcome.refusal = result
+        else:
+            self._versions[update.key] = result
+            outcome.written_key = update.key
+        return outcome
+
     def _reuses_write_id(self, command: Command, session: Session) -> bool:
         """Return whether ``command`` provably differs from the earlier write with its write id.
 
         ``session`` is the client's session, whose sequence is at least that of ``command``.
         """
-        writes = versions_written_by(command)
         last_sequence, last_outcome, _ = session
-        was_applied = command.write_id.sequence == last_sequence and not last_outcome.conflict
+        is_last = command.write_id.sequence == last_sequence
+        if isinstance(command, storage_pb2.PutRequest) and command.update:
+            return is_last and update_checksum(command) != last_outcome.update_checksum
+        if is_last and last_outcome.update_checksum is not None:
+            return True
+        writes = versions_written_by(command)
+        was_applied = is_last and not last_outcome.conflict
         for key, version in writes:
             stored = self.get(key)
             if stored is None:

@@ -169,8 +169,8 @@ class RangeMachine(StateMachine):
         checks = [] if conflicts else [check for check in command.checks if check.key in keys]
         own = storage_pb2.TransactRequest(write_id=command.write_id, checks=checks)
         first = super()._apply_once(outcome, own)
-        if first is not outcome or outcome.superseded or outcome.conflict:
-            return first  # a duplicate, superseded, or a check failed in this range
+        if first is not outcome or outcome.superseded or outcome.conflict or outcome.refusal:
+            return first  # a duplicate, superseded, a failed check in this range, or a reused id
         if conflicts:
             outcome.conflict, outcome.conflict_key = True, step.conflict_key
             return outcome

@@ -614,6 +614,8 @@ class ClientSession(_message.Message):
     CONFLICT_FIELD_NUMBER: _builtins.int
     CLUSTER_TIME_MS_FIELD_NUMBER: _builtins.int
     CONFLICT_KEY_FIELD_NUMBER: _builtins.int
+    UPDATE_CHECKSUM_FIELD_NUMBER: _builtins.int
+    REFUSAL_FIELD_NUMBER: _builtins.int
     client_id: _builtins.str
     sequence: _builtins.int
     term: _builtins.int
@@ -623,6 +625,10 @@ class ClientSession(_message.Message):
     """cluster time of that write"""
     conflict_key: _builtins.str
     """on conflict: the key that did not have the expected value"""
+    update_checksum: _builtins.int
+    """of a counter or set update: CRC-32 of kind, key and value"""
+    refusal: _builtins.str
+    """why that update was refused; empty: it was applied"""
     def __init__(
         self,
         *,
@@ -633,11 +639,15 @@ class ClientSession(_message.Message):
         conflict: _builtins.bool = ...,
         cluster_time_ms: _builtins.int = ...,
         conflict_key: _builtins.str = ...,
+        update_checksum: _builtins.int | None = ...,
+        refusal: _builtins.str = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_update_checksum", b"_update_checksum", "update_checksum", b"update_checksum"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["client_id", b"client_id", "cluster_time_ms", b"cluster_time_ms", "conflict", b"conflict", "conflict_key", b"conflict_key", "index", b"index", "sequence", b"sequence", "term", b"term"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_update_checksum", b"_update_checksum", "client_id", b"client_id", "cluster_time_ms", b"cluster_time_ms", "conflict", b"conflict", "conflict_key", b"conflict_key", "index", b"index", "refusal", b"refusal", "sequence", b"sequence", "term", b"term", "update_checksum", b"update_checksum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__update_checksum: _TypeAlias = _typing.Literal["update_checksum"]  # noqa: Y015
+    _WhichOneofArgType__update_checksum: _TypeAlias = _typing.Literal["_update_checksum", b"_update_checksum"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__update_checksum) -> _WhichOneofReturnType__update_checksum | None: ...
 
 Global___ClientSession: _TypeAlias = ClientSession  # noqa: Y015

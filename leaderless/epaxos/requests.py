@@ -27,6 +27,7 @@ from replication.errors import (
 )
 from replication.protocol import Reply, RequestId, StorageRequest, StorageResponse
 from replication.v1 import storage_pb2
+from replication.values.ordered_updates import malformed_update_error
 from replication.values.writes import WRITE_RESPONSES, Command
 
 BATCH_BYTES_MAX: Final = 1024 * 1024  # a batch is full once it has this size
@@ -95,6 +96,8 @@ class Requests:
         refusal: OperationError
         if _names_replica_count(body):
             refusal = InvalidRequest("epaxos always waits for a quorum; leave r, w, pr and pw at 0")
+        elif malformed := malformed_update_error(body):
+            refusal = malformed
         elif not replica.peers.has_quorum:
             refusal = QuorumUnreachable(replica.quorums.slow, 1 + len(replica.peers.connected))
             if replica.peers.own_disk is DiskStatus.EXCLUDED:

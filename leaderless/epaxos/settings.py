@@ -70,5 +70,6 @@ def promises(settings: EPaxosSettings, members: int) -> Promises:
         fresh=True,
         converges=True,
         idempotent=True,
+        counters_and_sets=True,
         transactions=True,
     )

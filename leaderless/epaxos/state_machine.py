@@ -27,10 +27,11 @@ from zlib import crc32
 
 from leaderless.epaxos.instances import Batch, Instance, InstanceSet, Vector, split_id, union
 from leaderless.v1 import epaxos_pb2
-from replication.errors import Indefinite, OperationError
+from replication.errors import Indefinite, InvalidRequest, OperationError
 from replication.protocol import Put, Saved, Write
 from replication.v1 import storage_pb2
-from replication.values.write_ids import reused_write_id_error
+from replication.values.ordered_updates import apply_update
+from replication.values.write_ids import reused_write_id_error, update_checksum
 from replication.values.writes import (
     Command,
     conflict_error,
@@ -59,9 +60,13 @@ def client_slot(client_id: str) -> int:
 def encode_write(command: Command, write: epaxos_pb2.BatchedWrite) -> None:
     """Fill in ``write`` from a request. The coordinator does this once for all replicas."""
     write_id, checksum = command.write_id, 0
-    for key, version in versions_written_by(command):
-        write.versions.add(key=key, version=version.SerializeToString())
-        checksum = crc32(version.value, crc32(key.encode(), checksum) ^ version.tombstone)
+    if isinstance(command, storage_pb2.PutRequest) and command.update:
+        write.update.CopyFrom(command)
+        checksum = update_checksum(command)
+    else:
+        for key, version in versions_written_by(command):
+            write.versions.add(key=key, version=version.SerializeToString())
+            checksum = crc32(version.value, crc32(key.encode(), checksum) ^ version.tombstone)
     for check in preconditions_of(command):
         expected = check.expected if check.HasField("expected") else None
         write.checks.add(key=check.key, expected=expected)
@@ -70,8 +75,9 @@ def encode_write(command: Command, write: epaxos_pb2.BatchedWrite) -> None:
 
 
 # The last write of a client: its id, the sequence number, the checksum that tells a retry from a
-# different write with the same id, and the key that failed its check (empty if it was applied).
-Session: TypeAlias = tuple[str, int, int, str]
+# different write with the same id, the key that failed its check, and why an update was refused.
+# The last two are empty if the write was applied.
+Session: TypeAlias = tuple[str, int, int, str, str]
 
 
 class StateMachine:
@@ -139,8 +145,11 @@ class StateMachine:
             if not passes_check(check, self.get(check.key)):
                 conflict_key = check.key
                 break
-        sessions.append((client_id, sequence, write.checksum, conflict_key))
+        refusal = self._apply_update(write.update) if write.HasField("update") else ""
+        sessions.append((client_id, sequence, write.checksum, conflict_key, refusal))
         self._sessions[slot] = tuple(sessions[-SESSIONS_PER_SLOT:])
+        if refusal:
+            return InvalidRequest(refusal)
         if conflict_key:
             return conflict_error(conflict_key)
         for stored in write.versions[:]:
@@ -148,6 +157,15 @@ class StateMachine:
             self.versions[key] = stored.version
             self._changed_keys.add(key)
         return None
+
+    def _apply_update(self, update: storage_pb2.PutRequest) -> str:
+        """Update a counter or set; return why that was refused, or ""."""
+        result = apply_update(self.get(update.key), update)
+        if isinstance(result, InvalidRequest):
+            return result.message
+        self.versions[update.key] = result.SerializeToString()
+        self._changed_keys.add(update.key)
+        return ""
 
     def get(self, key: str) -> storage_pb2.Version | None:
         """Return the version of ``key``, possibly a tombstone; None if it was never written."""
@@ -197,9 +215,13 @@ class StateMachine:
         state = epaxos_pb2.SlotState(
             slot=slot, written=self.written.get(slot), read=self.read.get(slot)
         )
-        for client_id, sequence, checksum, conflict_key in self._sessions.get(slot, ()):
+        for client_id, sequence, checksum, conflict_key, refusal in self._sessions.get(slot, ()):
             state.sessions.add(
-                client_id=client_id, sequence=sequence, checksum=checksum, conflict_key=conflict_key
+                client_id=client_id,
+                sequence=sequence,
+                checksum=checksum,
+                conflict_key=conflict_key,
+                refusal=refusal,
             )
         return state
 
@@ -210,8 +232,8 @@ class StateMachine:
             self.read[state.slot] = tuple(state.read)
         if state.sessions:
             self._sessions[state.slot] = tuple(
-                (stored.client_id, stored.sequence, stored.checksum, stored.conflict_key)
-                for stored in state.sessions
+                (last.client_id, last.sequence, last.checksum, last.conflict_key, last.refusal)
+                for last in state.sessions
             )
 
     # Snapshots, for state transfer.
@@ -278,11 +300,13 @@ class StateMachine:
 
 def _outcome_of_retry(write: epaxos_pb2.BatchedWrite, session: Session) -> OperationError | None:
     """Return the error, if any, for a write that is no newer than its client's ``session``."""
-    client_id, sequence, checksum, conflict_key = session
+    client_id, sequence, checksum, conflict_key, refusal = session
     if write.sequence < sequence:
         return Indefinite("SUPERSEDED", "a later write by this client is already applied")
     if write.checksum != checksum:
         return reused_write_id_error(storage_pb2.WriteId(client_id=client_id, sequence=sequence))
+    if refusal:
+        return InvalidRequest(refusal)
     return conflict_error(conflict_key) if conflict_key else None
 
 

@@ -202,6 +202,7 @@ class BatchedWrite(_message.Message):
     CHECKSUM_FIELD_NUMBER: _builtins.int
     CHECKS_FIELD_NUMBER: _builtins.int
     VERSIONS_FIELD_NUMBER: _builtins.int
+    UPDATE_FIELD_NUMBER: _builtins.int
     client_id: _builtins.str
     sequence: _builtins.int
     client_slot: _builtins.int
@@ -211,6 +212,10 @@ class BatchedWrite(_message.Message):
     def checks(self) -> _containers.RepeatedCompositeFieldContainer[_storage_pb2.TransactCheck]: ...
     @_builtins.property
     def versions(self) -> _containers.RepeatedCompositeFieldContainer[Global___StoredKey]: ...
+    @_builtins.property
+    def update(self) -> _storage_pb2.PutRequest:
+        """a counter or set update, instead of `versions`"""
+
     def __init__(
         self,
         *,
@@ -220,10 +225,11 @@ class BatchedWrite(_message.Message):
         checksum: _builtins.int = ...,
         checks: _abc.Iterable[_storage_pb2.TransactCheck] | None = ...,
         versions: _abc.Iterable[Global___StoredKey] | None = ...,
+        update: _storage_pb2.PutRequest | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["update", b"update"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["checks", b"checks", "checksum", b"checksum", "client_id", b"client_id", "client_slot", b"client_slot", "sequence", b"sequence", "versions", b"versions"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["checks", b"checks", "checksum", b"checksum", "client_id", b"client_id", "client_slot", b"client_slot", "sequence", b"sequence", "update", b"update", "versions", b"versions"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -861,12 +867,15 @@ class SlotSession(_message.Message):
     SEQUENCE_FIELD_NUMBER: _builtins.int
     CHECKSUM_FIELD_NUMBER: _builtins.int
     CONFLICT_KEY_FIELD_NUMBER: _builtins.int
+    REFUSAL_FIELD_NUMBER: _builtins.int
     client_id: _builtins.str
     sequence: _builtins.int
     checksum: _builtins.int
     """CRC-32 of the keys and values written"""
     conflict_key: _builtins.str
-    """the key that did not have the expected value; empty: it was applied"""
+    """the key that did not have the expected value; empty: none"""
+    refusal: _builtins.str
+    """why a counter or set update was refused; empty: it was not"""
     def __init__(
         self,
         *,
@@ -874,10 +883,11 @@ class SlotSession(_message.Message):
         sequence: _builtins.int = ...,
         checksum: _builtins.int = ...,
         conflict_key: _builtins.str = ...,
+        refusal: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["checksum", b"checksum", "client_id", b"client_id", "conflict_key", b"conflict_key", "sequence", b"sequence"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["checksum", b"checksum", "client_id", b"client_id", "conflict_key", b"conflict_key", "refusal", b"refusal", "sequence", b"sequence"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
@@ -12,6 +12,7 @@ from replication.backends.models import load_models
 from replication.compat import wrong_engine_overrides
 from replication.errors import ConfigError, UnknownName
 from replication.portability import require_linux
+from replication.promises import Promises
 from replication.protocol import Backend, Family
 from replication.v1 import storage_pb2
 from replication.wording.error_location import format_error_location
@@ -167,4 +168,19 @@ def load_model_backend(name: str) -> Backend:
     if model.write_level:
         level = storage_pb2.Consistency.Value(f"CONSISTENCY_{model.write_level.upper()}")
         backend = replace(backend, consistencies=backend.consistencies | {level})
-    return replace(backend, name=LIKE + known, title=title, model=model)
+    promises = _ModelPromises(backend.promises)
+    return replace(backend, name=LIKE + known, title=title, model=model, promises=promises)
+
+
+@dataclass(frozen=True, slots=True)
+class _ModelPromises:
+    """The guarantees of a model: those of its protocol, without counters and sets in a log.
+
+    Those depend on our client sessions, and say nothing about the product's own updates.
+    """
+
+    of_protocol: Callable[[Any, int], Promises]
+
+    def __call__(self, settings: Any, members: int) -> Promises:
+        promises = self.of_protocol(settings, members)
+        return replace(promises, counters_and_sets=False) if promises.one_order else promises

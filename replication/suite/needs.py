@@ -39,7 +39,8 @@ def unmet_reason(needs: NeedsTable, backend: Backend, promises: Promises) -> str
     levels = {storage_pb2.Consistency.Name(level) for level in backend.consistencies}
     if needs.reads and f"CONSISTENCY_{needs.reads.upper()}" not in levels:
         return f'our client for {title} has no read level "{needs.reads}"'
-    if needs.update == "crdt" and not promises.counters_and_sets and "versions" not in adjustable:
+    has_crdts = promises.counters_and_sets and not promises.one_order
+    if needs.update == "crdt" and not has_crdts and "versions" not in adjustable:
         return f"our client for {title} has no CRDT counters and sets"
     return ""
 

@@ -99,12 +99,13 @@ class _UpdateEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Update.ValueTy
     UPDATE_ADD: _Update.ValueType  # 2
     """adds `value`, which must not contain a comma, to a set"""
     UPDATE_REMOVE: _Update.ValueType  # 3
-    """removes the additions of the element `value` that `context` covers"""
+    """removes the element `value`; from a CRDT, the additions that `context` covers"""
 
 class Update(_Update, metaclass=_UpdateEnumTypeWrapper):
     """How a put changes the stored value. Every backend supports replacing it. The other updates make
-    the key a counter or a set (a CRDT) that replicas merge: they need no preceding read and create
-    no siblings. Both are read as one version; see GetResponse.
+    the key a counter or a set, which concurrent clients change without conflicts. Both are read as
+    one version; see GetResponse. Dynamo merges them as CRDTs. Raft and EPaxos apply each update in
+    the order of the key's writes, and refuse it if the key holds a plain value or the other type.
     """
 
 UPDATE_UNSPECIFIED: Update.ValueType  # 0
@@ -114,7 +115,7 @@ UPDATE_INCREMENT: Update.ValueType  # 1
 UPDATE_ADD: Update.ValueType  # 2
 """adds `value`, which must not contain a comma, to a set"""
 UPDATE_REMOVE: Update.ValueType  # 3
-"""removes the additions of the element `value` that `context` covers"""
+"""removes the element `value`; from a CRDT, the additions that `context` covers"""
 Global___Update: _TypeAlias = Update  # noqa: Y015
 
 @_typing.final

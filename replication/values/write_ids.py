@@ -5,6 +5,7 @@ quorum sizes may differ from those of the first attempt, so they are not compare
 """
 
 from typing import TypeAlias
+from zlib import crc32
 
 from replication.errors import InvalidRequest
 from replication.v1 import storage_pb2, versions_pb2
@@ -21,6 +22,12 @@ def reused_write_id_error(write_id: storage_pb2.WriteId) -> InvalidRequest:
         f"write id {write_id.client_id}:{write_id.sequence} was already used for a different key "
         "or value; use a new sequence number for each write"
     )
+
+
+def update_checksum(update: storage_pb2.PutRequest) -> int:
+    """Return the CRC-32 of the kind, key and value of a counter or set update."""
+    key = update.key.encode()
+    return crc32(update.value, crc32(b"%d %d %b" % (update.update, len(key), key)))
 
 
 def is_retry_of(original: Version, body: SingleKeyWrite) -> bool:

@@ -47,7 +47,8 @@ def conflict_error(key: str) -> Conflict:
 def versions_written_by(command: Command) -> Sequence[tuple[str, storage_pb2.Version]]:
     """Return the keys that a command changes, and their new versions.
 
-    A delete leaves a tombstone: a read must be able to say which delete it saw.
+    A delete leaves a tombstone: a read must be able to say which delete it saw. Of a counter or set
+    update, only the key and the write id are final: ``ordered_updates`` computes its version.
     """
     first = command.write_id
     if isinstance(command, storage_pb2.TransactRequest):

@@ -7,10 +7,10 @@ import pytest
 from leader.sharded import ShardedSettings
 from leader.v1 import sharded_pb2
 from leader.v1.sharded_pb2 import Transaction
-from replication.errors import Conflict, LeadershipLost, OperationError
+from replication.errors import Conflict, InvalidRequest, LeadershipLost, OperationError
 from replication.protocol import NodeId, Response
 from replication.v1 import control_pb2, storage_pb2
-from tests.support.harness.raft_cluster import MS, SECOND, get, put
+from tests.support.harness.raft_cluster import MS, SECOND, get, put, update
 from tests.support.harness.sharded_cluster import NO_MAINTENANCE, ShardedCluster, read_result
 
 
@@ -233,3 +233,28 @@ def test_a_leader_that_does_not_know_the_next_range_broadcasts() -> None:
         answer = cluster.replies[number]
         assert isinstance(answer, storage_pb2.TransactResponse)
     assert [item.versions[0].value for item in answer.reads] == [b"2", b"2"]
+
+
+def test_an_increment_waits_for_a_transaction_that_has_checked_its_counter() -> None:
+    cluster = Accounts()
+    cluster.answer("n2", update("z", storage_pb2.UPDATE_INCREMENT, b"1", "d"))
+    transaction = update_all(b"2")
+    transaction.checks.add(key="z", expected=b"1")
+    cluster.step_filter = lambda _, step: step.step != Transaction.STEP_PREPARED
+    request_id = cluster.submit("n1", transaction)
+    cluster.run(20 * MS)
+    increment = cluster.submit("n2", update("z", storage_pb2.UPDATE_INCREMENT, b"1", "e"))
+    cluster.run(100 * MS)
+    assert increment not in cluster.replies
+    cluster.step_filter = lambda *_: True
+    cluster.run(500 * MS)
+    assert isinstance(cluster.replies[request_id], storage_pb2.TransactResponse)
+    assert cluster.read("n2", "z") == [b"2"]
+
+
+def test_a_transaction_with_the_write_id_of_an_update_is_refused_in_all_ranges() -> None:
+    cluster = Accounts()
+    cluster.answer("n1", update("b", storage_pb2.UPDATE_INCREMENT, b"1", sequence=10))
+    assert isinstance(cluster.transact("n1", update_all(b"2", sequence=10)), InvalidRequest)
+    assert cluster.values() == [b"1"] * 3
+    assert cluster.is_idle()

@@ -12,8 +12,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from leader.raft import RaftSettings
-from leader.raft import backend as raft
 from leaderless.dynamo import DynamoSettings, backend
 from replication.errors import InvalidRequest, Overloaded
 from replication.protocol import Backend, validate_request
@@ -380,5 +378,4 @@ def test_updates_are_refused_unless_the_settings_support_counters_and_sets() -> 
         if kind is not Versions.DVV:
             refusal = problem(backend, DynamoSettings(versions=kind), increment("a1"))
             assert refusal == "dynamo with these settings has no counters and sets"
-    assert problem(raft, RaftSettings(), increment("a1")) is not None
-    assert problem(raft, RaftSettings(), put(KEY, "a1")) is None
+            assert problem(backend, DynamoSettings(versions=kind), put(KEY, "a1")) is None

@@ -78,6 +78,14 @@ def put(key: str, value: bytes, client: str = "c", sequence: int = 1) -> storage
     return storage_pb2.PutRequest(key=key, value=value, write_id=write_id)
 
 
+def update(
+    key: str, kind: storage_pb2.Update.ValueType, value: bytes, client: str = "c", sequence: int = 1
+) -> storage_pb2.PutRequest:
+    body = put(key, value, client, sequence)
+    body.update = kind
+    return body
+
+
 def delete(key: str, client: str = "c", sequence: int = 1) -> storage_pb2.DeleteRequest:
     write_id = storage_pb2.WriteId(client_id=client, sequence=sequence)
     return storage_pb2.DeleteRequest(key=key, write_id=write_id)

@@ -4,15 +4,16 @@ from collections import deque
 from collections.abc import Iterable
 from functools import lru_cache
 from random import Random
-from typing import TypeAlias
+from typing import ClassVar, TypeAlias
 
 from google.protobuf.message import Message
 
 from leaderless.dynamo.anti_entropy import AntiEntropy
 from leaderless.dynamo.cleanup import UnownedKeyCleanup
 from leaderless.dynamo.compare_and_set import PaxosProposer
-from leaderless.dynamo.coordinator import Coordinator, RequestForwarder
+from leaderless.dynamo.coordinator import Coordinator
 from leaderless.dynamo.detector import SwimDetector, make_detector
+from leaderless.dynamo.forwarding import RequestForwarder
 from leaderless.dynamo.hints import HintedHandoff
 from leaderless.dynamo.membership import META_SPACE, RingManager
 from leaderless.dynamo.merkle import MerkleForest
@@ -30,6 +31,7 @@ from leaderless.dynamo.replica import FALLBACK_SPACE, ReplicaStore
 from leaderless.dynamo.retransmission import Retransmitter
 from leaderless.dynamo.ring import assign_partitions, make_ring
 from leaderless.dynamo.settings import CompareAndSet, DynamoSettings
+from leaderless.dynamo.shutdown import ShutdownNotices
 from leaderless.dynamo.tombstones import TombstoneCollector
 from leaderless.dynamo.writes import WriteCoordinator
 from leaderless.v1 import dynamo_pb2
@@ -64,11 +66,14 @@ TimedComponent: TypeAlias = (
     | TombstoneCollector
     | UnownedKeyCleanup
     | Retransmitter
+    | ShutdownNotices
 )
 
 
 class DynamoCore:
     """The state machine of one Dynamo node; implements ``replication.protocol.Core``."""
+
+    forwarder_type: ClassVar[type[RequestForwarder]] = RequestForwarder
 
     def __init__(self, membership: Membership, settings: DynamoSettings, rng: Random) -> None:
         self._membership = membership
@@ -139,7 +144,8 @@ class DynamoCore:
         self._coordinator = Coordinator(
             self._node, self._handoff, write_coordinator, self._proposer
         )
-        self._forwarder = RequestForwarder(self._node, self._coordinator)
+        self._forwarder = self.forwarder_type(self._node, self._coordinator)
+        self._shutdown = ShutdownNotices(self._node)
         self._anti_entropy = None
         if forest is not None:
             # Nodes should not all begin at once.
@@ -153,7 +159,8 @@ class DynamoCore:
         self._ring_manager.load(now, saved, initial)
         parts: tuple[TimedComponent | None, ...] = (
             *(self._handoff, self._ring_manager, self._proposer),
-            *(self._tombstones, self._leftover_cleanup, Retransmitter(self._node)),
+            *(self._tombstones, self._leftover_cleanup, Retransmitter(self._node, self._forwarder)),
+            self._shutdown,
         )
         self._timed_components = [part for part in parts if part is not None]
         self._node.emit_event(event_pb2.RoleChanged(role=event_pb2.ROLE_REPLICA))
@@ -167,6 +174,7 @@ class DynamoCore:
         """Handle a peer's message; the replies come with the next ``flush``."""
         assert isinstance(message, dynamo_pb2.DynamoMessage), "the host parses DynamoMessage"
         self._advance_failure_detector(now)
+        self._node.heard_ns[sender] = now.monotonic_ns
         same_life = self._node.peer_lifetime_ids.get(sender) == message.life
         if not same_life:
             # Process lifetimes are unordered, since a peer that lost its disk may restart with any
@@ -174,6 +182,8 @@ class DynamoCore:
             # The heartbeat lets a peer that has just started forward operations to this node.
             self._node.peer_lifetime_ids[sender] = message.life
             self._node.outbox.ensure_heartbeat(sender)
+            if self._shutdown.forget(sender):
+                self._handoff.schedule_check(now.monotonic_ns)
             self._forwarder.on_first_contact(now, sender)
         if message.epoch != self._node.outbox.epoch:
             self._ring_manager.on_peer_epoch(sender, message.epoch)
@@ -189,6 +199,10 @@ class DynamoCore:
         if kind == "batch":
             node.counters["stale_rings_refused"] += stale
             self._on_batch(now, sender, message.batch, stale)
+        elif kind == "heartbeat":
+            if same_life and message.heartbeat.wants_reply:
+                node.outbox.ensure_heartbeat(sender)
+            self._shutdown.on_heartbeat(now, sender, message.heartbeat)
         elif kind == "movement":
             self._ring_manager.receive(now, sender, message.movement)
         elif kind == "anti_entropy" and self._anti_entropy is not None:
@@ -218,7 +232,7 @@ class DynamoCore:
             if self._node.name in replicas:
                 self._coordinator.start_operation(now, request_id, body, deadline_ns)
             else:
-                self._forwarder.forward(now, request_id, body, replicas, deadline_ns)
+                self._forwarder.forward(now, request_id, body, deadline_ns)
         return []
 
     def wake(self, now: Instant) -> list[Effect]:
@@ -258,7 +272,15 @@ class DynamoCore:
         ):
             if part.changed:
                 writes += part.take_writes()
+        self._shutdown.flush()
         return node.outbox.flush(writes)
+
+    def begin_drain(self, now: Instant) -> None:
+        """Announce this node's shutdown, and refuse forwarded operations from now on."""
+        self._shutdown.announce(now)
+
+    def is_drained(self) -> bool:
+        return self._shutdown.is_acknowledged()
 
     def status(self) -> control_pb2.NodeStatus:
         node = self._node

@@ -139,6 +139,7 @@ class Outbox:
         self._open_bytes: dict[NodeId, int] = {}
         # The peers whose open message must wait for the disk.
         self._peers_awaiting_sync: set[NodeId] = set()
+        self._peers_asked: set[NodeId] = set()  # for a heartbeat, in this round
         self._sends: list[Effect] = []
         self._replies: list[Effect] = []
         self._observations: list[Effect] = []
@@ -175,7 +176,16 @@ class Outbox:
     def ensure_heartbeat(self, peer: NodeId) -> None:
         """Queue a heartbeat to ``peer``, unless a batch for that peer is already queued."""
         if peer not in self._open_messages:
-            self.send(peer, dynamo_pb2.DynamoMessage(heartbeat=dynamo_pb2.Heartbeat()))
+            self.send_heartbeat(peer, dynamo_pb2.Heartbeat())
+
+    def request_heartbeat(self, peer: NodeId) -> None:
+        """Ask ``peer`` for a heartbeat, at most once in a round."""
+        if peer not in self._peers_asked:
+            self._peers_asked.add(peer)
+            self.send_heartbeat(peer, dynamo_pb2.Heartbeat(wants_reply=True))
+
+    def send_heartbeat(self, peer: NodeId, heartbeat: dynamo_pb2.Heartbeat) -> None:
+        self.send(peer, dynamo_pb2.DynamoMessage(heartbeat=heartbeat))
 
     def update_client_ring(self, request_id: RequestId, known_version: int, ring: Ring) -> None:
         """Add the current ``ring`` to a request's response if the client's is older (§6.4)."""
@@ -211,6 +221,7 @@ class Outbox:
         effects += self._observations
         self._open_messages, self._sends, self._replies, self._observations = {}, [], [], []
         self._peers_awaiting_sync = set()
+        self._peers_asked.clear()
         return effects
 
     def _open_message(self, peer: NodeId) -> dynamo_pb2.DynamoMessage:
@@ -259,6 +270,9 @@ class Node:
     detector: FailureDetector = field(init=False)
     # The last known lifetime of each peer.
     peer_lifetime_ids: dict[NodeId, int] = field(default_factory=dict)
+    heard_ns: dict[NodeId, int] = field(default_factory=dict)  # each peer's latest message
+    stopped_peers: set[NodeId] = field(default_factory=set)  # see ``shutdown``
+    is_stopping: bool = False
     counters: Counter[str] = field(default_factory=lambda: Counter(dict.fromkeys(COUNTERS, 0)))
     is_member: bool = True
     served_cache: dict[tuple[NodeId, ...], storage_pb2.Served] = field(default_factory=dict)
@@ -428,4 +442,4 @@ class Node:
         A node that is not a member gets no heartbeats, and takes all others to be alive.
         """
         own = replica == self.name or not self.is_member
-        return own or self.detector.is_alive(replica)
+        return own or (replica not in self.stopped_peers and self.detector.is_alive(replica))

@@ -294,13 +294,17 @@ class PendingRead:
 
 @dataclass(slots=True)
 class PendingForward:
-    """A client operation that this node forwarded to a coordinator, awaiting its reply."""
+    """A client operation that waits for a coordinator's reply, or for contact with a primary."""
 
     request_id: RequestId
+    body: KeyRequestBody
     quorum_size: int  # R or W
-    coordinator: NodeId  # empty while no primary is known yet and nothing was sent
-    began_ns: int = 0
-    message: dynamo_pb2.Forward | None = None  # as first sent
+    halfway_ns: int  # between its arrival and its deadline
+    deadline_ns: int
+    # By awaited coordinator: the time and the message as first sent. Only a read has several.
+    sent: dict[NodeId, tuple[int, dynamo_pb2.Forward]] = field(default_factory=dict)
+    tried: set[NodeId] = field(default_factory=set)  # all coordinators so far
+    refusal: OperationError | None = None  # the latest
 
 
 @dataclass(slots=True)

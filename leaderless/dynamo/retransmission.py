@@ -12,6 +12,7 @@ deduplicates forwarded writes.
 
 from heapq import heappop, heappush
 
+from leaderless.dynamo.forwarding import RequestForwarder
 from leaderless.dynamo.node import Node
 from leaderless.dynamo.quorum import PendingForward, PendingRead, PendingWrite
 from leaderless.dynamo.response_times import ResponseTimes
@@ -28,7 +29,8 @@ class Retransmitter:
     It waits for ``retransmit_ns`` or twice the peer's response time, whichever is longer.
     """
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Node, forwarder: RequestForwarder) -> None:
+        self._forwarder = forwarder
         self._node = node
 
     def wake_at(self) -> int | None:
@@ -55,6 +57,8 @@ class Retransmitter:
                         # A lower bound: it backs off the timeout and marks a silent peer as slow.
                         times.record(now_ns, peer, sent_ns)
                         self._retransmit(now_ns, peer, number, operation)
+                    if isinstance(operation, PendingForward):
+                        self._forwarder.on_overdue(now_ns, number, operation)
                 sent_ns, due_ns = now_ns, now_ns + node.settings.retransmit_ns
             heappush(timers, (due_ns, number, sent_ns))
 
@@ -68,7 +72,7 @@ class Retransmitter:
         """Return the response times for this kind of operation, and the peers it waits for."""
         node = self._node
         if isinstance(operation, PendingForward):
-            return node.coordinator_times, [operation.coordinator]
+            return node.coordinator_times, list(operation.sent)
         if isinstance(operation, PendingWrite):
             peers = [
                 peer for peer in operation.targets.recipients if peer not in operation.acknowledged
@@ -87,10 +91,10 @@ class Retransmitter:
         outbox = self._node.outbox
         self._node.counters["retransmissions"] += 1
         if isinstance(operation, PendingForward):
-            assert operation.message is not None, "a timer is started when the message is sent"
-            forwards = outbox.request_batch(peer, operation.message.ByteSize()).forwards
-            forwards.append(operation.message)
-            forwards[-1].budget_ns -= now_ns - operation.began_ns
+            sent_ns, message = operation.sent[peer]
+            forwards = outbox.request_batch(peer, message.ByteSize()).forwards
+            forwards.append(message)
+            forwards[-1].budget_ns -= now_ns - sent_ns
         elif isinstance(operation, PendingWrite):
             encoded = encode(operation.write.siblings)
             store = build_store_request(number, operation.write, encoded)

@@ -92,18 +92,33 @@ Global___DynamoMessage: _TypeAlias = DynamoMessage  # noqa: Y015
 
 @_typing.final
 class Heartbeat(_message.Message):
-    """Sent when there is no other message for the peer."""
+    """Sent when there is no other message for the peer, or with one of these fields."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    WANTS_REPLY_FIELD_NUMBER: _builtins.int
+    STOPPING_FIELD_NUMBER: _builtins.int
+    STOPPED_LIFE_FIELD_NUMBER: _builtins.int
+    wants_reply: _builtins.bool
+    """the sender has not heard from the receiver yet"""
+    stopping: _builtins.bool
+    """the sender is about to exit"""
+    stopped_life: _builtins.int
+    """Acknowledges `stopping`: no operation waits for this process lifetime of the receiver."""
     def __init__(
         self,
+        *,
+        wants_reply: _builtins.bool = ...,
+        stopping: _builtins.bool = ...,
+        stopped_life: _builtins.int | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_stopped_life", b"_stopped_life", "stopped_life", b"stopped_life"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_stopped_life", b"_stopped_life", "stopped_life", b"stopped_life", "stopping", b"stopping", "wants_reply", b"wants_reply"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__stopped_life: _TypeAlias = _typing.Literal["stopped_life"]  # noqa: Y015
+    _WhichOneofArgType__stopped_life: _TypeAlias = _typing.Literal["_stopped_life", b"_stopped_life"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__stopped_life) -> _WhichOneofReturnType__stopped_life | None: ...
 
 Global___Heartbeat: _TypeAlias = Heartbeat  # noqa: Y015
 

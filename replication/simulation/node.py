@@ -18,6 +18,7 @@ from replication.errors import Indefinite, Overloaded, Unreachable
 from replication.node.admission import check_admission
 from replication.node.clock import ClockFault, FaultyClock
 from replication.node.cpu_limit import CpuLimit
+from replication.node.draining import DrainingCore
 from replication.node.invariants import Frame, Invariants, Turn
 from replication.node.messages import wrap_event
 from replication.node.progress import (
@@ -138,6 +139,7 @@ class VirtualNode:
         self._resumed = False
         self._held: _HeldStep | None = None
         self.draining = False  # takes no new operations; those in flight may end
+        self._core_to_drain: DrainingCore | None = None  # until it is notified
 
     # Process lifecycle.
 
@@ -235,6 +237,14 @@ class VirtualNode:
             # A refused write still ends its process.
             performer.exit_if_write_refused()
 
+    def begin_drain(self) -> None:
+        """Refuse new operations, and notify the core in its next turn."""
+        self.draining = True
+        if isinstance(self.core, DrainingCore):
+            self._core_to_drain = self.core
+            if not self._turn_due and not self.paused:
+                self._schedule_turn()
+
     def exit(self) -> None:
         """Shut the process down cleanly, after syncing all its writes."""
         self._record_event(event_pb2.NodeStopping(reason="shutdown requested"))
@@ -242,7 +252,11 @@ class VirtualNode:
         self.kill()
 
     @property
-    def is_idle(self) -> bool:
+    def is_drained(self) -> bool:
+        """Whether no client or peer waits for this node, after ``begin_drain``."""
+        core = self.core
+        if isinstance(core, DrainingCore) and (self._core_to_drain or not core.is_drained()):
+            return False
         return not (self.calls or self._frames or self._performer.syncing or self._held)
 
     # For probes.
@@ -354,6 +368,9 @@ class VirtualNode:
                 cost_ns = self._submit_requests(core, instant, effects, cost_ns)
             if due:
                 effects += core.wake(instant)
+            if self._core_to_drain is not None:
+                self._core_to_drain.begin_drain(instant)
+                self._core_to_drain = None
             self._end_turn(core, instant, effects, cost_ns, frames, led)
         except Exception as error:
             raise CoreFailed(self.name, error) from error

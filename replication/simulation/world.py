@@ -298,7 +298,7 @@ class World:
     def _drain(self, shutdown: tuple[NodeId, int, StopCallback]) -> None:
         name, life, stopped = shutdown
         if self.nodes[name].incarnation == life:
-            self.nodes[name].draining = True
+            self.nodes[name].begin_drain()
         self._wait_for_drain((name, life, self.now_ns + DRAIN_NS, stopped))
 
     def _wait_for_drain(self, shutdown: tuple[NodeId, int, int, StopCallback]) -> None:
@@ -306,7 +306,7 @@ class World:
         node = self.nodes[name]
         if node.incarnation != life or not node.alive:
             stopped(False)
-        elif node.paused or not (node.is_idle or self.now_ns >= deadline_ns):
+        elif node.paused or not (node.is_drained or self.now_ns >= deadline_ns):
             self.timeline.schedule_after(MILLISECOND_NS, self._wait_for_drain, shutdown)
         else:
             node.exit()

@@ -1,0 +1,236 @@
+"""Forwards an operation from a node that does not store its key to one that does (Dynamo §4.5).
+
+A write has one coordinator at a time, because a second one would give it a second dot. It moves to
+another replica only after a refusal, which is final: a duplicate of the message gets the same
+reply. A read has no effect, so it also goes to another replica if the first is late.
+"""
+
+from dataclasses import replace
+
+from leaderless.dynamo.coordinator import Coordinator
+from leaderless.dynamo.node import Node
+from leaderless.dynamo.quorum import (
+    DuplicateFilter,
+    KeyRequestBody,
+    PendingForward,
+    allows_fallback_nodes,
+    operation_timeout_ns,
+    required_quorum,
+)
+from leaderless.dynamo.regions import eligible_replicas
+from leaderless.dynamo.settings import Quorum
+from leaderless.v1 import dynamo_pb2
+from replication.errors import OperationError, Overloaded, QuorumTimeout, QuorumUnreachable
+from replication.node.messages import FIELD_BY_TYPE, unpack_result
+from replication.protocol import REQUEST_IDS_PER_LIFETIME, Instant, NodeId, RequestId
+from replication.v1 import storage_pb2
+
+
+class RequestForwarder:
+    """Forwards client operations to a replica of the key, and accepts forwarded operations.
+
+    The replica's answer is relayed as it is, so ``Served.node`` names the node that really served.
+    """
+
+    def __init__(self, node: Node, coordinator: Coordinator) -> None:
+        self._node = node
+        self._coordinator = coordinator
+        # By sender and its process lifetime.
+        self._duplicate_filters: dict[tuple[NodeId, int], DuplicateFilter] = {}
+
+    def forward(
+        self, now: Instant, request_id: RequestId, body: KeyRequestBody, deadline_ns: int
+    ) -> None:
+        """Send the operation to the first primary of its key that is alive and not slow.
+
+        That node checks whether a quorum is reachable. If this node has not heard from a primary
+        yet, as after its start, the operation waits for the first contact.
+        """
+        node, now_ns = self._node, now.monotonic_ns
+        try:
+            needed = required_quorum(body, node.settings).replicas
+            self._coordinator.require_capacity()
+        except OperationError as refusal:
+            node.reply_with_error(request_id, refusal)
+            return
+        deadline_ns = min(deadline_ns, now_ns + operation_timeout_ns(body, node.settings))
+        halfway_ns = (now_ns + deadline_ns) // 2
+        self._route(now, PendingForward(request_id, body, needed, halfway_ns, deadline_ns))
+
+    def on_first_contact(self, now: Instant, peer: NodeId) -> None:
+        """Forward the operations that were waiting for a first message from ``peer``."""
+        for number, item in self._node.pending.items():
+            if isinstance(item, PendingForward) and not item.sent and peer in self._primaries(item):
+                self._node.pending.remove(number)
+                self._route(now, item)
+
+    def on_overdue(self, now_ns: int, number: int, operation: PendingForward) -> None:
+        """Look for a further coordinator of an operation whose retransmission timer has fired."""
+        if not operation.sent:
+            self._contact_unknown_primaries(operation)
+        elif self._should_hedge(now_ns, operation):
+            excluded = (self._node.name, *operation.tried)
+            if others := [peer for peer in self._live_primaries(operation) if peer not in excluded]:
+                self._send(now_ns, number, operation, others)
+
+    def relay_reply(self, now: Instant, sender: NodeId, message: dynamo_pb2.Forwarded) -> None:
+        """Pass a coordinator's result to the client, or try another replica after a refusal."""
+        node = self._node
+        operation = node.pending.get(message.number)
+        if not isinstance(operation, PendingForward) or sender not in operation.sent:
+            return
+        was_asked_last = sender == next(reversed(operation.sent))
+        sent_ns, _ = operation.sent.pop(sender)
+        node.coordinator_times.record(now.monotonic_ns, sender, sent_ns)
+        result = unpack_result(message)
+        if not (isinstance(result, OperationError) and self._should_reroute(result)):
+            node.pending.remove(message.number)
+            node.outbox.reply(operation.request_id, result)
+        elif was_asked_last:  # otherwise the read has moved on already
+            node.pending.remove(message.number)
+            self._route(now, replace(operation, sent={}, refusal=result))
+
+    def on_forwarded_request(
+        self, now: Instant, sender: NodeId, message: dynamo_pb2.Forward
+    ) -> None:
+        """Coordinate an operation forwarded by ``sender``; a write runs at most once.
+
+        A message addressed to this node before its last restart is ignored: the earlier process may
+        have coordinated it already, or have answered that it had no effect.
+        """
+        if message.life != self._node.lifetime_id:
+            return
+        life = (sender, message.number // REQUEST_IDS_PER_LIFETIME)
+        origin = (sender, message.number)
+        duplicates = self._duplicate_filters.setdefault(life, DuplicateFilter())
+        if not duplicates.add_if_new(message.number):
+            replies = self._node.forward_replies
+            if origin not in replies:
+                return  # still in progress, or very old
+            if (reply := replies[origin]) is not None:
+                self._node.outbox.batch_after_sync(sender, reply.ByteSize()).forwarded.append(reply)
+                return
+            del replies[origin]  # a read: its reply may be large, so it is redone and not kept
+        if self._node.is_stopping:
+            self._node.reply_with_error(origin, Overloaded(f"{self._node.name} is stopping"))
+            return
+        kind = message.WhichOneof("request")
+        assert kind is not None, "a forwarded message always contains a request"
+        body: KeyRequestBody = getattr(message, kind)
+        primary = self._node.name in self._node.ring.preference_list(body.key)
+        if not primary and not allows_fallback_nodes(body, self._node.settings):
+            text = f"{self._node.name} is not a replica of the key: the nodes' rings differ"
+            self._node.reply_with_error(origin, Overloaded(text))
+            return
+        deadline_ns = now.monotonic_ns + message.budget_ns
+        self._coordinator.start_operation(now, origin, body, deadline_ns)
+
+    # When to use another replica.
+
+    def _should_await_contact(self, now_ns: int, operation: PendingForward) -> bool:
+        """Return whether to wait for a primary; a fallback or a retry needs the remaining time."""
+        return now_ns < operation.halfway_ns
+
+    def _should_reroute(self, error: OperationError) -> bool:
+        """Return whether ``error`` is definite, and another replica might not return it."""
+        return isinstance(error, Overloaded | QuorumUnreachable)
+
+    def _should_hedge(self, now_ns: int, operation: PendingForward) -> bool:
+        """Return whether to send a late operation to one more coordinator.
+
+        A coordinator that still sends other messages is probably just busy. It gets more time,
+        since repeating its reads elsewhere would add to the load.
+        """
+        if not isinstance(operation.body, storage_pb2.GetRequest):
+            return False
+        silent_since_ns = now_ns - self._node.settings.retransmit_ns
+        is_silent = all(self._node.heard_ns[peer] <= silent_since_ns for peer in operation.sent)
+        return is_silent or now_ns >= operation.halfway_ns
+
+    # Routing.
+
+    def _route(self, now: Instant, operation: PendingForward) -> None:
+        """Find a coordinator for an operation that is not pending and has had no effect."""
+        node, now_ns = self._node, now.monotonic_ns
+        primaries = self._live_primaries(operation)
+        if (
+            operation.tried.issuperset(primaries)
+            and self._should_await_contact(now_ns, operation)
+            and self._contact_unknown_primaries(operation)
+        ):
+            number = node.pending.add(operation, operation.halfway_ns, self._route)
+            node.start_retransmit_timer(now_ns, number)
+            return
+        candidates = primaries or self._live_fallbacks(operation.body)
+        untried = [peer for peer in candidates if peer not in operation.tried]
+        if not untried or now_ns >= operation.deadline_ns:
+            self._refuse(operation)
+        elif node.name in untried:
+            self._coordinator.start_operation(
+                now, operation.request_id, operation.body, operation.deadline_ns
+            )
+        else:
+            number = node.pending.add(operation, operation.deadline_ns, self._on_timeout)
+            node.start_retransmit_timer(now_ns, number)
+            node.counters["forwarded"] += not operation.tried
+            self._send(now_ns, number, operation, untried)
+
+    def _send(
+        self, now_ns: int, number: int, operation: PendingForward, candidates: list[NodeId]
+    ) -> None:
+        """Send the operation to the first of ``candidates`` that is not slow."""
+        node, body = self._node, operation.body
+        fast = node.replica_times.exclude_slow_peers(now_ns, candidates)
+        target = node.coordinator_times.exclude_slow_peers(now_ns, fast)[0]
+        # The coordinator gives up a little sooner, so that its own answer arrives in time.
+        budget_ns = (operation.deadline_ns - now_ns) * 9 // 10
+        life = node.peer_lifetime_ids[target]
+        message = dynamo_pb2.Forward(number=number, budget_ns=budget_ns, life=life)
+        getattr(message, FIELD_BY_TYPE[type(body)]).CopyFrom(body)
+        operation.tried.add(target)
+        operation.sent[target] = now_ns, message
+        node.outbox.request_batch(target, body.ByteSize()).forwards.append(message)
+
+    def _contact_unknown_primaries(self, operation: PendingForward) -> bool:
+        """Ask each primary that is neither known nor suspected to reply; False if there is none."""
+        node = self._node
+        unknown = [
+            primary
+            for primary in self._primaries(operation)
+            if node.is_alive(primary) and not self._can_coordinate(primary)
+        ]
+        for primary in unknown:
+            node.outbox.request_heartbeat(primary)
+        return bool(unknown)
+
+    def _primaries(self, operation: PendingForward) -> tuple[NodeId, ...]:
+        body = operation.body
+        return eligible_replicas(self._node, body, self._node.ring.preference_list(body.key))
+
+    def _live_primaries(self, operation: PendingForward) -> list[NodeId]:
+        return list(filter(self._can_coordinate, self._primaries(operation)))
+
+    def _live_fallbacks(self, body: KeyRequestBody) -> list[NodeId]:
+        node = self._node
+        if not allows_fallback_nodes(body, node.settings):
+            return []
+        if node.settings.quorum is Quorum.STRICT:
+            return [node.name]
+        fallbacks = list(filter(self._can_coordinate, node.ring.fallback_nodes(body.key)))
+        return fallbacks[: node.settings.n]
+
+    def _can_coordinate(self, replica: NodeId) -> bool:
+        # The message names the receiver's process lifetime, which must therefore be known.
+        known = replica == self._node.name or replica in self._node.peer_lifetime_ids
+        return known and self._node.is_alive(replica)
+
+    def _refuse(self, operation: PendingForward) -> None:
+        if operation.refusal is None:
+            error = QuorumUnreachable(operation.quorum_size, 0)
+            self._node.reply_with_error(operation.request_id, error)
+        else:  # its coordinator has counted it
+            self._node.outbox.reply(operation.request_id, operation.refusal)
+
+    def _on_timeout(self, now: Instant, operation: PendingForward) -> None:
+        """Fail an operation whose coordinator has not answered; it may have taken effect."""
+        self._node.reply_with_error(operation.request_id, QuorumTimeout(0, operation.quorum_size))

@@ -1,0 +1,166 @@
+"""A forwarding node finds a replica that can coordinate, and no write gets two coordinators.
+
+"acorn" is stored on n1, n2 and n3 of five nodes; n4 forwards.
+"""
+
+import pytest
+
+from leaderless.dynamo import DynamoSettings
+from leaderless.dynamo.settings import DetectorKind, Fanout, Quorum
+from replication.errors import Overloaded, QuorumTimeout, QuorumUnreachable
+from tests.support.harness.dynamo_cluster import MS, Cluster, compare_and_set, get, put
+
+KEY = "acorn"
+every_detector = pytest.mark.parametrize("detector", DetectorKind)
+every_request = pytest.mark.parametrize(
+    "body",
+    [get(KEY), put(KEY, "a1"), compare_and_set("a", 1, None, "x")],
+    ids=["get", "put", "cas"],
+)
+
+
+def begin_drain(cluster, node):
+    core, now = cluster.cores[node], cluster.instant(node)
+    core.begin_drain(now)
+    cluster.apply_effects(node, core.flush(now))
+
+
+def shut_down(cluster, node):
+    begin_drain(cluster, node)
+    cluster.deliver()
+    assert cluster.cores[node].is_drained()
+    cluster.stop(node)
+
+
+def immediate_result(cluster, node, body):
+    """Return the result of an operation that needs no timer."""
+    number = cluster.send(node, body)
+    cluster.deliver()
+    return cluster.replies[number]
+
+
+def coordinated(cluster, counter):
+    return {node: count for node in cluster.cores if (count := cluster.counters(node)[counter])}
+
+
+def test_read_moves_on_from_a_crashed_replica_at_the_first_retransmission():
+    cluster = Cluster()
+    cluster.stop("n1")
+    number = cluster.send("n4", get(KEY))
+    cluster.run(cluster.settings.retransmit_ns)
+    assert cluster.replies[number].served.node == "n2"
+
+
+def test_read_stays_longer_with_a_replica_that_is_heard():
+    cluster = Cluster(DynamoSettings(heartbeat_ns=10 * MS))
+    cluster.blocked_links.add(("n4", "n1"))
+    number = cluster.send("n4", get(KEY))
+    cluster.run(200 * MS)
+    assert not coordinated(cluster, "reads")
+    cluster.run(200 * MS)
+    assert cluster.replies[number].served.node == "n2"
+
+
+def test_unanswered_write_gets_no_second_coordinator():
+    cluster = Cluster()
+    cluster.blocked_links.add(("n1", "n4"))
+    assert cluster.result("n4", put(KEY, "a1")) == QuorumTimeout(0, 2)
+    assert coordinated(cluster, "writes") == {"n1": 1}
+
+
+def test_refused_write_moves_on_and_its_duplicate_stays_refused():
+    cluster = Cluster()
+    cluster.blocked_links |= {("n2", "n1"), ("n3", "n1")}
+    cluster.run(700 * MS)
+    number = cluster.send("n4", put(KEY, "a1"))
+    duplicates = list(cluster.queue)
+    cluster.deliver()
+    assert cluster.replies[number].served.node == "n2"
+    cluster.heal()
+    cluster.run(200 * MS)
+    cluster.queue += duplicates
+    cluster.deliver()
+    assert coordinated(cluster, "writes") == {"n2": 1}
+
+
+def test_write_that_every_replica_refuses_fails_definitely():
+    cluster = Cluster()
+    for node in ("n1", "n2", "n3"):
+        begin_drain(cluster, node)
+    cluster.queue.clear()
+    assert isinstance(immediate_result(cluster, "n4", put(KEY, "a1")), Overloaded)
+    assert coordinated(cluster, "overloaded") == {"n1": 1, "n2": 1, "n3": 1}
+    assert not coordinated(cluster, "writes")
+
+
+@every_detector
+@pytest.mark.parametrize("quorum", Quorum)
+def test_restarted_node_waits_for_its_first_contact(detector, quorum):
+    cluster = Cluster(DynamoSettings(detector=detector, quorum=quorum))
+    cluster.blocked_links |= {(peer, "n4") for peer in cluster.members}
+    cluster.start("n4")
+    number = cluster.send("n4", put(KEY, "a1"))
+    cluster.deliver()
+    cluster.heal()
+    cluster.run(cluster.settings.retransmit_ns)
+    assert cluster.replies[number].served.node in ("n1", "n2", "n3")
+
+
+@every_detector
+def test_node_that_restarts_in_isolation_refuses_in_time_for_a_retry(detector):
+    cluster = Cluster(DynamoSettings(detector=detector))
+    cluster.isolate("n4")
+    cluster.start("n4")
+    number = cluster.send("n4", put(KEY, "a1"), timeout_ns=200 * MS)
+    cluster.run(100 * MS)
+    assert cluster.replies[number] == QuorumUnreachable(2, 0)
+    cluster.heal()
+    cluster.run(300 * MS)
+    assert not coordinated(cluster, "writes")
+
+
+@every_detector
+@every_request
+def test_no_operation_waits_for_a_node_that_has_shut_down(detector, body):
+    cluster = Cluster(DynamoSettings(detector=detector, read_fanout=Fanout.DIGEST))
+    shut_down(cluster, "n1")
+    assert immediate_result(cluster, "n4", body).served.node == "n2"
+
+
+@every_request
+def test_stopping_node_stays_for_an_operation_that_is_on_its_way(body):
+    cluster = Cluster()
+    number = cluster.send("n4", body)
+    cluster.queue.clear()
+    begin_drain(cluster, "n1")
+    cluster.deliver()
+    assert not cluster.cores["n1"].is_drained()
+    cluster.run(cluster.settings.retransmit_ns)
+    assert cluster.replies[number].served.node == "n2"
+    assert cluster.cores["n1"].is_drained()
+
+
+@pytest.mark.parametrize("link", [("n1", "n4"), ("n4", "n1")])
+def test_lost_announcement_or_acknowledgement_is_repeated(link):
+    cluster = Cluster()
+    cluster.blocked_links.add(link)
+    begin_drain(cluster, "n1")
+    cluster.deliver()
+    assert not cluster.cores["n1"].is_drained()
+    cluster.heal()
+    cluster.run(cluster.settings.retransmit_ns)
+    assert cluster.cores["n1"].is_drained()
+
+
+@every_detector
+def test_restarted_node_is_used_again_despite_a_late_announcement(detector):
+    cluster = Cluster(DynamoSettings(detector=detector, anti_entropy_ns=0))
+    begin_drain(cluster, "n1")
+    announcements = list(cluster.queue)
+    shut_down(cluster, "n1")
+    cluster.write("n4", put(KEY, "a1"))
+    cluster.start("n1")
+    cluster.queue += announcements
+    cluster.run(100 * MS)
+    assert cluster.stored_writes("n1", KEY) == ["a1"]
+    assert immediate_result(cluster, "n4", get(KEY)).served.node == "n1"

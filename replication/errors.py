@@ -209,14 +209,15 @@ class QuorumUnreachable(OperationError):
 
 
 class Overloaded(OperationError):
-    """The node refused the request, without executing it, because its inbox is full."""
+    """The node refused the request, without executing it, because it is busy or ``stopping``."""
 
     definite = True
     grpc_status = "RESOURCE_EXHAUSTED"
     retry_after_ms = 50
 
-    def __init__(self, message: str = "the node's inbox is full") -> None:
-        super().__init__(message)
+    def __init__(self, message: str = "the node's inbox is full", stopping: bool = False) -> None:
+        super().__init__(message, {"stopping": "true"} if stopping else None)
+        self.stopping = bool(stopping)  # it is text when the error is decoded
 
 
 class Unreachable(OperationError):

@@ -119,9 +119,19 @@ class Promises:
         return not (self.one_order or self.durable or self.fresh or self.overlap or self.converges)
 
     @property
+    def has_leader_per_key(self) -> bool:
+        """Whether one node at a time accepts a key's writes: the only leader, or its range's."""
+        return self.has_leader or self.election is not None
+
+    @property
+    def deduplicates(self) -> bool:
+        """Whether a write that is resent to any other node takes effect once."""
+        return self.one_order and self.idempotent
+
+    @property
     def any_node_deduplicates(self) -> bool:
-        """Whether a write that is resent to any other node takes effect once, without a leader."""
-        return self.one_order and self.idempotent and not self.has_leader
+        """Whether the cluster deduplicates writes without a single leader."""
+        return self.deduplicates and not self.has_leader
 
     @property
     def partial_quorums(self) -> bool:

@@ -24,7 +24,7 @@ from pathlib import Path
 from random import Random
 from typing import Protocol, TypeAlias, runtime_checkable
 
-from replication.client.session import Attempt, AttemptSink
+from replication.client.attempts import Attempt, AttemptSink
 from replication.errors import NodeFailed as NodeFailed
 from replication.errors import ReplicationError
 from replication.history import LinkTotals, MachineReport, NodeEvent

@@ -1,6 +1,9 @@
 """The storage client: routing, retries, and the outcome of each operation.
 
-    session       one client's routing and retries (pure): the same on real and on virtual nodes
+    routing       the order of nodes for an operation (pure)
+    retries       the attempts of one request (pure)
+    recording     a workload client's operations, as history (pure)
+    session       combines these three: the same on real and on virtual nodes (pure)
     requests      builds requests, and records responses in the history (pure)
     final_reads   the final reads of all keys after healing (pure)
     command       routing and retries of an operator's command (pure)

@@ -1,58 +1,78 @@
-"""A client's failure detector: nodes that timed out are avoided, with exponential backoff."""
+"""The clients' failure detector for one node: an adaptive timeout and a circuit breaker.
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+A node is suspected once it has left all requests unanswered for most of its timeout, without
+waiting for a write's deadline. (Cassandra's Java driver also avoids a node that has requests in
+flight and has hardly responded for 200 ms.) After a timeout it stays suspected for a period that
+doubles each time, and then gets one request at a time until it answers.
+"""
 
-from replication.protocol import MILLISECOND_NS, NodeId
+from replication.protocol import MILLISECOND_NS
 
+ATTEMPT_TIMEOUT_NS_MIN = 250 * MILLISECOND_NS  # the wait for a nearby node before trying another
 SUSPICION_NS = 500 * MILLISECOND_NS
 SUSPICION_NS_MAX = 4_000 * MILLISECOND_NS
-
-
-@dataclass(slots=True)
-class _Suspicion:
-    until_ns: int
-    hints_until_ns: int  # until then, leader hints that name the node in ``terms`` are ignored
-    terms: Mapping[str, int]  # the latest term of each range that the client knew at the timeout
-    timeouts: int
+PEAK_DECAY = 8  # each answer lowers the peak latency by this fraction of it
 
 
 class FailureDetector:
-    """Tracks the nodes that one client avoids for a while because they timed out."""
+    """Tracks whether one node answers, and how long that may take."""
 
-    def __init__(self) -> None:
-        self._suspicions: dict[NodeId, _Suspicion] = {}
+    def __init__(self, network_ns: int) -> None:
+        """``network_ns`` is the time for the network round trips of one operation."""
+        self.in_flight = 0
+        self.answered_ns = -1  # the time of the last answer
+        # Twice the recent peak latency, so that a slow but live node gets to finish.
+        self.timeout_ns = self._timeout_ns_min = ATTEMPT_TIMEOUT_NS_MIN + network_ns
+        self._peak_ns = 0
+        self._silent_since_ns: int | None = None  # the first request after the last answer
+        self._overdue_ns = 0  # when the answer to that request became, or will become, overdue
+        self._timed_out_ns = 0
+        self._suspicion_ns = 0  # from then on; 0: no timeout since the last answer
 
-    def suspect(self, now_ns: int, node: NodeId, terms: Mapping[str, int]) -> None:
-        """Suspect ``node`` after a timeout, for a period that doubles with each timeout.
+    def record_request(self, now_ns: int) -> None:
+        self.in_flight += 1
+        if self._silent_since_ns is None:
+            self._silent_since_ns = now_ns
+            self._overdue_ns = now_ns + self.timeout_ns * 4 // 5
 
-        ``terms`` has the latest term that the client knows of each range, by its first key.
+    def record_answer(self, now_ns: int, latency_ns: int) -> None:
+        """Record a response or an error of the node, which may be its own timeout."""
+        self.in_flight -= 1
+        self.answered_ns = now_ns
+        self._silent_since_ns, self._suspicion_ns = None, 0
+        self._peak_ns = max(latency_ns, self._peak_ns - self._peak_ns // PEAK_DECAY)
+        self.timeout_ns = max(self._timeout_ns_min, 2 * self._peak_ns)
+
+    def record_cancellation(self) -> None:
+        """Record the end of a request that was not sent, or whose caller has left."""
+        self.in_flight -= 1
+        if not self.in_flight and not self._suspicion_ns:
+            self._silent_since_ns = None
+
+    def record_timeout(self, now_ns: int, sent_ns: int) -> None:
+        """Record that a request got no answer. Concurrent timeouts count as one."""
+        self.in_flight -= 1
+        if self._silent_since_ns is None or now_ns < self._overdue_ns:
+            return
+        if not self._suspicion_ns or sent_ns >= self._timed_out_ns:
+            self._timed_out_ns = now_ns
+            self._suspicion_ns = min(2 * self._suspicion_ns or SUSPICION_NS, SUSPICION_NS_MAX)
+
+    def is_suspected(self, now_ns: int) -> bool:
+        """Return whether other nodes should be tried first."""
+        if self._silent_since_ns is None or now_ns < self._overdue_ns:
+            return False
+        return self.in_flight > 0 or now_ns < self._timed_out_ns + self._suspicion_ns
+
+    def should_ignore_hint(self, now_ns: int, term_learned_ns: int) -> bool:
+        """Return whether to ignore a redirect to this node, because it has just become silent.
+
+        The other nodes may be about to replace it. A term that was learned during the silence
+        shows that they have not.
         """
-        before = self._suspicions.get(node)
-        timeouts = 1 if before is None else before.timeouts + 1
-        lasting_ns = min(SUSPICION_NS << (timeouts - 1), SUSPICION_NS_MAX)
-        self._suspicions[node] = _Suspicion(
-            now_ns + lasting_ns, now_ns + SUSPICION_NS, terms, timeouts
-        )
-
-    def clear(self, node: NodeId) -> None:
-        """Stop suspecting ``node``, because it has answered."""
-        self._suspicions.pop(node, None)
-
-    def is_suspected(self, now_ns: int, node: NodeId) -> bool:
-        """Return whether ``node`` timed out recently, so that others should be tried first."""
-        suspicion = self._suspicions.get(node)
-        return suspicion is not None and suspicion.until_ns > now_ns
-
-    def should_ignore_hint(self, now_ns: int, node: NodeId, first_key: str, term: int) -> bool:
-        """Return whether to ignore a redirect to ``node`` because it has just timed out.
-
-        A redirect whose ``term`` is later than the term known at the timeout is never ignored.
-        Each range counts its own terms, so only those of the range at ``first_key`` are compared.
-        """
-        suspicion = self._suspicions.get(node)
         return (
-            suspicion is not None
-            and suspicion.terms.get(first_key, 0) >= term
-            and suspicion.hints_until_ns > now_ns
+            self._silent_since_ns is not None
+            and term_learned_ns <= self._silent_since_ns
+            and self.is_suspected(now_ns)
+            and now_ns < max(self._overdue_ns, self._timed_out_ns) + SUSPICION_NS
         )

@@ -6,6 +6,7 @@ Keys whose read failed are read again. This module does no I/O.
 from collections.abc import Collection, Container, Iterable, Sequence
 
 from replication.client.requests import parse_consistency
+from replication.client.routing import Topology
 from replication.client.session import Session
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
@@ -58,7 +59,7 @@ def assign_final_reads_to_clients(
             f"final-{number + 1}", home, Route.FOLLOW, round_trip_ns=round_trip_ns
         )
         timeout_ns = max(plan.timing.operation_timeout_ns, TIMEOUT_NS_MIN)
-        session = Session(client, family, nodes, timeout_ns)
+        session = Session(client, Topology(family, nodes), timeout_ns)
         own_keys = keys[number::readers]
         work.append((session, plan_reads(client.name, own_keys, offered, 1 + attempt * key_count)))
     return work

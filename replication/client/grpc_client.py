@@ -20,7 +20,8 @@ import grpc.aio
 from google.rpc import error_details_pb2
 from grpc_status import rpc_status
 
-from replication.client.session import Attempt, AttemptSink, FinishedOperation, Session, Wait
+from replication.client.attempts import Attempt, AttemptSink, Wait
+from replication.client.session import FinishedOperation, Session
 from replication.errors import (
     ERROR_DOMAIN,
     Indefinite,

@@ -5,8 +5,6 @@ its own, so the failure detector never suspects it. Like the latency-aware polic
 drivers, a client avoids such a node for a while.
 """
 
-from collections import Counter
-
 from replication.protocol import MILLISECOND_NS, NodeId
 
 # A response is slow if it takes longer than SLOW_FACTOR times the client's usual one of the same
@@ -14,33 +12,40 @@ from replication.protocol import MILLISECOND_NS, NodeId
 SLOW_FACTOR = 4
 SMOOTHING = 8  # the usual latency is a moving average of the responses that were not slow
 SLOW_MARGIN_NS = 20 * MILLISECOND_NS
-SLOW_RESPONSES = 2  # in a row: a single one may be a lost message or a short pause
+# All responses must be slow for this long: those that one short pause delays arrive together.
+SLOW_PERIOD_NS = 50 * MILLISECOND_NS
 AVOID_NS = 10_000 * MILLISECOND_NS
 
 
 class SlowNodeTracker:
-    """The nodes that one client avoids because their responses have become slow."""
+    """The nodes that clients avoid because their responses have become slow.
+
+    Reads and writes are tracked separately, since a slow disk may delay only the writes.
+    """
 
     def __init__(self, detour_ns: int) -> None:
         self._margin_ns = SLOW_MARGIN_NS + detour_ns
         self._usual_ns: dict[bool, int] = {}  # of writes (True) and of reads
-        self._streaks: Counter[tuple[NodeId, bool]] = Counter()
+        self._slow_since_ns: dict[NodeId, dict[bool, int]] = {}
         self._avoid_until_ns: dict[NodeId, int] = {}
 
     def record(self, now_ns: int, node: NodeId, latency_ns: int, *, is_write: bool) -> None:
         """Record the latency of a successful attempt at ``node``."""
         usual_ns = self._usual_ns.get(is_write, latency_ns)
-        if latency_ns <= SLOW_FACTOR * usual_ns + self._margin_ns:
-            self._usual_ns[is_write] = usual_ns + (latency_ns - usual_ns) // SMOOTHING
-            if self._streaks:
-                del self._streaks[node, is_write]
+        if latency_ns > SLOW_FACTOR * usual_ns + self._margin_ns:
+            self.record_slow(now_ns, node, is_write=is_write)
             return
-        self.record_slow(now_ns, node, is_write=is_write)
+        self._usual_ns[is_write] = usual_ns + (latency_ns - usual_ns) // SMOOTHING
+        if since_ns := self._slow_since_ns.get(node):
+            since_ns.pop(is_write, None)
+            if not since_ns:
+                self._avoid_until_ns.pop(node, None)
 
     def record_slow(self, now_ns: int, node: NodeId, *, is_write: bool) -> None:
         """Count a response of ``node`` as slow, whatever the usual latency is."""
-        self._streaks[node, is_write] += 1
-        if self._streaks[node, True] + self._streaks[node, False] >= SLOW_RESPONSES:
+        since_ns = self._slow_since_ns.setdefault(node, {})
+        since_ns.setdefault(is_write, now_ns)
+        if now_ns - min(since_ns.values()) >= SLOW_PERIOD_NS:
             self._avoid_until_ns[node] = now_ns + AVOID_NS
 
     def record_silence(self, now_ns: int, node: NodeId) -> None:

@@ -11,7 +11,7 @@ from dataclasses import asdict
 from random import Random
 from typing import Protocol
 
-from replication.client.session import Attempt, AttemptSink
+from replication.client.attempts import Attempt, AttemptSink
 from replication.cluster.control import ControlCallFailed
 from replication.cluster.launcher import Cluster
 from replication.cluster.timers import TimerfdClock

@@ -15,8 +15,8 @@ from dataclasses import asdict
 from pathlib import Path
 
 from replication.backends.registry import load_backend
+from replication.client.attempts import AttemptSink
 from replication.client.grpc_client import Pipelines
-from replication.client.session import AttemptSink
 from replication.cluster.control import ControlCallFailed, ControlClient
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.launcher import Cluster, ClusterSpec

@@ -189,7 +189,11 @@ class HostNode:
         """
         if len(self._sinks) >= REQUESTS_MAX or self._stopping:
             self.inbox_refused += 1
-            raise Overloaded("the node is stopping") if self._stopping else Overloaded()
+            raise (
+                Overloaded("the node is stopping", stopping=True)
+                if self._stopping
+                else Overloaded()
+            )
         request_id = self._next_id
         self._next_id = request_id + 1
         self._sinks[request_id] = (sink, token)

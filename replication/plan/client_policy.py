@@ -1,7 +1,7 @@
 """Describes the client behaviour that can differ between the two clusters of a comparison.
 
 Timeouts, failover to another node and read retries are the same for both clusters
-(``replication.client.session``), so they are not described.
+(``replication.client.retries``), so they are not described.
 """
 
 from collections.abc import Mapping
@@ -49,8 +49,8 @@ def client_policy(plan: Plan, family: Family, promises: Promises) -> dict[str, s
     if plan.conflict_retries:
         policy[CONFLICT_RETRIES] = str(plan.conflict_retries)
     if family is Family.LEADERLESS or promises.has_leader:
-        retried = resends and client.route is not Route.PINNED
-        policy[REFUSED_REQUESTS] = "retried until the timeout" if retried else "not retried"
+        retried = "retried until the timeout" if resends else "retried once on each other node"
+        policy[REFUSED_REQUESTS] = "not retried" if client.route is Route.PINNED else retried
     return policy
 
 

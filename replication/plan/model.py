@@ -21,7 +21,7 @@ from replication.protocol import Family, NodeId
 class Route(StrEnum):
     """The policy by which a client chooses the node for a request."""
 
-    FOLLOW = "follow"  # the leader, found by hints; leaderless: the home node, else the next
+    FOLLOW = "follow"  # the leader, found by hints; leaderless: the home node, else any other
     PINNED = "pinned"  # only its home node
     READS_AT_HOME = "reads-at-home"  # writes as "follow"; reads go to the home node first
     ROUND_ROBIN = "round-robin"  # each operation goes to the next node first

@@ -214,9 +214,7 @@ class SideRun:
         promises = self.history.promises
         self._enter_stage(Stage.PRELOADING)
         serving = partial(wait_until_serving, system, operator, self._serving_limit_ns)
-        contexts = await preload(
-            plan, self._family, self.driver, serving, has_leader=promises.has_leader
-        )
+        contexts = await preload(plan, self._family, self.driver, serving, promises)
         limit_ns = promises.settling_limit_ns(plan.timing.settle_ns, len(plan.nodes))
         await wait_for_convergence(system, operator, self._serving_limit_ns, limit_ns, samples=[])
         self.driver.reset_counts()
@@ -236,7 +234,7 @@ class SideRun:
         ]
         if contexts:  # or the first write of every preloaded key would create a sibling
             for session, _ in work:
-                session.inherit_contexts(contexts)
+                session.recorder.inherit_contexts(contexts)
         faults = asyncio.create_task(self.nemesis.run(history.load_start_ns))
         self._enter_stage(Stage.LOADING)
         try:

@@ -17,8 +17,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
+from replication.client.attempts import Attempt, AttemptSink, Wait
 from replication.client.conflict_retries import RetryingOperations
-from replication.client.session import Attempt, AttemptSink, Session, Step, Wait
+from replication.client.locations import Locations
+from replication.client.routing import Topology
+from replication.client.session import Session, Step
 from replication.compat import old_names
 from replication.errors import OperationError, Unreachable
 from replication.history import (
@@ -67,16 +70,10 @@ class LoadWindow:
 
 def workload_sessions(plan: Plan, family: Family, promises: Promises) -> list[Session]:
     """Return a session for each client of the workload on the side ``family``."""
+    topology = Topology.of(family, promises, plan.nodes, plan.spares)
+    locations = Locations(plan)
     return [
-        Session(
-            client,
-            family,
-            plan.nodes,
-            plan.timing.operation_timeout_ns,
-            plan.spares,
-            has_leader=promises.has_leader,
-            deduplicates=promises.any_node_deduplicates,
-        )
+        Session(client, topology, plan.timing.operation_timeout_ns, locations.state_of(client))
         for client in plan.clients_of(family, promises)
     ]
 
@@ -257,7 +254,7 @@ class _Client:
         """Record an operation that has ended, and the other operations of its transaction."""
         self._driver.record(operation)
         if operation.transaction is not None:
-            for other in self._session.pop_other_transaction_operations():
+            for other in self._session.recorder.pop_other_transaction_operations():
                 self._driver.record(other)
 
     def _start_next_operation(self, pause_ns: int) -> Step | None:

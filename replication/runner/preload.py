@@ -5,12 +5,14 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from itertools import count
 
 from replication.client.requests import CausalContext
+from replication.client.routing import Topology
 from replication.client.session import Session
 from replication.errors import ReplicationError
 from replication.history import PRELOAD_CLIENT_PREFIX, Operation, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.plan import Plan
 from replication.plan.preload import KeyGroup, key_groups, preload_operations
+from replication.promises import Promises
 from replication.protocol import Family
 from replication.runner.load import LoadDriver, LoadWindow
 
@@ -29,8 +31,7 @@ async def preload(
     family: Family,
     driver: LoadDriver,
     until_serving: Callable[[], Awaitable[None]],
-    *,
-    has_leader: bool,
+    promises: Promises,
 ) -> dict[str, CausalContext]:
     """Write an initial value to every key, and return the causal context of each key.
 
@@ -38,7 +39,7 @@ async def preload(
     The clients that send them are not in any region.
     """
     sessions = [
-        _preload_session(plan, family, number, has_leader) for number in range(PRELOAD_CLIENTS)
+        _preload_session(plan, family, number, promises) for number in range(PRELOAD_CLIENTS)
     ]
     sequences = {session.client.name: count(1) for session in sessions}
     failures: Counter[KeyGroup] = Counter()
@@ -64,8 +65,8 @@ async def preload(
         errors = _first_error_by_unwritten_key(driver.operations[recorded:])
         failed = [keys for keys in batch if not errors.keys().isdisjoint(keys)]
         for session, groups in zip(sessions, assigned, strict=True):
-            written = (key for keys in groups for key in keys if key in session.contexts)
-            contexts |= {key: session.contexts[key] for key in written}
+            written = (key for keys in groups for key in keys if key in session.recorder.contexts)
+            contexts |= {key: session.recorder.contexts[key] for key in written}
         failures.update(failed)
         for keys in failed:
             if failures[keys] == ATTEMPTS_MAX:
@@ -80,7 +81,7 @@ async def preload(
     return contexts
 
 
-def _preload_session(plan: Plan, family: Family, number: int, has_leader: bool) -> Session:
+def _preload_session(plan: Plan, family: Family, number: int, promises: Promises) -> Session:
     client = PlannedClient(
         f"{PRELOAD_CLIENT_PREFIX}{number + 1}",
         plan.nodes[number % len(plan.nodes)],
@@ -88,7 +89,7 @@ def _preload_session(plan: Plan, family: Family, number: int, has_leader: bool) 
         round_trip_ns=plan.clients[0].round_trip_ns,
     )
     timeout_ns = max(plan.timing.operation_timeout_ns, TIMEOUT_NS_MIN)
-    return Session(client, family, plan.nodes, timeout_ns, has_leader=has_leader)
+    return Session(client, Topology.of(family, promises, plan.nodes), timeout_ns)
 
 
 def _first_error_by_unwritten_key(operations: Sequence[Operation]) -> dict[str, Operation]:

@@ -6,7 +6,7 @@ from functools import partial
 from random import Random
 from typing import TypeVar
 
-from replication.client.session import Attempt, AttemptSink
+from replication.client.attempts import Attempt, AttemptSink
 from replication.errors import Indefinite, OperationError
 from replication.history import NodeEvent
 from replication.node.clock import ClockFault

@@ -317,7 +317,9 @@ class VirtualNode:
             call.answer(call, now_ns, Unreachable(self.name))
             return
         if self.draining or len(self.calls) >= self._settings.requests_max:
-            refusal = Overloaded("the node is stopping") if self.draining else Overloaded()
+            refusal = (
+                Overloaded("the node is stopping", stopping=True) if self.draining else Overloaded()
+            )
             call.answer(call, now_ns, refusal)
             return
         number = self._next_request

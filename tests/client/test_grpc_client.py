@@ -10,8 +10,10 @@ import grpc
 import grpc.aio
 import pytest
 
+from replication.client.attempts import Attempt
 from replication.client.grpc_client import BATCH_BYTES_MAX, Pipeline, Pipelines, UnaryClient
-from replication.client.session import Attempt, Session
+from replication.client.routing import Topology
+from replication.client.session import Session
 from replication.cluster.ports import ReservedPorts
 from replication.errors import (
     Conflict,
@@ -260,7 +262,7 @@ def test_refused_connection_is_definite_and_a_timeout_is_not() -> None:
     async def scenario(port: int) -> tuple[Any, Any]:
         client = UnaryClient({"n1": f"{LOOPBACK}:{port}"})
         session = Session(
-            PlannedClient("c1", "n1", Route.FOLLOW), Family.LEADERLESS, ("n1",), 300_000_000
+            PlannedClient("c1", "n1", Route.FOLLOW), Topology(Family.LEADERLESS, ("n1",)), 300000000
         )
         planned = PlannedOperation("c1", 1, None, OperationKind.PUT, "k", value="v")
         refused, _ = await client.run(session, planned)

@@ -1,6 +1,8 @@
 """Retries of writes with an unknown outcome: same write id, bounded, never a false failure."""
 
-from replication.client.session import Attempt, FinishedOperation, Session, Wait
+from replication.client.attempts import Attempt, Wait
+from replication.client.routing import Topology
+from replication.client.session import FinishedOperation, Session
 from replication.errors import (
     Conflict,
     Indefinite,
@@ -28,7 +30,9 @@ def put_response(node: str, term: int) -> storage_pb2.PutResponse:
 
 def retrying_session(retries: int = 2, family: Family = Family.LEADER) -> Session:
     return Session(
-        PlannedClient("c1", "n1", Route.FOLLOW, retries=retries), family, NODES, TIMEOUT_NS
+        PlannedClient("c1", "n1", Route.FOLLOW, retries=retries),
+        Topology(family, NODES),
+        TIMEOUT_NS,
     )
 
 
@@ -51,11 +55,11 @@ def test_a_client_with_retries_sends_a_write_again_with_the_same_write_id() -> N
 
 def test_leaderless_consensus_gets_the_retries_of_a_leader() -> None:
     client = PlannedClient("c1", "n1", Route.FOLLOW, retries=1)
-    session = Session(client, Family.LEADERLESS, NODES, TIMEOUT_NS, deduplicates=True)
+    session = Session(client, Topology(Family.LEADERLESS, NODES, deduplicates=True), TIMEOUT_NS)
     first = session.begin(0, put(), index=0, phase=Phase.LOAD)
     second = session.on_result(10, QuorumUnreachable(3, 1))
     third = session.on_result(20, Indefinite("UNAVAILABLE"))
-    assert [step.node for step in (first, second, third)] == ["n1", "n2", "n3"]
+    assert len({step.node for step in (first, second, third)}) == 3
     assert third.request == first.request
     assert session.on_result(30, Indefinite("UNAVAILABLE")).operation.outcome is Outcome.UNKNOWN
 

@@ -1,15 +1,13 @@
 """Clients of a Dynamo coordinator that always times out, on a whole simulated cluster."""
 
-from collections import Counter
 from pathlib import Path
 
 import pytest
 
-from replication.client.slow_nodes import SLOW_RESPONSES
 from replication.history import Operation, Outcome
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
-from replication.protocol import Family
+from replication.protocol import SECOND_NS, Family
 from replication.simulation.execute import simulate
 
 SCENARIO = Path(__file__).with_name("slow_coordinator.toml")
@@ -31,13 +29,14 @@ def writes_during_the_fault(*changes: str) -> list[Operation]:
 
 @pytest.mark.long
 @pytest.mark.parametrize("changes", [(), ("cluster.nodes=3",), ("workload.clients=120",)], ids=str)
-def test_no_client_loses_more_than_two_writes_to_the_slow_node(changes: tuple[str, ...]) -> None:
-    failures = Counter(
-        write.client
-        for write in writes_during_the_fault(*changes)
+def test_all_clients_leave_the_slow_node_together(changes: tuple[str, ...]) -> None:
+    writes = writes_during_the_fault(*changes)
+    failures_ns = [
+        write.invoke_ns - writes[0].invoke_ns
+        for write in writes
         if write.outcome is not Outcome.OK and write.node == SLOW_NODE
-    )
-    assert max(failures.values()) == SLOW_RESPONSES
+    ]
+    assert max(failures_ns) < SECOND_NS
 
 
 @pytest.mark.long

@@ -2,7 +2,9 @@
 
 import pytest
 
-from replication.client.session import Attempt, Session
+from replication.client.attempts import Attempt
+from replication.client.routing import Topology
+from replication.client.session import Session
 from replication.client.slow_nodes import AVOID_NS
 from replication.errors import (
     Conflict,
@@ -29,7 +31,9 @@ def nodes_asked(
 ) -> list[str]:
     """Return the node of each write, with one write per second and these latencies."""
     client = PlannedClient("c1", "n1", route, round_trip_ns=round_trip_ms * MILLISECOND_NS)
-    session = Session(client, family, ("n1", "n2", "n3"), SECOND_NS, has_leader=has_leader)
+    session = Session(
+        client, Topology(family, ("n1", "n2"), is_multi_leader=not has_leader), SECOND_NS
+    )
     nodes = []
     for index, latency_ms in enumerate(latencies_ms):
         write = PlannedOperation("c1", index + 1, None, OperationKind.PUT, "k", value="v")
@@ -55,7 +59,7 @@ def test_outliers_jitter_and_steady_latency_move_no_client(latencies_ms: list[in
 
 
 def test_client_returns_home_when_all_nodes_are_slow() -> None:
-    assert nodes_asked([2, *[100] * 8])[-4:] == ["n3", "n3", "n1", "n1"]
+    assert nodes_asked([2, *[100] * 6])[-4:] == ["n2", "n2", "n1", "n1"]
 
 
 def test_client_stays_when_pinned_or_with_a_leader_or_far_from_other_nodes() -> None:
@@ -77,9 +81,11 @@ def nodes_asked_after(
     deduplicates: bool = False,
 ) -> list[str]:
     """Return the node of each write, at one write per second with these results (None: silence)."""
-    client, nodes = PlannedClient("c1", "n1", route), ("n1", "n2", "n3")
+    client, nodes = PlannedClient("c1", "n1", route), ("n1", "n2")
     session = Session(
-        client, family, nodes, SECOND_NS, has_leader=has_leader, deduplicates=deduplicates
+        client,
+        Topology(family, nodes, is_multi_leader=not has_leader, deduplicates=deduplicates),
+        SECOND_NS,
     )
     asked = []
     for index, result in enumerate(results):
@@ -91,12 +97,11 @@ def nodes_asked_after(
             session.on_timeout(attempt.deadline_ns)
         else:
             session.on_result(index * SECOND_NS + MILLISECOND_NS, result)
+        session.abandon()
     return asked
 
 
-@pytest.mark.parametrize(
-    "error", [TIMEOUT, Indefinite("DEPENDENCY_TIMEOUT"), Indefinite("TIMEOUT")]
-)
+@pytest.mark.parametrize("error", [TIMEOUT, Indefinite("DEPENDENCY_TIMEOUT")])
 @pytest.mark.parametrize(
     ("family", "deduplicates"),
     [(Family.LEADERLESS, False), (Family.LEADERLESS, True), (Family.LEADER, False)],

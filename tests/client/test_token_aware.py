@@ -57,13 +57,10 @@ def test_a_stale_ring_costs_a_forward_and_no_error(scenario):
     assert {each.node for each in aware} == {each.node for each in unaware}
 
 
-def test_replicas_come_first_beginning_with_the_home_node_and_an_older_ring_is_ignored():
-    cache, old, new = RingCache("c1"), make_ring(NODES[:4], 16, 3), make_ring(NODES, 16, 3)
-    assert cache.replicas_first("k", NODES) == NODES
+def test_an_older_ring_is_ignored():
+    cache, old, new = RingCache(), make_ring(NODES[:4], 16, 3), make_ring(NODES, 16, 3)
+    assert not cache.replicas("k")
     cache.update(new.to_message(2))
     cache.update(old.to_message(1))
     for key in map(str, range(50)):
-        replicas, ordered = new.preference_list(key), cache.replicas_first(key, NODES)
-        assert {*ordered[:3]} == {*replicas}
-        assert (ordered[0] == "n1") == ("n1" in replicas)
-        assert ordered[3:] == [node for node in NODES if node not in replicas]
+        assert [*cache.replicas(key)] == [*new.preference_list(key)]

@@ -51,7 +51,10 @@ def test_equal_clients_get_no_remark(tmp_path: Path, overrides: list[str]) -> No
     [
         ("workload.retries=2", "unknown outcome: 2 with Raft; 0 with Dynamo."),
         ("workload.consistency.leader.get=local", "get at local with Raft; default with Dynamo."),
-        (NO_QUORUM, "retried until the timeout with Raft; not retried with Dynamo."),
+        (
+            NO_QUORUM,
+            "retried until the timeout with Raft; retried once on each other node with Dynamo.",
+        ),
     ],
 )
 def test_difference_is_named(tmp_path: Path, override: str, expected: str) -> None:

@@ -7,7 +7,9 @@ from random import Random
 
 import pytest
 
-from replication.client.session import Attempt, AttemptSink, Session
+from replication.client.attempts import Attempt, AttemptSink
+from replication.client.routing import Topology
+from replication.client.session import Session
 from replication.cluster.links import ClientLinks
 from replication.cluster.timers import TimerfdClock
 from replication.errors import NotLeader, OperationError
@@ -61,8 +63,7 @@ def drive(
         sessions = [
             Session(
                 PlannedClient(name, "n1", Route.PINNED, think_ns),
-                Family.LEADERLESS,
-                NODES,
+                Topology(Family.LEADERLESS, NODES),
                 TIMEOUT_NS,
             )
             for name in dues_ns
@@ -228,7 +229,9 @@ def test_a_cancelled_load_records_the_operations_in_flight() -> None:
     async def work() -> list[Operation]:
         timers = TimerfdClock()
         driver = LoadDriver(ClientLinks(InstantTarget(lambda _: None), timers, Random(1)))
-        one = Session(PlannedClient("c1", "n1", Route.FOLLOW), Family.LEADER, NODES, 10**10)
+        one = Session(
+            PlannedClient("c1", "n1", Route.FOLLOW), Topology(Family.LEADER, NODES), 10**10
+        )
         window = LoadWindow(timers.now_ns(), timers.now_ns() + 10**10, Phase.LOAD)
         load = asyncio.create_task(driver.run([(one, planned("c1", [0, 1]))], window))
         await asyncio.sleep(0.05)

@@ -345,15 +345,17 @@ async def _send_operations(
     context: bytes,
 ) -> "tuple[Operation, StorageResponse | None]":
     from replication.addons.service.detached import create_kv_client
+    from replication.client.requests import CausalContext
+    from replication.client.routing import Topology
     from replication.client.session import Session
     from replication.plan.model import PlannedClient, Route
 
     nodes = tuple(state.endpoints)
     name, key = steps[0].client, steps[0].key
     client = PlannedClient(name, node or nodes[0], Route.PINNED if node else Route.FOLLOW)
-    session = Session(client, state.family, nodes, int(timeout_s * 1e9))
+    session = Session(client, Topology(state.family, nodes), int(timeout_s * 1e9))
     if context:
-        session.set_context(key, context)
+        session.recorder.contexts[key] = CausalContext(context, ())
     calls = create_kv_client(state)
     try:
         for step in steps:  # a write carries the context of the read before it

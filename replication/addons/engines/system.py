@@ -29,7 +29,7 @@ from replication.addons.engines.sandbox.partition_proxy import PartitionProxy
 from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.addons.engines.transaction import TransferMode
 from replication.backends.registry import load_backend
-from replication.client.session import AttemptSink
+from replication.client.attempts import AttemptSink
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.links import ClientLink, ClientLinks
 from replication.cluster.processes import measure_fdatasync

@@ -34,8 +34,8 @@ from replication.addons.service.detached import query_processes, run_fault_actio
 from replication.addons.service.messages import Action
 from replication.addons.service.state import ClusterState, read_spec, read_state
 from replication.backends.registry import load_backend
+from replication.client.attempts import Attempt, AttemptSink
 from replication.client.grpc_client import Pipelines
-from replication.client.session import Attempt, AttemptSink
 from replication.cluster.control import ControlClient
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.processes import parse_events

@@ -17,7 +17,7 @@ from replication.addons.maelstrom.process import Message, ReplicaProcess
 from replication.addons.maelstrom.requests import CLIENT, RequestClient
 from replication.addons.maelstrom.workloads import Broadcast, LinKv, Workload
 from replication.backends.registry import load_backend
-from replication.client.session import AttemptSink
+from replication.client.attempts import AttemptSink
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.links import ClientLink, ClientLinks
 from replication.cluster.timers import TimerfdClock

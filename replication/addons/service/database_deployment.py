@@ -13,7 +13,7 @@ from replication.addons.service.isolation import Isolation
 from replication.addons.service.messages import DaemonConfig, ProcessInfo
 from replication.addons.service.settings import split_settings
 from replication.backends.registry import backend_path, load_backend
-from replication.client.session import Attempt
+from replication.client.attempts import Attempt
 from replication.compat import engine_interface
 from replication.errors import OperationError, Unreachable
 from replication.plan.model import BackendChoice

@@ -9,7 +9,7 @@ from typing import Protocol
 
 from replication.addons.engines.engine import Engine
 from replication.addons.service.messages import ProcessInfo
-from replication.client.session import Attempt
+from replication.client.attempts import Attempt
 from replication.errors import OperationError
 from replication.protocol import NodeId, StorageResponse
 from replication.system import System

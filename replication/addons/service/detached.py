@@ -32,8 +32,8 @@ from replication.addons.service.state import (
     write_spec,
 )
 from replication.backends.registry import load_backend
+from replication.client.attempts import Attempt
 from replication.client.grpc_client import UnaryClient
-from replication.client.session import Attempt
 from replication.cluster.launcher import ClusterSpec
 from replication.cluster.process import LOG_FILE as NODE_LOG_FILE
 from replication.errors import ConfigError, OperationError, Unreachable

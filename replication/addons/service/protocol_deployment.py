@@ -10,7 +10,7 @@ from replication.addons.service.deployment import DeploymentTraits, role_from_st
 from replication.addons.service.messages import DaemonConfig, ProcessInfo
 from replication.addons.service.state import read_spec, read_state
 from replication.backends.registry import load_backend
-from replication.client.session import Attempt
+from replication.client.attempts import Attempt
 from replication.cluster.launcher import not_ready_reason
 from replication.cluster.process import LOG_FILE, has_exited, is_stopped
 from replication.cluster.processes import ProcessSystem

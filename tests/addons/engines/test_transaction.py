@@ -16,7 +16,9 @@ from replication.addons.engines.open_transactions import (
     ReadResults,
 )
 from replication.addons.engines.transaction import Isolation, Transaction, TransferMode
-from replication.client.session import Attempt, FinishedOperation, Session, Step
+from replication.client.attempts import Attempt
+from replication.client.routing import Topology
+from replication.client.session import FinishedOperation, Session, Step
 from replication.errors import Conflict, InvalidRequest, Unreachable
 from replication.history import OperationKind, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
@@ -92,7 +94,9 @@ def begin_step(session: Session, kind: OperationKind, sequence: int) -> Step:
 
 def test_open_transaction_writes_on_the_node_it_read_from_or_fails() -> None:
     client = PlannedClient("c1", "n1", Route.FOLLOW)
-    session = Session(client, Family.LEADER, ("n1", "n2", "n3"), 10**9, has_leader=False)
+    session = Session(
+        client, Topology(Family.LEADER, ("n1", "n2", "n3"), is_multi_leader=True), 10**9
+    )
     step = begin_step(session, OperationKind.GET, 1)
     assert isinstance(step, Attempt)
     step = session.on_result(1, Unreachable(step.node))
@@ -110,7 +114,7 @@ def test_open_transaction_writes_on_the_node_it_read_from_or_fails() -> None:
 
 def test_single_write_commits_the_open_transaction() -> None:
     client = PlannedClient("c1", "n1", Route.FOLLOW)
-    session = Session(client, Family.LEADER, ("n1",), 10**9)
+    session = Session(client, Topology(Family.LEADER, ("n1",)), 10**9)
     write = PlannedOperation("c1", 1, None, OperationKind.PUT, "a", value="v", stays_open=True)
     step = session.begin(0, write, index=1, phase=Phase.LOAD)
     assert isinstance(step, Attempt)

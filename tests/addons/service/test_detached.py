@@ -31,6 +31,7 @@ from replication.addons.service.state import (
 )
 from replication.backends.registry import load_backend
 from replication.client.grpc_client import UnaryClient
+from replication.client.routing import Topology
 from replication.client.session import Session
 from replication.cluster.control import ControlClient
 from replication.cluster.launcher import ClusterSpec
@@ -64,7 +65,9 @@ def perform(state: ClusterState, planned: PlannedOperation) -> StorageResponse |
     async def run_operation() -> StorageResponse | None:
         client = UnaryClient(state.endpoints)
         nodes = tuple(state.endpoints)
-        session = Session(PlannedClient("me", nodes[0], Route.FOLLOW), state.family, nodes, 10**10)
+        session = Session(
+            PlannedClient("me", nodes[0], Route.FOLLOW), Topology(state.family, nodes), 10**10
+        )
         try:
             _, response = await client.run(session, planned)
             return response

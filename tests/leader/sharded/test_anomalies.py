@@ -12,7 +12,11 @@ import pytest
 from leader.sharded import DefaultRead, ShardedCore, ShardedSettings
 from leader.sharded.peers import FailureDetector
 from leader.v1 import raft_pb2, sharded_pb2
-from replication.client.session import Attempt, LeaderCache, RangeLeader, Session, Wait
+from replication.client.attempts import Attempt, Wait
+from replication.client.leader_cache import LeaderCache, RangeLeader
+from replication.client.retries import Call
+from replication.client.routing import Topology
+from replication.client.session import Session
 from replication.errors import CorruptStore, NotLeader
 from replication.history import OperationKind, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
@@ -135,8 +139,7 @@ class LatestHintOnly(LeaderCache):
     """Applies the most recent leader hint to all keys."""
 
     def range_starting_at(self, first_key: str) -> RangeLeader:
-        self._ranges = [RangeLeader("")]
-        return self._ranges[0]
+        return super().range_starting_at("")
 
 
 def contacted_nodes(session: Session, answers: Callable[[str], NotLeader]) -> list[str]:
@@ -155,37 +158,29 @@ def contacted_nodes(session: Session, answers: Callable[[str], NotLeader]) -> li
     return nodes
 
 
-def make_session(leads: LeaderCache | None = None) -> Session:
-    session = Session(
-        PlannedClient("c1", "n1", Route.FOLLOW), Family.LEADER, ("n1", "n2", "n3"), SECOND
-    )
-    session._leader_cache = leads or session._leader_cache
-    return session
-
-
 @pytest.mark.parametrize(("leads", "node"), [(LeaderCache(), "n3"), (LatestHintOnly(), "n2")])
 def test_m6_a_client_does_not_replace_a_newer_range_by_an_older(
     leads: LeaderCache, node: str
 ) -> None:
     """TiKV issue 3868 is of this kind."""
-    session = make_session(leads)
-    session._leader_cache.range_starting_at("m").node = "n3"
-    session._leader_cache.range_starting_at("").node = "n2"  # a delayed hint from before the split
-    assert session._leader_cache.range_containing("q").node == node
+    leads.range_starting_at("m").node = "n3"
+    leads.range_starting_at("").node = "n2"  # a delayed hint from before the split
+    assert leads.range_containing("q").node == node
 
 
-class NoBackoffSession(Session):
-    """Follows every hint at once."""
-
-    def _is_hint_usable(self, now_ns: int, node: str) -> bool:
-        return True
-
-
-@pytest.mark.parametrize(("kind", "most"), [(Session, 20), (NoBackoffSession, 100)])
-def test_m7_a_client_backs_off_in_a_redirect_loop(kind: type[Session], most: int) -> None:
+@pytest.mark.parametrize(("backs_off", "most"), [(True, 20), (False, 100)])
+def test_m7_a_client_backs_off_in_a_redirect_loop(
+    backs_off: bool, most: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """CockroachDB counts and backs off: ``dist_sender.go``."""
+    if not backs_off:
+        monkeypatch.setattr(
+            Call,
+            "_on_redirect",
+            lambda call, now_ns, hint: call._start_attempt(now_ns, hint.leader),
+        )
     home = PlannedClient("c1", "n1", Route.FOLLOW)
-    session = kind(home, Family.LEADER, ("n1", "n2"), SECOND)
+    session = Session(home, Topology(Family.LEADER, ("n1", "n2")), SECOND)
     nodes = contacted_nodes(session, lambda node: NotLeader("n2" if node == "n1" else "n1", 1))
     assert most / 2 < len(nodes) <= most
 

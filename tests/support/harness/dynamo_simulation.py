@@ -242,12 +242,11 @@ def simulate(
     dynamo = plan.backends[Family.LEADERLESS].settings
     assert isinstance(dynamo, DynamoSettings)
     onlooker = OracleWatcher(dynamo)
-    retries = property(lambda session: session.client.retries - session._indeterminate_attempts)
     with (
         # A run ends when the versions converge. Wait longer, so that the vectors do too.
         patch("replication.runner.convergence.CONVERGED_SAMPLES_MIN", 12),
         # Our clients send a leaderless write once. Others may send it again, and make two dots.
-        patch("replication.client.session.Session._retries", retries),
+        patch("replication.client.session.allowed_resends", lambda client, _: client.retries),
     ):
         simulated = simulate_side(plan, Family.LEADERLESS, watcher=onlooker)
     try:

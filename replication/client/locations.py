@@ -1,0 +1,33 @@
+"""Decides which clients of a workload share what they learn about the cluster."""
+
+import re
+
+from replication.client.routing import SharedState
+from replication.plan.model import PlannedClient
+from replication.plan.plan import Plan
+from replication.plan.regions import assign_regions
+
+
+class Locations:
+    """The shared states of one side's clients: those with the same home node have the same one.
+
+    A client that a fault names has other network links than the rest, and so a state of its own.
+    """
+
+    def __init__(self, plan: Plan) -> None:
+        self._named: set[str] = set()
+        for fault in plan.omitted_faults or plan.faults:
+            self._named.update(re.findall(r"\w+", " ".join(fault.targets.values())), *fault.sides)
+        self._regions = assign_regions(plan.regions, (*plan.nodes, *plan.spares), {})
+        self._round_trips = plan.round_trips
+        self._states: dict[str, SharedState] = {}
+
+    def state_of(self, client: PlannedClient) -> SharedState:
+        location = client.name if client.name in self._named else client.home
+        if location not in self._states:
+            distances_ns = {
+                node: self._round_trips.get((self._regions[client.home], region), 0)
+                for node, region in self._regions.items()
+            }
+            self._states[location] = SharedState(client, distances_ns)
+        return self._states[location]

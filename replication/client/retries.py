@@ -1,0 +1,275 @@
+"""The attempts of one request, like the retry policy of a driver. No I/O.
+
+As in etcd's client, a read is retried after any transient error, and a write only if it has
+definitely not taken effect. The caller may allow resends of a write with an unknown outcome, with
+the same write id. After such an attempt, a later refusal says nothing about the write's outcome.
+
+Within one *round*, each node that is not suspected is tried once. Then the call backs off, longer
+each time. An attempt that could be repeated gets the node's adaptive timeout, which doubles with
+each timeout of the call (as in RFC 6298). Any other attempt gets all the time that is left.
+"""
+
+from typing import TypeAlias
+
+from replication.client.attempts import Attempt, Wait
+from replication.client.routing import Router
+from replication.errors import (
+    Indefinite,
+    NotLeader,
+    OperationError,
+    Overloaded,
+    QuorumUnreachable,
+    Unreachable,
+)
+from replication.protocol import (
+    MILLISECOND_NS,
+    NodeId,
+    StorageRequest,
+    StorageResponse,
+    request_keys,
+)
+from replication.v1 import storage_pb2
+
+RETRY_PAUSES_NS = tuple(pause_ms * MILLISECOND_NS for pause_ms in (5, 10, 20, 40))
+OVERLOAD_BACKOFF_NS = 50 * MILLISECOND_NS  # first backoff after Overloaded; it doubles each time
+ANSWER_MARGIN_NS_MAX = 50 * MILLISECOND_NS
+# However many calls wait for an election, one of them asks for the leader in each such interval.
+LEADER_POLL_INTERVAL_NS = RETRY_PAUSES_NS[0]
+
+NextStep: TypeAlias = Attempt | Wait | None  # None: the call has failed with ``Call.error``
+
+
+class Call:
+    """One request, from its first attempt until it succeeds or fails."""
+
+    # Most calls end with their first attempt, and never change these defaults.
+    attempts = 0
+    redirects = 0
+    resends = 0  # after an unknown outcome
+    error: OperationError | None = None
+    error_node: NodeId | None = None
+    may_have_applied = False  # whether an attempt of this write has had an unknown outcome
+    _nodes: list[NodeId] | None = None  # as the router has ordered them, the next one first
+    _failed_in_round: tuple[NodeId, ...] = ()
+    _node_after_pause: NodeId | None = None
+    _transaction_client = ""
+    _pauses = 0
+    _overloads = 0
+    _timeouts = 0
+
+    def __init__(
+        self, router: Router, request: StorageRequest, deadline_ns: int, resends_max: int = 0
+    ) -> None:
+        """``resends_max`` is how often a write may be sent again after an unknown outcome."""
+        self._router = router
+        self._request = request
+        self._deadline_ns = deadline_ns
+        self._resends_max = resends_max
+        if isinstance(request, storage_pb2.TransactRequest):
+            keys = (*request_keys(request), *(check.key for check in request.checks))
+            self._key, self._is_write = min(keys, default=""), not request.reads
+        else:
+            self._key = request.key
+            self._is_write = not isinstance(request, storage_pb2.GetRequest)
+            if router.ring:
+                request.ring_version = router.ring.version
+        self._at_home = router.begin_operation(request.consistency, is_write=self._is_write)
+        self._only_node = router.pinned_node
+        self._is_outstanding = False
+        self.first_node = self.node = ""  # of the first and of the latest attempt
+        self.attempt_start_ns = 0
+
+    def keep_transaction_open(self, client: str, read_node: NodeId) -> None:
+        """Make this a part of an interactive transaction, whose writes go to ``read_node``."""
+        self._transaction_client, self._at_home = client, False
+        if self._is_write:
+            self._only_node = read_node
+
+    def begin(self, now_ns: int) -> Attempt:
+        """Return the first attempt."""
+        self.first_node = (
+            self._only_node
+            or self._router.preferred_node(now_ns, self._key, at_home=self._at_home)
+            or self._first_node_of_round(now_ns)
+        )
+        return self._start_attempt(now_ns, self.first_node)
+
+    @property
+    def answer_timeout_ns(self) -> int:
+        """How long to wait for the current node, if another one can be tried afterwards."""
+        return self._router.detectors[self.node].timeout_ns << self._timeouts
+
+    def on_response(self, now_ns: int, response: StorageResponse) -> None:
+        """Learn from the response that ends this call."""
+        router, node, latency_ns = self._router, self.node, now_ns - self.attempt_start_ns
+        self._is_outstanding = False
+        router.detectors[node].record_answer(now_ns, latency_ns)
+        if not router.follows_leader:
+            router.slow_nodes.record(now_ns, node, latency_ns, is_write=self._is_write)
+            if router.ring and response.served.HasField("ring"):
+                router.learn_ring(response.served.ring)
+        elif not self._at_home:
+            router.learn_leader(now_ns, node, response.served, is_write=self._is_write)
+
+    def on_error(self, now_ns: int, error: OperationError) -> NextStep:
+        """Handle the error of the current attempt, and return the next step."""
+        # The adapter of a real database reports a node's silence as this error.
+        if isinstance(error, Indefinite) and error.code == "TIMEOUT":
+            return self.on_timeout(now_ns, error)
+        router, latency_ns = self._router, now_ns - self.attempt_start_ns
+        self._end_attempt(error)
+        detector = router.detectors[self.node]
+        if isinstance(error, Unreachable):
+            detector.record_cancellation()
+            return self._on_node_down(now_ns)
+        # A live node reports its own timeout just before the client's.
+        if 2 * latency_ns >= self.answer_timeout_ns:
+            self._timeouts += 1
+        detector.record_answer(now_ns, latency_ns)
+        if error.definite:
+            return self._on_refusal(now_ns, error)
+        if not router.follows_leader:
+            router.slow_nodes.record_slow(now_ns, self.node, is_write=self._is_write)
+        return self._on_unknown_outcome(now_ns)
+
+    def on_timeout(self, now_ns: int, error: OperationError | None = None) -> NextStep:
+        """Handle the silence of the current attempt's node, and return the next step.
+
+        A definite ``error`` means that the connection timed out before the request was sent.
+        """
+        error = error or Indefinite("TIMEOUT", f"no answer from {self.node} in time")
+        self._end_attempt(error)
+        self._timeouts += 1
+        self._router.detectors[self.node].record_timeout(now_ns, self.attempt_start_ns)
+        self._router.slow_nodes.record_silence(now_ns, self.node)
+        return self._on_node_down(now_ns) if error.definite else self._on_unknown_outcome(now_ns)
+
+    def resume(self, now_ns: int) -> NextStep:
+        """Begin a new round after the pause of a ``Wait`` step."""
+        assert not self._is_outstanding, "no attempt is outstanding"
+        self._failed_in_round = ()
+        router, node = self._router, self._only_node or self._node_after_pause
+        if node is None and router.follows_leader and not self._at_home:
+            leader = router.leaders.range_containing(self._key)
+            if leader.is_confirmed:
+                node = router.preferred_node(now_ns, self._key, at_home=False)
+            if node is None:
+                if now_ns < leader.next_poll_ns:
+                    return self._back_off(now_ns)
+                leader.next_poll_ns = now_ns + LEADER_POLL_INTERVAL_NS
+        return self._attempt_if_time_left(now_ns, node or self._first_node_of_round(now_ns))
+
+    def abandon(self) -> None:
+        """End the call without the result of its outstanding attempt, if it has one."""
+        if self._is_outstanding:
+            self._is_outstanding = False
+            self.may_have_applied |= self._is_write
+            self._router.detectors[self.node].record_cancellation()
+
+    def _on_node_down(self, now_ns: int) -> NextStep:
+        self._router.leaders.range_containing(self._key).forget(self.node)
+        is_transaction_lost = self._transaction_client and self._is_write
+        return None if is_transaction_lost else self._try_next_node(now_ns)
+
+    def _on_refusal(self, now_ns: int, error: OperationError) -> NextStep:
+        match error:
+            case NotLeader():
+                return self._on_redirect(now_ns, error)
+            case Overloaded(stopping=True):
+                return self._on_node_down(now_ns)
+            case Overloaded() if self._router.is_leaderless:
+                return self._try_next_node(now_ns)
+            case Overloaded():  # the other nodes would only redirect to this one
+                return self._back_off(now_ns, self.node)
+            case QuorumUnreachable() if not (self._only_node or self._router.follows_leader):
+                # Only this coordinator may be isolated. Cassandra's drivers try another one too.
+                return self._try_next_node(now_ns)
+        return None
+
+    def _on_redirect(self, now_ns: int, hint: NotLeader) -> NextStep:
+        self.redirects += 1
+        self._router.learn_from_redirect(now_ns, self._key, self.node, hint)
+        if self._only_node:
+            return None
+        leader = self._router.usable_leader(now_ns, self._key)
+        if leader is None or leader in self._failed_in_round:
+            return self._back_off(now_ns)
+        return self._attempt_if_time_left(now_ns, leader)
+
+    def _on_unknown_outcome(self, now_ns: int) -> NextStep:
+        self._router.leaders.range_containing(self._key).forget(self.node)
+        if self._is_write:
+            self.may_have_applied = True
+            if self.resends == self._resends_max:
+                return None
+            self.resends += 1
+        return self._try_next_node(now_ns)
+
+    def _try_next_node(self, now_ns: int) -> NextStep:
+        if node := None if self._only_node else self._next_node(now_ns):
+            return self._attempt_if_time_left(now_ns, node)
+        # Clients of a quorum store fail fast. With consensus they wait, as they do for a leader.
+        if isinstance(self.error, QuorumUnreachable) and not self._router.topology.deduplicates:
+            return None
+        return self._back_off(now_ns)
+
+    def _next_node(self, now_ns: int) -> NodeId | None:
+        """Return the next node that is not suspected and has not failed in this round."""
+        detectors = self._router.detectors
+        for node in self._ordered_nodes(now_ns):
+            if node not in self._failed_in_round and not detectors[node].is_suspected(now_ns):
+                return node
+        return None
+
+    def _first_node_of_round(self, now_ns: int) -> NodeId:
+        """Return the next node. If all are suspected, it is the one that answered most recently."""
+        detectors = self._router.detectors
+        return self._next_node(now_ns) or max(
+            self._ordered_nodes(now_ns), key=lambda node: detectors[node].answered_ns
+        )
+
+    def _ordered_nodes(self, now_ns: int) -> list[NodeId]:
+        if self._nodes is None:
+            self._nodes = self._router.order_nodes(now_ns, self._key)
+        return self._nodes
+
+    def _back_off(self, now_ns: int, next_node: NodeId | None = None) -> Wait | None:
+        # Rejecting requests also costs an overloaded node time.
+        if isinstance(self.error, Overloaded) and not self.error.stopping:
+            until_ns = now_ns + (OVERLOAD_BACKOFF_NS << self._overloads)
+            self._overloads += 1
+        else:
+            until_ns = now_ns + RETRY_PAUSES_NS[min(self._pauses, len(RETRY_PAUSES_NS) - 1)]
+            self._pauses += 1
+        self._node_after_pause = next_node
+        # The next round begins with the nodes that this one has not tried.
+        self._ordered_nodes(now_ns).sort(key=self._failed_in_round.__contains__)
+        return Wait(until_ns) if until_ns + MILLISECOND_NS <= self._deadline_ns else None
+
+    def _attempt_if_time_left(self, now_ns: int, node: NodeId) -> Attempt | None:
+        has_time = self._deadline_ns - now_ns >= MILLISECOND_NS
+        return self._start_attempt(now_ns, node) if has_time else None
+
+    def _start_attempt(self, now_ns: int, node: NodeId) -> Attempt:
+        self.attempts += 1
+        self.node, self.attempt_start_ns, self._is_outstanding = node, now_ns, True
+        self._router.detectors[node].record_request(now_ns)
+        timeout_ns = left_ns = self._deadline_ns - now_ns
+        if not self._is_write or self.resends < self._resends_max:
+            timeout_ns = min(left_ns, self.answer_timeout_ns)
+        return Attempt(
+            node,
+            self._request,
+            timeout_ns - min(timeout_ns // 10, ANSWER_MARGIN_NS_MAX),
+            now_ns + timeout_ns,
+            self._transaction_client,
+            left_ns,
+        )
+
+    def _end_attempt(self, error: OperationError) -> None:
+        assert self._is_outstanding, "an attempt is outstanding"
+        self._is_outstanding = False
+        self._failed_in_round += (self.node,)
+        # That a node is down only confirms another node's report of a missing quorum.
+        if not (isinstance(error, Unreachable) and isinstance(self.error, QuorumUnreachable)):
+            self.error, self.error_node = error, self.node

@@ -1,0 +1,186 @@
+"""Chooses the nodes for an operation, like the load balancing policy of a driver. No I/O.
+
+An operation goes to the known leader of its key, or else to the client's home node. If that node
+is unsuitable or fails, all further attempts use one ordered list (Cassandra's "query plan"):
+
+1. the key's replicas before other nodes, if the client is token-aware;
+2. near before far, where a slow node counts as far;
+3. among equals, leaderless clients choose the fewest requests in flight, and then at random. Other
+   clients each keep an order of their own, since session guarantees may depend on one node.
+
+The clients at one location share what they learn, as the threads of an application share a driver.
+So the cost of noticing a fault does not grow with the number of clients.
+"""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import count
+from random import Random
+
+from replication.client.failure_detector import FailureDetector
+from replication.client.leader_cache import LeaderCache
+from replication.client.ring_cache import RingCache
+from replication.client.slow_nodes import SlowNodeTracker
+from replication.errors import NotLeader
+from replication.plan.model import PlannedClient, Route
+from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
+from replication.promises import Promises
+from replication.protocol import Family, NodeId
+from replication.v1 import storage_pb2
+
+# A slow node counts as having this many more requests in flight. Avoiding it altogether would
+# overload the others if it is slow because the whole cluster is busy.
+SLOW_NODE_PENALTY = 3
+
+
+@dataclass(frozen=True, slots=True)
+class Topology:
+    """What a client knows of a cluster before its first request."""
+
+    family: Family
+    nodes: Sequence[NodeId]
+    spares: Sequence[NodeId] = ()  # contacted only once a redirect or a ring names them
+    is_multi_leader: bool = False  # every node of this leader-based cluster leads every key
+    forwards: bool = False  # followers forward requests instead of redirecting them
+    deduplicates: bool = False  # a write that is resent to any node takes effect once
+
+    @classmethod
+    def of(
+        cls,
+        family: Family,
+        promises: Promises,
+        nodes: Sequence[NodeId],
+        spares: Sequence[NodeId] = (),
+    ) -> "Topology":
+        """Return the topology of a cluster with these guarantees."""
+        is_multi_leader = family is Family.LEADER and not promises.has_leader_per_key
+        return cls(family, nodes, spares, is_multi_leader, promises.forwards, promises.deduplicates)
+
+
+class SharedState:
+    """What the clients at one location have learned about a cluster."""
+
+    def __init__(
+        self, client: PlannedClient, distances_ns: Mapping[NodeId, int] | None = None
+    ) -> None:
+        """``client`` is the first of them. ``distances_ns`` has the round trip to remote nodes."""
+        network_ns = ROUND_TRIPS_PER_OPERATION_MAX * client.round_trip_ns
+        self.distances_ns = distances_ns or {}
+        self.detectors = defaultdict[NodeId, FailureDetector](lambda: FailureDetector(network_ns))
+        self.slow_nodes = SlowNodeTracker(network_ns)
+        self.leaders = LeaderCache()
+        self.ring = RingCache()
+        self.joined: list[NodeId] = []  # spares that have become members
+        self.rng = Random(client.name)
+        self.client_numbers = count()
+
+
+class Router:
+    """Orders the nodes for the operations of one client."""
+
+    def __init__(
+        self,
+        client: PlannedClient,
+        topology: Topology,
+        shared: SharedState | None = None,
+        *,
+        prefers_home: bool = True,
+    ) -> None:
+        """Without ``prefers_home``, the home node is no nearer than the other nodes."""
+        assert client.home in topology.nodes, f"{client.home} is not a node"
+        self.topology = topology
+        self._shared = shared = shared or SharedState(client)
+        self.detectors, self.slow_nodes = shared.detectors, shared.slow_nodes
+        self.is_leaderless = topology.family is Family.LEADERLESS
+        self.follows_leader = not (self.is_leaderless or topology.is_multi_leader)
+        # Where followers forward, the "leader" is just the node that serves this client.
+        self.leaders = LeaderCache() if topology.forwards else shared.leaders
+        is_token_aware = self.is_leaderless and client.route is Route.TOKEN_AWARE
+        self.ring = shared.ring if is_token_aware else None
+        self.pinned_node = client.home if client.route is Route.PINNED else None
+        self._rotates = client.route is Route.ROUND_ROBIN
+        self._reads_at_home = client.route is Route.READS_AT_HOME
+        self._prefers_home = prefers_home
+        stays_local = self.is_leaderless and client.local_nodes
+        self._members = client.local_nodes if stays_local else topology.nodes
+        self._spares = () if stays_local else topology.spares
+        self._home = client.home
+        self._number = next(shared.client_numbers)
+
+    def begin_operation(self, consistency: int, *, is_write: bool) -> bool:
+        """Return whether the next operation is meant for the home node instead of the best one."""
+        if self._rotates:
+            self._home = next(iter(self._nodes_after_home()), self._home)
+            return True
+        is_local = consistency == storage_pb2.CONSISTENCY_LOCAL
+        return is_local or (self._reads_at_home and not is_write)
+
+    def preferred_node(self, now_ns: int, key: str, *, at_home: bool) -> NodeId | None:
+        """Return the leader or the home node if it is suitable, which saves ordering the rest."""
+        node = self._home if at_home else self.leaders.range_containing(key).node
+        if node is None:
+            node = self._home
+            if not self._prefers_home or self.slow_nodes.is_slow(now_ns, node):
+                return None
+            if self.ring and node not in (self.ring.replicas(key) or (node,)):
+                return None
+        return None if self.detectors[node].is_suspected(now_ns) else node
+
+    def order_nodes(self, now_ns: int, key: str) -> list[NodeId]:
+        """Return all nodes, in the order in which an operation on ``key`` tries them."""
+        shared, others = self._shared, self._nodes_after_home()
+        replicas = self.ring.replicas(key) if self.ring else ()
+        farthest_ns = max(shared.distances_ns.values(), default=0)
+
+        def rank(node: NodeId) -> tuple[float, ...]:
+            is_slow = self.slow_nodes.is_slow(now_ns, node)
+            distance_ns = farthest_ns if is_slow else shared.distances_ns.get(node, 0)
+            if not self.is_leaderless:
+                return distance_ns, is_slow
+            load = self.detectors[node].in_flight + (SLOW_NODE_PENALTY if is_slow else 0)
+            is_home = self._prefers_home and node == self._home
+            return node not in replicas, distance_ns, load, not is_home, shared.rng.random()
+
+        start = self._number % max(len(others), 1)
+        return sorted([self._home, *others[start:], *others[:start]], key=rank)
+
+    def usable_leader(self, now_ns: int, key: str) -> NodeId | None:
+        """Return the known leader of ``key``, unless it has just become silent."""
+        leader = self.leaders.range_containing(key)
+        if leader.node is None:
+            return None
+        is_ignored = self.detectors[leader.node].should_ignore_hint(now_ns, leader.term_learned_ns)
+        return None if is_ignored else leader.node
+
+    def learn_from_redirect(self, now_ns: int, key: str, node: NodeId, hint: NotLeader) -> None:
+        """Update the leaders after ``node`` has refused a request for ``key``."""
+        if hint.leader in self._spares:
+            self._add_members([hint.leader])
+        elif hint.leader and hint.leader not in self._members:  # the client has no address for it
+            hint = NotLeader("", hint.term, hint.first_key)
+        self.leaders.apply_hint(now_ns, key, node, hint)
+
+    def learn_leader(
+        self, now_ns: int, node: NodeId, served: storage_pb2.Served, *, is_write: bool
+    ) -> None:
+        """Update the leaders after ``node`` has served a request."""
+        leader = self.leaders.range_starting_at(served.first_key)
+        # Followers may serve reads too, so a read does not show which node leads.
+        if (is_write or leader.node is None) and served.term >= leader.term:
+            leader.update(now_ns, node, served.term)
+        if leader.node == node:
+            leader.is_confirmed = True
+
+    def learn_ring(self, ring: storage_pb2.Ring) -> None:
+        self._shared.ring.update(ring)
+        members = {node for partition in ring.partitions for node in partition.replicas}
+        self._add_members([spare for spare in self._spares if spare in members])
+
+    def _add_members(self, spares: Sequence[NodeId]) -> None:
+        self._shared.joined += [spare for spare in spares if spare not in self._shared.joined]
+
+    def _nodes_after_home(self) -> list[NodeId]:
+        nodes = [*self._members, *self._shared.joined]
+        home = nodes.index(self._home)
+        return [*nodes[home + 1 :], *nodes[:home]]

@@ -50,7 +50,7 @@ LIMITS = {
     "`swarm.faults`": constant("plan.simulation_schema:SWARM_FAULTS_MAX"),
     "`weight`": constant("plan.simulation_schema:PROFILE_WEIGHT_MAX"),
     "error messages": constant("plan.problems:MESSAGES_MAX"),
-    "clients": constant("plan.schema:CLIENTS_MAX"),
+    "clients": constant("plan.model:CLIENTS_MAX"),
     "keys": constant("plan.schema:KEYS_MAX"),
     "preloaded keys": constant("plan.preload:PRELOAD_KEYS_MAX"),
     "preloaded values": constant("plan.preload:PRELOAD_BYTES_MAX"),

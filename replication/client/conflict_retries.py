@@ -20,20 +20,22 @@ FIRST_BACKOFF_NS_MAX = 10 * MILLISECOND_NS
 BACKOFF_NS_MAX = 160 * MILLISECOND_NS
 
 
-def client_operations(plan: Plan, client: str, family: Family) -> Iterator[PlannedOperation]:
-    """Return a client's planned operations, with retries if the plan asks for them."""
+def with_conflict_retries(
+    plan: Plan, family: Family, client: str, planned: Iterator[PlannedOperation]
+) -> Iterator[PlannedOperation]:
+    """Return a client's ``planned`` operations, with retries if the plan asks for them."""
     if plan.conflict_retries and plan.reads_before_writes(family):
-        return RetryingOperations(plan, client, family)
-    return plan.operations(client, family)
+        return RetryingOperations(plan, client, planned)
+    return planned
 
 
 class RetryingOperations(Iterator[PlannedOperation]):
     """The planned operations of one client, into which ``schedule_retry`` inserts retries."""
 
-    def __init__(self, plan: Plan, client: str, family: Family) -> None:
+    def __init__(self, plan: Plan, client: str, planned: Iterator[PlannedOperation]) -> None:
         assert isinstance(plan.workload, GeneratedWorkload), "validation rejects other workloads"
         self._workload = plan.workload
-        self._planned = plan.operations(client, family)
+        self._planned = planned
         self._retries_max = plan.conflict_retries
         self._rng = named_rng(plan.seed, "workload", client, "backoff")
         self._last_two: deque[PlannedOperation] = deque(maxlen=2)

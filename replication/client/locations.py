@@ -3,6 +3,7 @@
 import re
 
 from replication.client.routing import SharedState
+from replication.history import planned_client
 from replication.plan.model import PlannedClient
 from replication.plan.plan import Plan
 from replication.plan.regions import assign_regions
@@ -23,7 +24,8 @@ class Locations:
         self._states: dict[str, SharedState] = {}
 
     def state_of(self, client: PlannedClient) -> SharedState:
-        location = client.name if client.name in self._named else client.home
+        name = planned_client(client.name)
+        location = name if name in self._named else client.home
         if location not in self._states:
             distances_ns = {
                 node: self._round_trips.get((self._regions[client.home], region), 0)

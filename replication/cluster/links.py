@@ -16,6 +16,7 @@ from replication.cluster.control import ControlCallFailed
 from replication.cluster.launcher import Cluster
 from replication.cluster.timers import TimerfdClock
 from replication.errors import OperationError, Unreachable
+from replication.history import planned_client
 from replication.node.link_faults import LinkFaultInjector, combine_faults, group_faults_by_link
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId, StorageResponse
@@ -52,7 +53,7 @@ class ClientLinks:
 
     def connect(self, client: str, sink: AttemptSink) -> "ClientLink":
         """Return the link from ``client`` to the nodes; results go to ``sink``."""
-        return ClientLink(self, client, sink)
+        return ClientLink(self, planned_client(client), sink)
 
 
 class ClientLink:

@@ -201,7 +201,9 @@ def _supported_levels(levels: Tables, backend: str) -> Tables:
 def _draw_workload(raw: Mapping[str, Any], limits: SwarmLimits, rng: Random) -> Tables:
     low, high = limits.rate
     return {
-        **raw.get("workload", {}),
+        **{
+            key: value for key, value in raw.get("workload", {}).items() if key != "initial_clients"
+        },
         "clients": random_int_between(rng, limits.clients),
         "keys": {"count": random_int_between(rng, limits.keys)},
         "arrival": {"kind": "open", "rate": f"{round(low + rng.random() * (high - low))}/s"},

@@ -26,6 +26,8 @@ from replication.history.record import (
     Phase,
     ReplicaContents,
     SeenVersion,
+    extra_client_name,
+    planned_client,
 )
 
 __all__ = [
@@ -48,4 +50,6 @@ __all__ = [
     "Phase",
     "ReplicaContents",
     "SeenVersion",
+    "extra_client_name",
+    "planned_client",
 ]

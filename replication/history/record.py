@@ -14,6 +14,16 @@ from typing import Any
 from replication.promises import Promises
 
 
+def extra_client_name(client: str, number: int) -> str:
+    """Return the name of a client that sends requests of ``client`` while that one is busy."""
+    return f"{client}.{number}"
+
+
+def planned_client(name: str) -> str:
+    """Return "c3" for its extra client "c3.1", and the name of any other client unchanged."""
+    return name.partition(".")[0]
+
+
 class OperationKind(StrEnum):
     GET = "get"
     PUT = "put"
@@ -210,8 +220,7 @@ class DriverReport:
     """How closely the load driver followed the schedule.
 
     The send lag is how late the driver began operations that were waiting for their scheduled time.
-    Operations whose client was still busy with the previous one are excluded, since the cluster
-    delayed them.
+    Operations whose client was still busy with the previous one count as ``queued`` instead.
     """
 
     planned: int = 0  # operations in the plan
@@ -221,6 +230,9 @@ class DriverReport:
     cpu_share: float = 0.0  # fraction of one core that the load driver used during the workload
     generator_bound: bool = False  # whether the load driver, not the cluster, was the bottleneck
     clients: int = 0  # clients with a fixed schedule (open loop); 0: closed loop
+    extra_clients: int = 0  # clients that were added because the planned ones were busy
+    queued: int = 0  # operations that waited over 1 ms for their client's previous operation
+    queued_ns_max: int = 0  # the longest of those waits
 
 
 # Above this limit, durations, rates and percentages reflect the machine rather than the cluster.

@@ -129,7 +129,8 @@ def _describe_clients(plan: Plan) -> str:
     clients_at = Counter(client.home for client in plan.clients)
     places = ", ".join(f"{clients_at[node]} at {node}" for node in plan.nodes if clients_at[node])
     route = _ROUTE_DESCRIPTIONS[plan.clients[0].route]
-    return f"{pluralize(len(plan.clients), 'client')}: {places}. They {route}."
+    extra = " More are added while they are busy." if plan.adds_clients else ""
+    return f"{pluralize(len(plan.clients), 'client')}: {places}. They {route}.{extra}"
 
 
 def _describe_preload(plan: Plan) -> str:

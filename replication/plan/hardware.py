@@ -73,6 +73,19 @@ class LognormalDelay:
 Delay: TypeAlias = ConstantDelay | UniformDelay | ExponentialDelay | LognormalDelay
 
 
+def delay_range_ns(delay: Delay) -> tuple[int, int]:
+    """Return the shortest and the longest delay; if there is no longest, the 99th percentile."""
+    match delay:
+        case ConstantDelay(value_ns):
+            return value_ns, value_ns
+        case UniformDelay(low_ns, high_ns):
+            return low_ns, high_ns
+        case ExponentialDelay(floor_ns, mean_extra_ns):
+            return floor_ns, floor_ns + int(mean_extra_ns * log(100))
+        case LognormalDelay(median_ns, sigma):
+            return 0 if sigma else median_ns, int(median_ns * exp(2.33 * sigma))
+
+
 MICROSECOND_NS = 1_000
 
 

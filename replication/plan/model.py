@@ -17,6 +17,8 @@ from replication.plan.fault_kinds import FaultKind as FaultKind
 from replication.plan.triggers import Trigger
 from replication.protocol import Family, NodeId
 
+CLIENTS_MAX = 10_000  # one request in flight each: enough for 3,000/s between the farthest regions
+
 
 class Route(StrEnum):
     """The policy by which a client chooses the node for a request."""

@@ -20,9 +20,11 @@ from replication.plan.hardware import (
     LognormalDelay,
     SimulationSettings,
     UniformDelay,
+    delay_range_ns,
 )
 from replication.plan.mixed import MixedWorkload
 from replication.plan.model import (
+    CLIENTS_MAX,
     ClockFault,
     Direction,
     DiskFault,
@@ -40,8 +42,8 @@ from replication.plan.regions import (
     longest_round_trip_ns,
     merge_round_trips,
 )
-from replication.plan.schema import CLIENTS_MAX, Document, FaultTable, TargetTable
-from replication.plan.simulation_schema import DelayTable, SimulationTable
+from replication.plan.schema import Document, FaultTable, TargetTable
+from replication.plan.simulation_schema import DelayTable, ScenarioDocument, SimulationTable
 from replication.plan.transfers import TransferWorkload, combine_operations
 from replication.plan.triggers import StepEffects, Trigger, parse_event
 from replication.plan.units import duration_text
@@ -61,7 +63,6 @@ from replication.promises import LOCAL_LEVELS, Promises
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
 from replication.wording.phrases import pluralize
 
-ELECTION_ROUND_TRIPS = 5  # etcd's tuning guide asks for ten
 DEFAULT_CLIENT_COUNT = 10  # default if the workload has no arrival rate
 ANSWERS_PER_TIMEOUT = 4  # clients are provisioned for a latency of the timeout divided by this
 DEFAULT_HOLD_NS = 5_000_000  # default ``hold`` of duplicate and reorder faults
@@ -122,24 +123,48 @@ def required_client_count(document: Document) -> int | None:
         return None
     answer_ns = max(
         document.run.operation_timeout // ANSWERS_PER_TIMEOUT,
-        ROUND_TRIPS_PER_OPERATION_MAX * longest_node_round_trip_ns(document),
+        ROUND_TRIPS_PER_OPERATION_MAX * _longest_region_round_trip_ns(document),
     )
     needed = ceil(arrival.rate * (answer_ns + (arrival.think or 0)) / SECOND_NS)
     return min(max(needed, document.cluster.nodes), CLIENTS_MAX)
 
 
-def longest_node_round_trip_ns(document: Document) -> int:
+def adds_clients(document: Document) -> bool:
+    """Return whether the run adds clients when the planned ones are busy.
+
+    By default it does not if each client has its own key, which would then have several writers.
+    """
+    workload = document.workload
+    if workload.clients or workload.arrival is None or workload.arrival.rate is None:
+        return False
+    return bool(workload.initial_clients) or workload.keys.pick is not KeyDistribution.OWN
+
+
+def simulated_round_trips_ns(document: ScenarioDocument) -> tuple[int, int]:
+    """Return the shortest and longest round trip from ``simulation.network.delay``, in whole ms."""
+    delay = _build_delay(document.simulation.network.delay, ConstantDelay(0))
+    low_ns, high_ns = (2 * ns // MILLISECOND_NS * MILLISECOND_NS for ns in delay_range_ns(delay))
+    return low_ns, high_ns
+
+
+def longest_node_round_trip_ns(document: ScenarioDocument) -> int:
+    """Return the longest round-trip time between two nodes, from regions and simulated delay."""
+    return _longest_region_round_trip_ns(document) + simulated_round_trips_ns(document)[1]
+
+
+def _longest_region_round_trip_ns(document: Document) -> int:
     """Return the longest round-trip time between the regions of any two nodes."""
     used_regions = document.cluster.regions[: document.cluster.nodes]
     return longest_round_trip_ns(used_regions, merge_round_trips(document.cluster.round_trips))
 
 
 def client_names(document: Document) -> tuple[str, ...]:
-    """Return the names of the clients: c1, c2 ...
+    """Return the names of the planned clients: c1, c2 ...
 
     Unless the scenario sets their number, there are as many as the arrival rate needs.
     """
-    count = document.workload.clients or required_client_count(document) or DEFAULT_CLIENT_COUNT
+    stated = document.workload.clients or document.workload.initial_clients
+    count = stated or required_client_count(document) or DEFAULT_CLIENT_COUNT
     return tuple(f"c{number + 1}" for number in range(count))
 
 
@@ -159,7 +184,7 @@ def value_size_bytes(document: Document) -> int:
     return table.value_bytes
 
 
-def build_clients(document: Document) -> tuple[PlannedClient, ...]:
+def build_clients(document: ScenarioDocument) -> tuple[PlannedClient, ...]:
     """Return the clients of the plan, assigned to their home nodes round-robin."""
     workload = document.workload
     homes = member_names(document) if isinstance(workload.placement, str) else workload.placement
@@ -460,23 +485,14 @@ def _build_delay(value: int | DelayTable | None, default: Delay) -> Delay:
     return UniformDelay(value.low or 0, value.high or 0)
 
 
-def fairness_warnings(document: Document, leader: Promises) -> Iterator[str]:
-    """Yield warnings about settings that would distort the comparison, such as too few clients."""
+def client_count_warnings(document: Document) -> Iterator[str]:
+    """Yield a warning if the scenario fixes a number of clients that is small for its rate."""
     needed, clients = required_client_count(document), len(client_names(document))
-    if needed is not None and clients < needed:
+    if needed is not None and clients < needed and not adds_clients(document):
         assert document.workload.arrival is not None
         rate = document.workload.arrival.rate or 0
         answer = duration_text(round(clients / rate * 1000) * MILLISECOND_NS)
         yield (
             f"{pluralize(clients, 'client')} can sustain {rate:g}/s only while latency is "
-            f"below {answer}. Omit workload.clients to get {needed} clients."
-        )
-    election, trip_ns = leader.election, longest_node_round_trip_ns(document)
-    if document.run.side is Family.LEADERLESS:
-        return
-    if election is not None and election.timeout_min_ns < ELECTION_ROUND_TRIPS * trip_ns:
-        yield (
-            f"An election timeout of {duration_text(election.timeout_min_ns)} is short for a "
-            f"round trip of {duration_text(trip_ns)}: one crash may cause several elections. "
-            f"Use {duration_text(ELECTION_ROUND_TRIPS * trip_ns)} or more."
+            f"below {answer}. Omit workload.clients to get as many as are needed."
         )

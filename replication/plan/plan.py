@@ -86,6 +86,8 @@ class Plan:
     stretch: int = 1  # the scenario's times were multiplied by this, and its rate divided
     # Only the expectations of a built-in scenario may be left out of a run that they do not fit.
     has_built_in_expectations: bool = field(default=False, compare=False)
+    # If true, an extra client sends a request that is due while its own client is busy.
+    adds_clients: bool = False
 
     def with_remarks(self, *sentences: str) -> "Plan":
         """Return this plan with ``sentences`` added to its remark."""

@@ -21,6 +21,7 @@ from replication.plan.run_size import check_list_lengths, check_run_size, estima
 from replication.plan.schema import SEED_MAX
 from replication.plan.settings import FindBackend, read_backends
 from replication.plan.stretch import stretch_factor, stretched
+from replication.plan.timeouts import check_leader_can_serve, timeout_warnings
 from replication.plan.transfer_clients import recommended_transfer_clients
 from replication.plan.unused_settings import SettingPath, unused_setting_warnings
 from replication.plan.validation import read_document
@@ -110,6 +111,9 @@ def read_scenario(
         document, problems, backends, known_checks, measure_problem, find
     )
     problems.raise_if_any()
+    if not is_stored:
+        check_leader_can_serve(document, problems, backends)
+        problems.raise_if_any()
     leader = backends[Family.LEADER]
     promises = {family: backends[family].promises for family in Family}
     transacting = parts.transactional_families(document, promises)
@@ -154,7 +158,8 @@ def read_scenario(
             sorted((moment.at, moment.say, moment.ask, moment.show) for moment in document.moment)
         ),
         room=parts.build_simulation_settings(document.simulation),
-        cautions=tuple(parts.fairness_warnings(document, leader.promises)),
+        cautions=(*parts.client_count_warnings(document), *timeout_warnings(document, backends)),
+        adds_clients=parts.adds_clients(document),
         estimated_operations=estimate_operations(document),
         stretch=stretch,
     )

@@ -18,7 +18,14 @@ from pydantic import (
 )
 
 from replication.history import OperationKind
-from replication.plan.model import Direction, DiskEffect, FaultKind, PartitionShape, Route
+from replication.plan.model import (
+    CLIENTS_MAX,
+    Direction,
+    DiskEffect,
+    FaultKind,
+    PartitionShape,
+    Route,
+)
 from replication.plan.triggers import (
     StepEffects,
 )
@@ -40,7 +47,6 @@ PROCESSES_MAX = 51  # nodes per side when each node is a real process
 SPARES_MAX = 10
 CPU_SHARE_MIN = 0.01
 DRIFT_PPM_MAX = 200_000
-CLIENTS_MAX = 10_000  # one request in flight each: enough for 3,000/s between the farthest regions
 KEYS_MAX = 100_000
 SEED_MAX = 2**63 - 1
 
@@ -243,7 +249,15 @@ class WorkloadSection(Section):
     )
     clients: int | None = schema_field(
         None,
-        "number of clients, each with one operation at a time; default: enough for the rate",
+        "fixed number of clients, each with one operation at a time; by default an open loop "
+        "adds clients so that no request waits",
+        10,
+        ge=1,
+        le=CLIENTS_MAX,
+    )
+    initial_clients: int | None = schema_field(
+        None,
+        "number of clients at the start, unless clients is set; default: enough for the rate",
         10,
         ge=1,
         le=CLIENTS_MAX,

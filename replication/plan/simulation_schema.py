@@ -9,9 +9,8 @@ from pydantic import (
     model_validator,
 )
 
-from replication.plan.model import FaultKind
+from replication.plan.model import CLIENTS_MAX, FaultKind
 from replication.plan.schema import (
-    CLIENTS_MAX,
     DRIFT_PPM_MAX,
     KEYS_MAX,
     PROCESSES_MAX,

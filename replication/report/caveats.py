@@ -2,26 +2,22 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from math import ceil
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.history import CPU_SHARE_MAX, SEND_LAG_NS_P99_MAX, WAITED_SHARE_MAX, MachineReport
 from replication.plan.faults import POWER_LOSS_PHRASE
 from replication.wording.amounts import (
-    SECOND_NS,
     format_count,
     format_duration_ns,
     format_exact_duration,
     format_percentage,
-    format_rate,
 )
 from replication.wording.phrases import join_names, pluralize
 
 LAG_SHARE_MAX = 0.1  # fraction of a latency below which the driver's lag changes no conclusion
 UNSENT_SHARE_MAX = 0.01
-# Fraction of the time that a client has per operation. In 24 of 24 runs on a busy machine, a
-# median latency above 100 % of that time predicted that the run failed.
-CLIENT_SHARE_MAX = 0.8
+QUEUED_SHARE_MAX = 0.01  # fewer waiting requests do not reach the 99th percentile
+_QUEUE_EFFECT = "Latencies and failures include that wait."
 SEED_NOTE = (
     "The seed fixes the operations, their scheduled times and the faults, but not the operating "
     "system's scheduling, so results vary slightly between runs."
@@ -177,24 +173,34 @@ def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
         yield Caveat(name, message, unsent > UNSENT_SHARE_MAX * driver.planned, about_load=True)
 
 
+def is_client_bound(side: SideFindings) -> bool:
+    """Return whether enough requests waited for a busy client to affect the metrics."""
+    return side.driver.queued > QUEUED_SHARE_MAX * side.driver.planned
+
+
+def queueing_warning(sides: Iterable[tuple[str, SideFindings]]) -> str:
+    """Return a warning that names the runs whose requests waited for a busy client, or ""."""
+    bound = [(name, side.driver) for name, side in sides if is_client_bound(side)]
+    if not bound:
+        return ""
+    names = join_names([*dict.fromkeys(name for name, _ in bound)])
+    share = format_percentage(max(driver.queued / driver.planned for _, driver in bound))
+    return f"{names}: up to {share} of the requests waited for a busy client. {_QUEUE_EFFECT}"
+
+
 def _client_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
-    """Yield a caveat if there were too few clients to sustain the rate at this latency."""
-    driver, load_ns = side.driver, side.load_end_ns - side.load_start_ns
-    latency_ns = 1_000_000 * max(side.reads.p50_ms or 0, side.writes.p50_ms or 0)
-    if not driver.clients or not driver.planned or load_ns <= 0:
-        return
-    budget_ns = driver.clients * load_ns / driver.planned
-    per_s = driver.planned * SECOND_NS / load_ns
-    if latency_ns > CLIENT_SHARE_MAX * budget_ns:
-        needed = ceil(driver.clients * latency_ns / (CLIENT_SHARE_MAX * budget_ns))
-        nearly = "nearly as long, " if latency_ns < budget_ns else ""
+    """Yield a caveat if requests waited in the load driver because their client was busy."""
+    driver = side.driver
+    if driver.queued:
+        advice = "Set workload.initial_clients instead of workload.clients."
+        if driver.extra_clients:
+            advice = "No more clients could be added: lower the rate or the timeout."
         message = (
-            f"{pluralize(driver.clients, 'client')} can sustain {format_rate(per_s)} only "
-            f"if a request takes less than {format_duration_ns(budget_ns)}; here it took "
-            f"{nearly}{format_duration_ns(latency_ns)}. Too few clients may have caused "
-            f"the unserved requests: set workload.clients to at least {needed}."
+            f"{format_count(driver.queued)} of {pluralize(driver.planned, 'request')} waited up to "
+            f"{format_duration_ns(driver.queued_ns_max)} for a busy client. "
+            f"{_QUEUE_EFFECT} {advice}"
         )
-        yield Caveat(name, message, True)
+        yield Caveat(name, message, is_client_bound(side))
 
 
 def _fault_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:

@@ -13,7 +13,11 @@ from replication.backends.registry import LIKE
 from replication.checker.findings import Verdict
 from replication.plan.stretch import stretch_notice
 from replication.report import rows
-from replication.report.caveats import run_caveats, self_reported_power_loss_warning
+from replication.report.caveats import (
+    queueing_warning,
+    run_caveats,
+    self_reported_power_loss_warning,
+)
 from replication.report.clients import client_remarks
 from replication.report.commands import reproduce_commands, simulate_command
 from replication.report.documents.model import (
@@ -73,8 +77,10 @@ def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX)
         label = [Span(f"{name}:", "strong"), Span(" ")] if name else []
         if text:
             yield Paragraph([*label, Span(join_units(text))])
-    # A single run has this among its caveats.
+    # A single run has these among its caveats.
     if warning := self_reported_power_loss_warning(s for run in runs for s in run.sides.values()):
+        yield Paragraph(sanitize_prose(warning), "warning")
+    if warning := queueing_warning((s.title, s) for run in runs for s in run.sides.values()):
         yield Paragraph(sanitize_prose(warning), "warning")
 
 

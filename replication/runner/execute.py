@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from replication.backends.registry import load_backend
 from replication.client import final_reads
-from replication.client.conflict_retries import client_operations
+from replication.client.conflict_retries import with_conflict_retries
 from replication.client.requests import CausalContext
 from replication.compat import old_names
 from replication.errors import ReplicationError
@@ -23,9 +23,10 @@ from replication.history.delays import delays_outside_windows, excluded_windows
 from replication.plan.client_policy import client_policy
 from replication.plan.configuration import configuration
 from replication.plan.guarantees import effective_guarantees
-from replication.plan.model import ResolvedFault
+from replication.plan.model import PlannedClient, PlannedOperation, ResolvedFault
 from replication.plan.model_gaps import gap_warning
 from replication.plan.plan import Plan
+from replication.plan.workload import ExplicitWorkload
 from replication.protocol import Family
 from replication.runner.convergence import (
     SERVING_LIMIT_NS,
@@ -36,13 +37,15 @@ from replication.runner.convergence import (
     wait_for_convergence,
     wait_until_serving,
 )
+from replication.runner.extra_clients import record_extra_clients
 from replication.runner.faults import LinkRuleSet
 from replication.runner.lag import replication_lag_samples
 from replication.runner.load import (
     LoadDriver,
     LoadWindow,
+    Work,
     garbage_collector_disabled,
-    workload_sessions,
+    session_factory,
 )
 from replication.runner.nemesis import Nemesis
 from replication.runner.preload import preload
@@ -228,23 +231,36 @@ class SideRun:
         window = LoadWindow(
             history.load_start_ns, history.load_end_ns, Phase.LOAD, history.measure_start_ns
         )
-        work = [
-            (session, client_operations(self._plan, session.client.name, self._family))
-            for session in workload_sessions(self._plan, self._family, history.promises)
-        ]
-        if contexts:  # or the first write of every preloaded key would create a sibling
-            for session, _ in work:
-                session.recorder.inherit_contexts(contexts)
+        load = self._prepare_load(contexts, window)
         faults = asyncio.create_task(self.nemesis.run(history.load_start_ns))
         self._enter_stage(Stage.LOADING)
         try:
             with self._measure_cpu_during_load():
                 await self._clock.sleep_until(history.load_start_ns)
-                await _run_unless_background_fails(faults, self.driver.run(work, window))
+                await _run_unless_background_fails(faults, load())
             await faults
         finally:
             faults.cancel()
             await asyncio.wait((faults,))
+
+    def _prepare_load(
+        self, contexts: dict[str, CausalContext], window: LoadWindow
+    ) -> Callable[[], Coroutine[Any, Any, None]]:
+        """Return a function that runs the workload; ``contexts`` are those of preloaded keys."""
+        plan, family, promises = self._plan, self._family, self.history.promises
+        create_session = session_factory(plan, family, promises)
+
+        def prepare(client: PlannedClient, operations: Iterator[PlannedOperation]) -> Work:
+            session = create_session(client)
+            if contexts:  # or the first write of every preloaded key would create a sibling
+                session.recorder.inherit_contexts(contexts)
+            return session, with_conflict_retries(plan, family, client.name, operations)
+
+        clients = plan.clients_of(family, promises)
+        planned = [(client, plan.operations(client.name, family)) for client in clients]
+        if plan.adds_clients:
+            return partial(self.driver.run_with_extra_clients, planned, prepare, window)
+        return partial(self.driver.run, [prepare(*each) for each in planned], window)
 
     @contextmanager
     def _measure_cpu_during_load(self) -> Iterator[None]:
@@ -265,6 +281,9 @@ class SideRun:
             watching.cancel()
             (start_ns, start_cpu), (end_ns, end_cpu) = marks[0], marks[:2][-1]
             history.driver = self.driver.report(end_cpu - start_cpu, (end_ns - start_ns) / 1e9)
+            if isinstance(self._plan.workload, ExplicitWorkload):
+                # Listed operations are meant to wait for the earlier ones of their client.
+                history.driver.queued = history.driver.queued_ns_max = 0
 
     async def _compare_replicas(self) -> None:
         """Compare the replicas periodically during the workload, and record which keys differ."""
@@ -353,6 +372,7 @@ class SideRun:
         # If the run ended early, so did the load.
         history.load_end_ns = min(history.load_end_ns, self._clock.now_ns())
         history.faults = sorted(self.nemesis.records, key=lambda record: record.number)
+        record_extra_clients(history)
         history.nodes = list(self.nemesis.operator.all_time_members)
         history.heal_ns = self._healed_ns()
         history.settle_end_ns = history.settle_end_ns or self._clock.now_ns()

@@ -1,8 +1,8 @@
 """The load driver: runs the sessions of all clients, each a sequence of operations.
 
-In an open loop an operation starts when it is due, or as soon as its client has completed the
-previous one. Latency always counts from the due time, so a stall is charged to every operation that
-it delayed. In a closed loop an operation starts when the previous one has completed.
+In an open loop an operation starts when it is due. If its client is busy, an extra client sends it
+(``extra_clients``); with a fixed number of clients, it waits. Latency always counts from the due
+time. In a closed loop an operation starts when the previous one has completed.
 
 There is no task per client or per operation: a client is an object that is called when a response
 arrives or a timer fires.
@@ -11,11 +11,12 @@ arrives or a timer fires.
 import asyncio
 import gc
 from array import array
-from collections.abc import Callable, Iterable, Iterator
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 from replication.client.attempts import Attempt, AttemptSink, Wait
 from replication.client.conflict_retries import RetryingOperations
@@ -31,12 +32,19 @@ from replication.history import (
     Operation,
     Outcome,
     Phase,
+    extra_client_name,
 )
-from replication.plan.model import PlannedOperation
+from replication.plan.model import CLIENTS_MAX, PlannedClient, PlannedOperation
 from replication.plan.plan import Plan
 from replication.promises import Promises
-from replication.protocol import Family, StorageResponse
+from replication.protocol import MILLISECOND_NS, Family, StorageResponse
+from replication.runner.extra_clients import OperationQueue, split_arrivals
 from replication.system import Clock, Connection
+
+QUEUED_NS_MIN = MILLISECOND_NS  # a shorter wait for a busy client is not reported
+
+Work: TypeAlias = tuple[Session, Iterator[PlannedOperation]]
+PrepareClient: TypeAlias = Callable[[PlannedClient, Iterator[PlannedOperation]], Work]
 
 
 class LoadTarget(Protocol):
@@ -68,14 +76,22 @@ class LoadWindow:
         return Phase.WARMUP if warm_up else self.phase
 
 
-def workload_sessions(plan: Plan, family: Family, promises: Promises) -> list[Session]:
-    """Return a session for each client of the workload on the side ``family``."""
+def session_factory(
+    plan: Plan, family: Family, promises: Promises
+) -> Callable[[PlannedClient], Session]:
+    """Return a function that creates the sessions of the workload on the side ``family``."""
     topology = Topology.of(family, promises, plan.nodes, plan.spares)
-    locations = Locations(plan)
-    return [
-        Session(client, topology, plan.timing.operation_timeout_ns, locations.state_of(client))
-        for client in plan.clients_of(family, promises)
-    ]
+    locations, timeout_ns = Locations(plan), plan.timing.operation_timeout_ns
+
+    def create(client: PlannedClient) -> Session:
+        return Session(client, topology, timeout_ns, locations.state_of(client))
+
+    return create
+
+
+def workload_sessions(plan: Plan, family: Family, promises: Promises) -> list[Session]:
+    """Return a session for each planned client of the workload on the side ``family``."""
+    return [*map(session_factory(plan, family, promises), plan.clients_of(family, promises))]
 
 
 class LoadDriver:
@@ -91,20 +107,33 @@ class LoadDriver:
         self.failure: BaseException | None = None  # an internal error that ended the load
         self.active_clients = 0
         self.send_lags_ns = array("q")  # send lag of operations started by a timer
+        self.queue_times_ns = array("q")  # of operations that waited for their busy client
+        self.extra_clients = 0
         self._sent_before = 0  # operations that ``report`` leaves out
-        self._clients: list[_Client] = []
+        self._clients: Sequence[_Client | _ClientPool] = ()
         self._idle = asyncio.Event()
 
-    async def run(
-        self, work: Iterable[tuple[Session, Iterator[PlannedOperation]]], window: LoadWindow
-    ) -> None:
+    async def run(self, work: Iterable[Work], window: LoadWindow) -> None:
         """Run the sessions within ``window`` and wait until every operation has ended.
 
         That takes at most one operation timeout after the window's end, unless clients retry
         conflicts (``RetryingOperations.must_run``). On cancellation, operations in progress stay in
         the history without a completion (see ``Session.abandon``).
         """
-        self._clients = [_Client(self, *session_work, window) for session_work in work]
+        await self._run([_Client(self, *session_work, window) for session_work in work])
+
+    async def run_with_extra_clients(
+        self,
+        planned: Sequence[tuple[PlannedClient, Iterator[PlannedOperation]]],
+        prepare: PrepareClient,
+        window: LoadWindow,
+    ) -> None:
+        """Run an open loop like ``run``, but add clients as needed, up to ``CLIENTS_MAX``."""
+        size_max = CLIENTS_MAX // len(planned)
+        await self._run([_ClientPool(self, *each, prepare, window, size_max) for each in planned])
+
+    async def _run(self, clients: "Sequence[_Client | _ClientPool]") -> None:
+        self._clients = clients
         self._idle.clear()
         self.active_clients = len(self._clients)
         if not self._clients:
@@ -154,7 +183,82 @@ class LoadDriver:
             cpu_share=round(cpu_share, 4),
             generator_bound=p99 > SEND_LAG_NS_P99_MAX or cpu_share > CPU_SHARE_MAX,
             clients=len(self._clients) if lags else 0,
+            extra_clients=self.extra_clients,
+            queued=len(self.queue_times_ns),
+            queued_ns_max=max(self.queue_times_ns, default=0),
         )
+
+
+class _ClientPool:
+    """Assigns each arrival of one planned client to that client, or else to an extra one."""
+
+    def __init__(
+        self,
+        driver: LoadDriver,
+        client: PlannedClient,
+        planned: Iterator[PlannedOperation],
+        prepare: PrepareClient,
+        window: LoadWindow,
+        size_max: int,
+    ) -> None:
+        self._driver = driver
+        self._client = client
+        self._arrivals = split_arrivals(planned)
+        self._prepare = prepare
+        self._window = window
+        self._size_max = size_max
+        self._members: list[tuple[_Client, OperationQueue]] = []
+        self._stopped = False
+        self._add_member(client)
+
+    def start(self) -> None:
+        self._schedule_next_arrival()
+
+    def stop(self) -> None:
+        self._stopped = True
+        for member, _ in self._members:
+            member.stop()
+
+    def _add_member(self, client: PlannedClient) -> None:
+        queue = OperationQueue(client.name)
+        member = _Client(self._driver, *self._prepare(client, queue), self._window)
+        self._members.append((member, queue))
+
+    def _schedule_next_arrival(self) -> None:
+        offset_ns, operations = next(self._arrivals, (0, None))
+        due_ns, end_ns = self._window.start_ns + offset_ns, self._window.end_ns
+        if operations is None or (end_ns is not None and due_ns >= end_ns):
+            self._driver.mark_client_finished()
+        else:
+            self._driver.clock.at(due_ns, partial(self._on_arrival, operations, due_ns))
+
+    def _on_arrival(self, operations: list[PlannedOperation], due_ns: int) -> None:
+        if self._stopped:
+            return
+        try:
+            member, queue = self._choose_member()
+            if member.is_running:
+                queue.pending.extend(operations)
+            else:
+                # This drops the rest of a transaction that the end of the load has cut short.
+                queue.pending = deque(operations)
+                member.restart(due_ns)
+            self._schedule_next_arrival()
+        except Exception as error:
+            # Called by the loop, where an error would be lost.
+            self._driver.fail(error)
+
+    def _choose_member(self) -> "tuple[_Client, OperationQueue]":
+        """Return the first idle client, or a new one; in a full pool, the least busy one."""
+        for entry in self._members:
+            if not entry[0].is_running:
+                return entry
+        if len(self._members) >= self._size_max:
+            return min(self._members, key=lambda entry: len(entry[1].pending))
+        name = extra_client_name(self._client.name, len(self._members))
+        self._add_member(replace(self._client, name=name))
+        self._driver.extra_clients += 1
+        return self._members[-1]
 
 
 class _Client:
@@ -176,15 +280,23 @@ class _Client:
         self._connection = driver.target.connect(session.client.name, self)
         self._attempt: Attempt | None = None  # the outstanding attempt
         self._timeout_check_ns: int | None = None  # time of the next timeout check
-        self._stopped = False
+        self.is_running = False
+        self._idle_since_ns = 0  # when the previous operation ended
         self._transaction = "", 0  # id and intended start of the latest transaction
 
     def start(self) -> None:
+        self.is_running = True
         self._run_steps(self._start_next_operation, self._session.client.think_ns)
+
+    def restart(self, due_ns: int) -> None:
+        """Run the operations that this idle client was just given; the first is due already."""
+        self.is_running = True
+        self._driver.active_clients += 1
+        self._on_operation_due(next(self._planned), due_ns)
 
     def stop(self) -> None:
         """Stop this client. An operation in progress is recorded without a completion time."""
-        self._stopped = True
+        self.is_running = False
         self._attempt = None
         operation = self._session.abandon()
         if operation is not None:
@@ -222,7 +334,7 @@ class _Client:
 
     def _run_steps(self, first_step: Callable[..., Step | None], *arguments: Any) -> None:
         """Run the session's steps, from ``first_step`` on, until one waits for a reply or timer."""
-        if self._stopped:
+        if not self.is_running:
             return
         try:
             step = first_step(*arguments)
@@ -245,6 +357,7 @@ class _Client:
             self._clock.at(step.until_ns, self._resume)
             return None
         self._record(step.operation)
+        self._idle_since_ns = step.operation.complete_ns or 0
         pause_ns = self._retries.schedule_retry(step.operation) if self._retries else None
         if pause_ns is None:
             pause_ns = max(step.backoff_ns, self._session.client.think_ns)
@@ -280,6 +393,8 @@ class _Client:
         if due_ns > now_ns:
             self._clock.at(due_ns, partial(self._on_operation_due, planned, due_ns))
             return None
+        if self._idle_since_ns - due_ns > QUEUED_NS_MIN:
+            self._driver.queue_times_ns.append(self._idle_since_ns - due_ns)
         return self._begin_operation(planned, now_ns, due_ns)
 
     def _on_operation_due(self, planned: PlannedOperation, due_ns: int) -> None:
@@ -318,7 +433,7 @@ class _Client:
             late = (operation.due_ns for operation in self._planned)
             self._driver.unsent += planned.due_ns < last_ns
             self._driver.unsent += sum(due_ns is not None and due_ns < last_ns for due_ns in late)
-        self._stopped = True
+        self.is_running = False
         self._driver.mark_client_finished()
 
 

@@ -1,9 +1,9 @@
 """Links between nodes, and between clients and nodes.
 
-A link between two nodes is a stream with one frame in flight, like the real peer link: messages
-that queue up until the frame is acknowledged form the next one. Link faults come from the plan
-(``LinkRule``) and apply to each message (``gate``). Messages with an injected delay travel
-outside the frames, so latency does not limit bandwidth, and with jitter they overtake each other.
+A link between two nodes is an ordered stream, like the real peer link: the messages of one turn
+form a frame, and any number of frames are in flight. Link faults come from the plan (``LinkRule``)
+and apply to each message (``gate``). Messages with an injected delay travel outside the frames, so
+with jitter they overtake each other.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -13,7 +13,7 @@ from random import Random
 
 from google.protobuf.message import Message
 
-from replication.history import LinkTotals
+from replication.history import LinkTotals, planned_client
 from replication.node.invariants import Frame
 from replication.node.link_faults import LinkFaultInjector, MessageFault, group_faults_by_link
 from replication.node.message_kinds import MessageTest
@@ -77,11 +77,7 @@ class NetworkRoute:
 
 
 class VirtualLink(NetworkRoute):
-    """The simulated connection from one node to another, which sends messages in batches.
-
-    A batch leaves at most once per round trip. That stands in for the batching of a real link,
-    whose sender and receiver are busy between two turns.
-    """
+    """The simulated connection from one node to another, which sends messages in batches."""
 
     def __init__(
         self,
@@ -105,15 +101,15 @@ class VirtualLink(NetworkRoute):
         self._counts_bytes = settings.count_bytes or self._bandwidth > 0
         self._is_unreliable = settings.loss > 0 or settings.duplicate > 0 or settings.reorder > 0
         self.on_send: SendObserver | None = None  # observer of sent messages
-        self.waiting: list[Message] = []  # queued until the frame in flight is acknowledged
-        self._free_ns = 0  # when that acknowledgement arrives
+        self.waiting: list[Message] = []  # the next frame
+        self._free_ns = 0  # when the next frame may leave
         self.down_until_ns = 0  # reconnecting until then; messages sent earlier are lost
         self._last_arrival_ns = 0
 
     def send_frame(self, leave_ns: int) -> None:
         """Send the messages in ``waiting`` as one frame (batch) at ``leave_ns``.
 
-        If the previous frame is unacknowledged at that time, sending waits for the acknowledgement.
+        With limited bandwidth, the frame waits until the previous one has been transmitted.
         Call this once each time ``waiting`` becomes non-empty.
         """
         if leave_ns < self._free_ns:
@@ -126,21 +122,21 @@ class VirtualLink(NetworkRoute):
                 self.on_send(messages, None)
             return
         self.frames += 1
-        trip_ns = back_ns = self.draw_delay_ns()
+        delay_ns, transmission_ns = self.draw_delay_ns(), 0
         if self._counts_bytes:
             frame_bytes = 0
             for message in messages:
                 frame_bytes += message.ByteSize()
             self.bytes += frame_bytes
             if self._bandwidth:
-                trip_ns += frame_bytes * 1_000_000_000 // self._bandwidth
+                transmission_ns = frame_bytes * 1_000_000_000 // self._bandwidth
         self.messages += len(messages)
-        arrival_ns = leave_ns + trip_ns
+        arrival_ns = leave_ns + transmission_ns + delay_ns
         if arrival_ns < self._last_arrival_ns:
             # A stream keeps its order: no frame arrives before the one sent earlier.
             arrival_ns = self._last_arrival_ns
         self._last_arrival_ns = arrival_ns
-        self._free_ns = arrival_ns + back_ns
+        self._free_ns = self._busy_until_ns(leave_ns, transmission_ns, delay_ns)
         if self.kind_gates:
             messages = self._apply_kind_faults(messages, arrival_ns)
             if not messages:
@@ -157,6 +153,10 @@ class VirtualLink(NetworkRoute):
             (arrival_ns, timeline.next_sequence(), self._deliver, (self._sender, messages)),
         )
 
+    def _busy_until_ns(self, leave_ns: int, transmission_ns: int, delay_ns: int) -> int:
+        """Return until when the frame that was just sent holds up the next; 0 if it does not."""
+        return leave_ns + transmission_ns if transmission_ns else 0
+
     def arrival_ns(self, leave_ns: int, trip_ns: int) -> int:
         """Return when a message sent at ``leave_ns`` would arrive if its trip takes ``trip_ns``.
 
@@ -167,7 +167,7 @@ class VirtualLink(NetworkRoute):
         return max(max(leave_ns, self._free_ns) + trip_ns, self._last_arrival_ns) + distance_ns
 
     def flush(self) -> None:
-        """Send the waiting messages now, without waiting for the frame in flight."""
+        """Send the waiting messages now, even if the link is busy."""
         if self.waiting:
             self._free_ns = 0
             self.send_frame(self._timeline.now_ns)
@@ -298,6 +298,10 @@ class Network:
     def get_route(self, source: str, destination: str) -> NetworkRoute:
         """Return the route between two endpoints. Client routes are created on first use."""
         route = self._routes.get((source, destination))
+        if route is None:
+            # An extra client shares the routes of its planned client, and so their faults.
+            source, destination = planned_client(source), planned_client(destination)
+            route = self._routes.get((source, destination))
         if route is None:
             make_rng = partial(named_rng, self._seed, f"network:{source}>{destination}")
             route = NetworkRoute(self._settings.clients, make_rng)

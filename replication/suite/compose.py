@@ -7,7 +7,7 @@ that the numbers link to, so the page needs no other file.
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from replication.report.caveats import self_reported_power_loss_warning
+from replication.report.caveats import queueing_warning, self_reported_power_loss_warning
 from replication.report.documents.conflicts import conflict_blocks, key_history_blocks
 from replication.report.documents.failover import MAIN_METRIC, failover_blocks
 from replication.report.documents.markdown import to_markdown
@@ -94,6 +94,14 @@ def warning_blocks(results: Results) -> Iterator[Block]:
         yield Paragraph([Span(warning)], "warning")
     if warning := self_reported_power_loss_warning(results.measured_sides()):
         yield Paragraph([Span(warning)], "warning")
+    if figure := results.suite.figure:
+        yield from _queueing_blocks(series for series, _ in metrics_shown(figure, results))
+
+
+def _queueing_blocks(shown: Iterable[Series]) -> Iterator[Block]:
+    """Yield a warning if the figures of these series include waiting in the load driver."""
+    if warning := queueing_warning((s.name, run.side) for s in shown for run in s.runs):
+        yield Paragraph([Span(warning)], "warning")
 
 
 def main_figure(results: Results) -> Chart | None:
@@ -133,6 +141,7 @@ def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
     content = [*_content(section, results)]
     first = next((i for i, b in enumerate(content) if isinstance(b, Chart | Table)), len(content))
     yield from content[: first + 1]
+    yield from _queueing_blocks(own)
     judged = judge_claims([section], results)
     details = [
         *_paragraphs(section.note, results),

@@ -85,9 +85,14 @@ def _answer_parts(results: Results) -> Iterator[Sequence[Block]]:
 
 
 def _summary(blocks: Iterable[Block]) -> list[Block]:
-    """Return the headings and tables among ``blocks``, and each chart as a table."""
+    """Return the headings, tables and warnings among ``blocks``, and each chart as a table."""
     converted = (block.as_table() if isinstance(block, Chart) else block for block in blocks)
-    return [block for block in converted if isinstance(block, Heading | Table)]
+    return [
+        block
+        for block in converted
+        if isinstance(block, Heading | Table)
+        or (isinstance(block, Paragraph) and block.role == "warning")
+    ]
 
 
 def _footer(results: Results, page: Path) -> list[Block]:

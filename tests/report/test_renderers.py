@@ -16,6 +16,7 @@ from replication.report import checks, outputs, summary
 from replication.report.caveats import run_caveats
 from replication.report.rows import SIMULATED_DISK
 from replication.report.run_report import for_display, run_report
+from replication.report.summary import headline_blocks
 from replication.report.verdicts import describe_verdict
 from replication.wording.amounts import DASH
 from tests.support import findings_sample as sample
@@ -226,17 +227,16 @@ def test_driver_lag_that_barely_affects_latency_is_not_a_warning() -> None:
     assert [(mark.words[:4], mark.serious) for mark in unsent] == [("5 of", False)]
 
 
-def test_too_few_clients_cause_a_warning() -> None:
+def test_requests_that_waited_for_a_client_cause_a_warning() -> None:
     run = sample.leader_crash()
     side = run.sides["leader"]
-    seconds = (side.load_end_ns - side.load_start_ns) // 1_000_000_000
-    side.driver = DriverReport(150 * seconds, 150 * seconds, clients=10)
-    for took_ms, named in ((40.0, False), (153.0, True)):
-        side.reads.p50_ms = took_ms
-        marks = [item for item in run_caveats(run) if "10 clients can sustain" in item.words]
-        assert [mark.serious for mark in marks] == [True] * named
-    assert "150/s only if a request takes less than 66.7 ms; here it took 153 ms" in marks[0].words
-    assert marks[0].words.endswith("set workload.clients to at least 29.")  # 150/s * 153 ms / 0.8
+    side.writes.p50_ms = 1000.0  # an outage alone says nothing about the clients
+    for queued, serious in ((0, []), (5, [False]), (50, [True])):
+        side.driver = DriverReport(1000, 1000, clients=10, queued=queued, queued_ns_max=153_000_000)
+        marks = [item for item in run_caveats(run) if "workload.clients" in item.words]
+        assert [mark.serious for mark in marks] == serious
+        assert ("busy client" in str([*headline_blocks([run, run])])) == any(serious)
+    assert marks[0].words.startswith("50 of 1,000 requests waited up to 153 ms")
 
 
 def test_a_busy_machine_causes_a_warning_and_disables_comparisons() -> None:

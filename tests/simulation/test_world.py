@@ -386,16 +386,16 @@ def test_a_bandwidth_limit_delays_a_message_by_its_size() -> None:
     assert received_ns - begun_ns == 100 * MS + PUT_TO_PEER_NS
 
 
-def test_one_frame_is_outstanding_and_the_next_carries_what_queued_up() -> None:
+def test_a_link_carries_several_frames_at_once() -> None:
     far = replace(EXACT.network, within=ConstantDelay(50 * MS))
     world = make_world(replace(EXACT, network=far))
     client = Client(world)
     for number in range(1, 9):
         client.send(put(f"k{number}", number))
         run(world, 5 * MS)
-    run(world, 500 * MS)
+    run(world, 50 * MS)
     assert len(core(world, "n2").received) == 8
-    assert world.network.totals().frames == 2
+    assert world.network.totals().frames == 8
 
 
 def test_a_core_is_woken_by_its_local_clock() -> None:

@@ -68,10 +68,7 @@ class Trial:
 
     @property
     def sustained_planned_rate(self) -> bool:
-        """Whether the clients kept up with the planned request rate, so no operation had to queue.
-
-        If they did not, the latencies reflect the number of clients rather than the cluster.
-        """
+        """Whether the cluster was fast enough for the planned clients to sustain the rate."""
         driver, side = self.side.driver, self.side
         slowest_ms = max(side.reads.p99_ms or 0, side.writes.p99_ms or 0)
         client_time_ms = driver.clients * (side.load_end_ns - side.load_start_ns) / 1e6
@@ -370,7 +367,7 @@ def _traffic_trial(needs: Needs, _: Candidate, __: int) -> dict[str, Any]:
     return {
         "run": {"duration": "9s", "warmup": "1s"},
         "workload": {
-            "clients": 10 * len(node_names(needs)),
+            "initial_clients": 10 * len(node_names(needs)),
             "mix": _operation_mix(needs),
             "keys": {"count": 20, "pick": "latest"},
             "arrival": _constant_arrivals(min(100, _rate_max(needs, 9_000))),

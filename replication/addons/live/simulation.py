@@ -245,6 +245,7 @@ def adapt_for_viewing(plan: Plan) -> Plan:
     return replace(
         plan,
         clients=clients,
+        adds_clients=False,
         workload=workload,
         update_kinds=plan.update_kinds if is_bank or is_cart else {},
         updates_applied=(),

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.plan.stretch import stretch_notice
+from replication.report.caveats import queueing_warning
 from replication.report.documents.conflicts import conflict_blocks, key_history_blocks
 from replication.report.documents.failover import failover_blocks, timeout_note
 from replication.report.documents.model import Block, Command, Document, Paragraph, Span
@@ -51,6 +52,8 @@ def _introduction(run: RunFindings) -> Iterator[Block]:
             [Span("The machine was too busy, so the timings are not valid.")], "warning"
         )
     yield Paragraph([Span(run.answer)])
+    if warning := queueing_warning((side.title, side) for side in run.sides.values()):
+        yield Paragraph([Span(warning)], "warning")
     if first.faults:
         yield Paragraph(
             [Span(f"Faults: {'; '.join(fault.words for fault in first.faults)}.")], "small"

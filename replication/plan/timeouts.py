@@ -1,0 +1,59 @@
+"""Compares a scenario's timeouts with the round trips between its nodes."""
+
+from collections.abc import Iterator
+
+from replication.plan.check import SelectedBackends
+from replication.plan.parts import longest_node_round_trip_ns, simulated_round_trips_ns
+from replication.plan.problems import Problems
+from replication.plan.simulation_schema import ScenarioDocument
+from replication.plan.units import duration_text
+from replication.protocol import Family
+
+ELECTION_ROUND_TRIPS = 5  # etcd's tuning guide asks for ten
+
+
+def check_leader_can_serve(
+    document: ScenarioDocument, problems: Problems, backends: SelectedBackends
+) -> None:
+    """Report a network delay at which every leader steps down before a peer can answer it."""
+    leader = backends[Family.LEADER]
+    election = leader.promises.election if leader.promises.has_leader else None
+    if document.run.side is Family.LEADERLESS or document.cluster.nodes == 1 or election is None:
+        return
+    trip_ns, _ = simulated_round_trips_ns(document)
+    if election.resigns_after_ns and election.resigns_after_ns <= trip_ns:
+        problems.add(
+            ("simulation", "network", "delay"),
+            f"a round trip takes at least {duration_text(trip_ns)}, but a leader of "
+            f"{leader.choice.name} steps down after {duration_text(election.resigns_after_ns)} "
+            "without an answer; shorten the delay, or lengthen its lease or election timeout",
+        )
+
+
+def timeout_warnings(document: ScenarioDocument, backends: SelectedBackends) -> Iterator[str]:
+    """Yield a warning for each timeout that is short for the longest round trip between nodes."""
+    trip_ns = longest_node_round_trip_ns(document)
+    too_short = f"is short for a round trip of {duration_text(trip_ns)}"
+    election = backends[Family.LEADER].promises.election
+    if (
+        document.run.side is not Family.LEADERLESS
+        and election is not None
+        and election.timeout_min_ns < ELECTION_ROUND_TRIPS * trip_ns
+    ):
+        yield (
+            f"An election timeout of {duration_text(election.timeout_min_ns)} {too_short}: "
+            "one crash may cause several elections. "
+            f"Use {duration_text(ELECTION_ROUND_TRIPS * trip_ns)} or more."
+        )
+    timeouts_ns = {"run.operation_timeout": document.run.operation_timeout}
+    if document.run.side is not Family.LEADER:
+        choice = backends[Family.LEADERLESS].choice
+        for name in ("read_timeout", "write_timeout"):
+            if timeout_ns := getattr(choice.settings, f"{name}_ns", 0):
+                timeouts_ns[f"leaderless.{choice.name}.{name}"] = timeout_ns
+    for name, timeout_ns in timeouts_ns.items():
+        if timeout_ns <= trip_ns:
+            yield (
+                f"{name} = {duration_text(timeout_ns)} {too_short}: requests may time out "
+                f"without any fault. Use {duration_text(2 * trip_ns)} or more."
+            )

@@ -55,6 +55,11 @@ class Peers:
     def is_admitted(self) -> bool:
         return self.own_disk is DiskStatus.ADMITTED
 
+    @property
+    def awaits_first_contact(self) -> bool:
+        """Whether a peer has been neither heard nor suspected since this replica started."""
+        return any(not (peer.heard or peer.suspected) for peer in self.by_index.values())
+
     def answers_fetches(self, index: int) -> bool:
         """Return whether to fetch from a peer. No peer reports that it hears an excluded disk."""
         peer = self.by_index[index]

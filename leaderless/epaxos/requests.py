@@ -104,6 +104,8 @@ class Requests:
                 refusal.message = f"{replica.node} has lost its disk, and epaxos cannot readmit it"
             elif replica.peers.own_disk is DiskStatus.NEW:
                 refusal.message = f"{replica.node} has a new disk, which not all members know yet"
+            elif replica.peers.awaits_first_contact:
+                refusal.message = f"{replica.node} has just started, and has no quorum yet"
         elif deadline_ns <= replica.now_ns:
             refusal = Overloaded("the deadline passed before the node handled the request")
         elif (

@@ -31,7 +31,12 @@ from replication.errors import (
 )
 from replication.history import Phase
 from replication.host.authentication import TOKEN_METADATA, bearer
-from replication.host.config import MESSAGE_BYTES_MAX, REDIRECT_METADATA, split_address
+from replication.host.config import (
+    DRAIN_METADATA,
+    MESSAGE_BYTES_MAX,
+    REDIRECT_METADATA,
+    split_address,
+)
 from replication.node.messages import unpack_result, wrap_request
 from replication.plan.model import PlannedOperation
 from replication.protocol import MILLISECOND_NS, SECOND_NS, NodeId, StorageResponse
@@ -89,6 +94,7 @@ class Pipeline:
         self.node = node
         self._address = address
         self._opened = asyncio.Event()
+        self._is_node_stopping = False  # according to its latest response
         self._last_number = 0
         self._queue: list[storage_pb2.PipelineOperation] = []
         self._queued_ns = 0  # when the oldest queued operation was submitted
@@ -142,12 +148,17 @@ class Pipeline:
                 async with open_channel(self._address) as channel:
                     if await _wait_for_connection(channel):
                         stub = storage_pb2_grpc.StorageServiceStub(channel)
-                        await self._run_stream(stub.Pipeline(metadata=self._metadata))
+                        metadata = (*self._metadata, (DRAIN_METADATA, "1"))
+                        await self._run_stream(stub.Pipeline(metadata=metadata))
             # Avoid a busy loop if the server rejects every stream.
             await asyncio.sleep(RECONNECT_S)
 
     async def _run_stream(self, call: "PipelineCall") -> None:
         """Use one stream until it breaks, then fail the outstanding attempts."""
+        if self._is_node_stopping and not await _is_accepting(call):
+            call.cancel()
+            return
+        self._is_node_stopping = False
         self._opened.set()
         writer = asyncio.get_running_loop().create_task(self._write_batches(call))
         code = "UNAVAILABLE"
@@ -170,6 +181,9 @@ class Pipeline:
         try:
             while True:
                 if not self._queue:
+                    if self._is_node_stopping:
+                        await call.done_writing()
+                        return
                     self._writable = asyncio.get_running_loop().create_future()
                     await self._writable
                 queued_ns = self._queued_ns
@@ -204,6 +218,13 @@ class Pipeline:
 
     def _on_response(self, response: storage_pb2.PipelineResponse) -> None:
         self.replies.append((response.left_ns, time.monotonic_ns()))
+        if response.stopping:
+            # The node stays until this side has ended the stream, so no attempt is left in doubt.
+            self._is_node_stopping = True
+            self._opened.clear()
+            if self._writable is not None:
+                self._writable.set_result(None)
+                self._writable = None
         for result in response.results:
             pending = self._pending_attempts.pop(result.number, None)
             if pending is not None:
@@ -220,6 +241,19 @@ class Pipeline:
                 sink.on_result(attempt, Unreachable(self.node))
             else:
                 sink.on_result(attempt, Indefinite(code, f"the connection to {self.node} broke"))
+
+
+async def _is_accepting(call: "PipelineCall") -> bool:
+    """Return whether a new stream leads to a process that is not stopping.
+
+    The probe is an empty operation, which the node refuses without any effect.
+    """
+    try:
+        await call.write(storage_pb2.PipelineRequest(operations=[storage_pb2.PipelineOperation()]))
+        response = await call.read()
+    except (grpc.RpcError, asyncio.InvalidStateError):
+        return False
+    return isinstance(response, storage_pb2.PipelineResponse) and not response.stopping
 
 
 def _value_bytes(operation: storage_pb2.PipelineOperation) -> int:

@@ -17,7 +17,8 @@ durable. All persists of a turn, and of the turns that run while the disk is bus
     links        connections to the peers (``framing``), and probes that measure message latency
     server       the gRPC server, which accepts waiting calls in batches
     services     the gRPC storage and control services
-    forwarding   passes clients' operations from a follower to the leader
+    forwarding   passes clients' operations from a follower to the leader (``forwarding_queue``)
+    health       the gRPC health service
     interceptor  checks credentials (``authentication``), and turns errors into gRPC statuses
 
 A node must start in a fraction of a second with five nodes on two cores, so nothing here imports

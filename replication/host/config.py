@@ -93,6 +93,7 @@ EXIT_DATA_LOSS = 74  # the store is corrupt: the log says DATA_LOSS
 
 LOOPBACK = "127.0.0.1"
 REDIRECT_METADATA = "replication-redirect"  # a follower answers NotLeader instead of forwarding
+DRAIN_METADATA = "replication-drain"  # "1": the client ends its stream when the node is stopping
 
 # The largest message on any connection. Clients need it too: siblings of 1 MiB each exceed gRPC's
 # own limit of 4 MiB.

@@ -2,7 +2,8 @@
 
 The messages of one turn form one frame, and TCP does the flow control. A frame asks for an
 acknowledgement only if the peer has been silent, to learn whether its process still runs.
-Acknowledging every frame would double the system calls and wake-ups of both nodes.
+Acknowledging every frame would double the system calls and wake-ups of both nodes. Forwarded
+operations have their own flow control (``forwarding_queue``).
 
 ``protos/replication/v1/peer.proto`` defines the wire format.
 
@@ -13,6 +14,7 @@ comes back is reconnected within about a tenth of a second.
 
 import asyncio
 import contextlib
+import itertools
 import logging
 import secrets
 import socket
@@ -28,6 +30,7 @@ from google.protobuf.message import Message
 from replication.host.authentication import CHALLENGE_BYTES, matches, peer_proof
 from replication.host.config import MESSAGE_BYTES_MAX, split_address
 from replication.host.effects import EffectExecutor
+from replication.host.forwarding_queue import ForwardingQueue
 from replication.host.framing import FramedConnection, OutboundConnection
 from replication.node.link_faults import LinkFaultInjector, MessageFault
 from replication.v1 import control_pb2, peer_pb2
@@ -119,6 +122,8 @@ class Link:
         self.probes: deque[peer_pb2.Probe] = deque(maxlen=PROBES_MAX)  # the latest received
         self.outbound = LinkFaultInjector(rng)
         self.inbound = LinkFaultInjector(rng)
+        self.forwarding = ForwardingQueue()
+        self._tickets = itertools.count()
         self._queue: list[bytes] = []
         self._queued_bytes = 0
         self._queued_probes: list[peer_pb2.Probe] = []  # go with the next frame
@@ -189,6 +194,11 @@ class Link:
             if not outgoing.is_writable:
                 return
             self._write_frame(outgoing)
+        while outgoing is not None and outgoing.is_writable and self.connected:
+            frame = self.forwarding.take()
+            if frame is None:
+                return
+            outgoing.write(frame)
 
     def send_probe(self, probe: peer_pb2.Probe) -> None:
         """Queue a latency probe for the peer, after the link's simulated delay, if any."""
@@ -198,19 +208,16 @@ class Link:
         else:
             self._enqueue_probe(probe)
 
-    def send_forwarded(self, forwarded: peer_pb2.Forwarded) -> bool:
-        """Send a forwarded operation or its result; return False if nothing was sent.
+    def send_forwarded(self, forwarded: peer_pb2.Forwarded) -> int:
+        """Queue a forwarded operation or its result; return its ticket in ``forwarding``.
 
-        Link faults may lose or delay it, but never duplicate it: it would be executed twice.
+        It waits for the protocol's messages, and for a connection if there is none. Link faults
+        may lose or delay it, but never duplicate it: it would be executed twice.
         """
-        outgoing = self._outgoing
-        if outgoing is None or not self.connected:
-            return False
-        if outgoing.transport.get_write_buffer_size() > QUEUE_BYTES_MAX:
-            return False
+        ticket = next(self._tickets)
         frame = peer_pb2.Batch(forwarded=forwarded).SerializeToString()
-        _apply_loss_and_delay(self.outbound, outgoing.write, frame)
-        return True
+        _apply_loss_and_delay(self.outbound, partial(self._enqueue_forwarded, ticket), frame)
+        return ticket
 
     def deliver_forwarded(self, forwarded: peer_pb2.Forwarded) -> None:
         _apply_loss_and_delay(self.inbound, self.on_forwarded, forwarded)
@@ -259,7 +266,7 @@ class Link:
             outbound_dropped=self.outbound.dropped,
             inbound_dropped=self.inbound.dropped,
             delayed=self.outbound.delayed + self.inbound.delayed,
-            queue_dropped=self.queue_dropped,
+            queue_dropped=self.queue_dropped + self.forwarding.dropped,
             duplicated=self.outbound.duplicated + self.inbound.duplicated,
             reordered=self.outbound.reordered + self.inbound.reordered,
             throttled=self.outbound.throttled + self.inbound.throttled,
@@ -272,6 +279,10 @@ class Link:
             return
         self._queue.append(message)
         self._queued_bytes += len(message)
+        self._schedule_frame()
+
+    def _enqueue_forwarded(self, ticket: int, frame: bytes) -> None:
+        self.forwarding.add(ticket, frame)
         self._schedule_frame()
 
     def _enqueue_probe(self, probe: peer_pb2.Probe) -> None:
@@ -342,6 +353,7 @@ class Link:
             outgoing.on_frame = self._on_ack
             outgoing.write(hello.SerializeToString())
 
+        self.forwarding.reset_window()
         outgoing = self._outgoing = OutboundConnection(answer_challenge, self._schedule_frame)
         return outgoing
 
@@ -363,6 +375,7 @@ class Link:
         self._queued_probes.clear()
         if self._ack_timer is None and time.monotonic() >= self._heard_at_s + SILENCE_SECONDS:
             batch.wants_ack = True
+            self.forwarding.expect_ack()
             self._expect_ack()
         outgoing.write(batch.SerializeToString())
 
@@ -370,6 +383,7 @@ class Link:
         """Handle the answer to the handshake or a frame: empty, or the peer's error."""
         if refusal:
             raise ConnectionError(refusal.decode(errors="replace"))
+        self.forwarding.on_ack()
         self._cancel_ack_timer()
         self._heard_at_s = time.monotonic()
         if self._unreachable:

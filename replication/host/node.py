@@ -26,6 +26,7 @@ from replication.host.progress import ProgressLog
 from replication.host.store import Store
 from replication.node.admission import check_admission
 from replication.node.cpu_limit import CpuLimit
+from replication.node.draining import DrainingCore
 from replication.node.events import event_record
 from replication.protocol import (
     Core,
@@ -131,7 +132,6 @@ class HostNode:
         self._status_due = False
         self._stopping = False
         self._cpu_limit: CpuLimit | None = None
-        self._drained: asyncio.Future[None] = self._loop.create_future()
         self.failed: asyncio.Future[BaseException] = self._loop.create_future()
         self.serving = False
         self.leader: NodeId = ""  # the one that the core last reported
@@ -225,10 +225,12 @@ class HostNode:
         except Exception as error:
             self.fail(error)
 
-    async def wait_until_drained(self) -> None:
-        """Wait until all accepted operations are answered. Call ``stop_accepting`` first."""
-        if self._sinks:
-            await self._drained
+    @property
+    def is_drained(self) -> bool:
+        """Whether no client or peer waits for the core, after ``begin_drain``."""
+        if isinstance(self.core, DrainingCore) and not self.core.is_drained():
+            return False
+        return not self._sinks
 
     def record_stopping_event(self, reason: str) -> None:
         """Log the ``node_stopping`` event at once, without waiting for pending disk syncs."""
@@ -244,9 +246,15 @@ class HostNode:
         if not self._halted:
             self._arm_timer()
 
-    def stop_accepting(self) -> None:
+    def begin_drain(self) -> None:
         """Refuse new operations from now on, but let those in flight finish."""
         self._stopping = True
+        if isinstance(self.core, DrainingCore) and not self._halted:
+            try:
+                self.core.begin_drain(self.clock.now())
+                self._end_turn()
+            except Exception as error:
+                self.fail(error)
 
     def fail(self, error: BaseException) -> None:
         if not self.failed.done():
@@ -403,8 +411,6 @@ class HostNode:
         if isinstance(result, NotLeader) and (address := self._client_addresses.get(result.leader)):
             result = NotLeader(result.leader, result.term, result.first_key, address)
         sink.complete(token, result)
-        if self._stopping and not self._sinks and not self._drained.done():
-            self._drained.set_result(None)
 
     def observe(self, effect: Observe) -> None:
         name, fields = self._events.add(effect.event)

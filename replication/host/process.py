@@ -11,8 +11,6 @@ from random import Random
 
 import grpc
 from grpc_health.v1 import health_pb2_grpc
-from grpc_health.v1._async import HealthServicer
-from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError, OperationError
@@ -27,6 +25,7 @@ from replication.host.config import (
     split_address,
 )
 from replication.host.forwarding import Forwarder, FutureSink
+from replication.host.health import HealthService
 from replication.host.interceptor import AuthAndErrorInterceptor
 from replication.host.links import InboundConnection, Link, send_probes
 from replication.host.node import EventLog, HostNode
@@ -42,7 +41,9 @@ log = logging.getLogger("replication.host")
 
 STOP_GRACE_SECONDS = 0.25  # for in-flight operations to finish at shutdown
 LEADERSHIP_TRANSFER_SECONDS = 0.1  # for a leader to transfer leadership at shutdown
-RESPONSE_FLUSH_SECONDS = 0.005  # for the last answers to be written to their connections
+QUIET_SECONDS = 0.025  # without a new request, after which the clients are taken to have left
+CLOSE_GRACE_SECONDS = 0.05  # for the last answers to be written to their connections
+PING_INTERVAL_MS_MIN = 5_000  # half of the shortest keepalive time of gRPC's Go and Java clients
 
 STORAGE_SERVICE = "replication.v1.StorageService"
 _CONTROL_SERVICE = "replication.v1.ControlService"
@@ -53,6 +54,9 @@ _SERVER_OPTIONS = (
     ("grpc.max_send_message_length", -1),  # ``message_limits`` refuses a reply with a clear error
     # The launcher may hold the port with a socket of its own, bound and never listening.
     ("grpc.so_reuseport", 1),
+    # By default gRPC disconnects a client that pings more often than every five minutes.
+    ("grpc.http2.min_ping_interval_without_data_ms", PING_INTERVAL_MS_MIN),
+    ("grpc.keepalive_permit_without_calls", 1),
 )
 
 
@@ -103,7 +107,7 @@ class HostProcess:
         self._tasks: list[asyncio.Task[None]] = []  # background tasks, cancelled at shutdown
         forwarder = Forwarder(self.node, has_single_leader=promises.has_leader)
         self._storage = StorageService(self.node, check_request, forwarder)
-        self._health = HealthServicer()
+        self._health = HealthService(STORAGE_SERVICE)
         control = ControlService(self.node, check_request, power_rng)
         self._servers = [self._make_server("" if config.public_address else config.token, control)]
         if config.public_address:
@@ -151,7 +155,6 @@ class HostProcess:
         except (OSError, RuntimeError) as error:
             problem = f"the node cannot listen on its client or peer address: {error}"
             raise ConfigError([problem]) from None
-        await self._set_serving(False)
         self._tasks.append(asyncio.create_task(self._update_health_status()))
         started = event_pb2.NodeStarted(
             pid=os.getpid(),
@@ -183,11 +186,7 @@ class HostProcess:
         while True:
             await self.node.serving_changed.wait()
             self.node.serving_changed.clear()
-            await self._set_serving(self.node.serving)
-
-    async def _set_serving(self, serving: bool) -> None:
-        status = HealthCheckResponse.SERVING if serving else HealthCheckResponse.NOT_SERVING
-        await self._health.set(STORAGE_SERVICE, status)
+            self._health.set_serving(self.node.serving)
 
     async def _transfer_leadership(self) -> None:
         """Transfer leadership if this node leads, so its shutdown costs no election timeout.
@@ -204,6 +203,24 @@ class HostProcess:
                 self.node.submit(answer, 0, request, deadline_ns)
                 await answer.future
 
+    async def _drain(self) -> None:
+        """Refuse new operations until the others are answered and the clients have left.
+
+        A server that is closing cancels the calls that still arrive, and their clients cannot tell
+        whether they were executed. So it stays open for as long as it has something to refuse.
+        """
+        self.node.begin_drain()
+        self._health.begin_drain()
+        self._storage.begin_drain()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(STOP_GRACE_SECONDS):
+                while True:
+                    refused = self.node.inbox_refused
+                    await asyncio.sleep(QUIET_SECONDS)
+                    is_quiet = refused == self.node.inbox_refused
+                    if is_quiet and self.node.is_drained and self._storage.is_drained:
+                        return
+
     async def stop(self, reason: str) -> None:
         """Shut the node down: let running operations finish briefly, sync the store, and close.
 
@@ -215,16 +232,11 @@ class HostProcess:
             await self._transfer_leadership()
         self.node.record_stopping_event(reason)
         if not failed:
-            self.node.stop_accepting()
-            await self._health.enter_graceful_shutdown()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(STOP_GRACE_SECONDS):
-                    await self.node.wait_until_drained()
-            await asyncio.sleep(RESPONSE_FLUSH_SECONDS)
+            await self._drain()
         # Only once. Of two calls that overlap in grpc.aio, one frees the server and the other may
         # still use it: the process then dies before its last sync.
         for server in self._servers:
-            await server.stop(None)
+            await server.stop(None if failed else CLOSE_GRACE_SECONDS)
         for task in self._tasks:
             task.cancel()
         self._listener.close()

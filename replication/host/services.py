@@ -19,7 +19,7 @@ import grpc.aio
 from replication.errors import InvalidRequest, NotLeader, OperationError, Overloaded
 from replication.host import large_batches
 from replication.host.clock import validate_clock_fault
-from replication.host.config import REDIRECT_METADATA
+from replication.host.config import DRAIN_METADATA, REDIRECT_METADATA
 from replication.host.forwarding import Forwarder, FutureSink, Result
 from replication.host.message_limits import (
     PIPELINE_OPERATIONS_MAX,
@@ -67,6 +67,21 @@ class PipelineCall:
         self._has_capacity = asyncio.Event()
         self._no_more_requests = False
         self._is_closed = False
+        self._is_stopping = False
+
+    def announce_stop(self) -> None:
+        """Ask the client to end the stream. What it sends until then is still answered."""
+        self._is_stopping = True
+        # Other clients may rely on a result in every response.
+        if _has_flag(self._context, DRAIN_METADATA) and not self._responses:
+            self._responses.append(storage_pb2.PipelineResponse(left_ns=time.monotonic_ns()))
+            self._result_bytes = 0
+            self._has_output.set()
+
+    @property
+    def is_drained(self) -> bool:
+        """Whether the node may close this stream, although the client has not ended it."""
+        return not self._unanswered and not _has_flag(self._context, DRAIN_METADATA)
 
     async def run(self) -> None:
         """Serve the stream until the client has stopped sending and has received all results."""
@@ -185,6 +200,7 @@ class PipelineCall:
             while self._responses:
                 # Pop first: results that complete during the write go into the next response.
                 response = self._responses.pop(0)
+                response.stopping = self._is_stopping
                 await self._context.write(response)
                 self._unanswered -= len(response.results)
                 self._has_capacity.set()
@@ -203,11 +219,23 @@ class StorageService(storage_pb2_grpc.StorageServiceServicer):
         self._node = node
         self._check = check
         self._forwarder = forwarder
+        self._streams: set[PipelineCall] = set()
+        self._is_stopping = False
+
+    def begin_drain(self) -> None:
+        """Ask the clients of all present and future streams to end them."""
+        self._is_stopping = True
+        for stream in self._streams:
+            stream.announce_stop()
+
+    @property
+    def is_drained(self) -> bool:
+        return all(stream.is_drained for stream in self._streams) and self._forwarder.is_idle
 
     async def _handle_unary(self, request: Any, context: _Context) -> Any:
         deadline_ns = self._node.now_ns() + _core_timeout_ns(context)
         result = await _execute_request(self._node, self._check, request, deadline_ns)
-        if isinstance(result, NotLeader) and not _wants_redirects(context):
+        if isinstance(result, NotLeader) and not _has_flag(context, REDIRECT_METADATA):
             result = await self._forwarder.forward(request, result, deadline_ns)
         return _response_or_raise(result)
 
@@ -215,12 +243,19 @@ class StorageService(storage_pb2_grpc.StorageServiceServicer):
 
     # The stubs only allow iterator handlers; grpc.aio also accepts the read/write style.
     async def Pipeline(self, _requests: Any, context: _Context) -> None:  # type: ignore[override]
-        forwarder = None if _wants_redirects(context) else self._forwarder
-        await PipelineCall(self._node, self._check, context, forwarder).run()
+        forwarder = None if _has_flag(context, REDIRECT_METADATA) else self._forwarder
+        stream = PipelineCall(self._node, self._check, context, forwarder)
+        if self._is_stopping:
+            stream.announce_stop()
+        self._streams.add(stream)
+        try:
+            await stream.run()
+        finally:
+            self._streams.remove(stream)
 
 
-def _wants_redirects(context: _Context) -> bool:
-    return (REDIRECT_METADATA, "1") in tuple(context.invocation_metadata() or ())
+def _has_flag(context: _Context, name: str) -> bool:
+    return (name, "1") in tuple(context.invocation_metadata() or ())
 
 
 async def _execute_request(

@@ -820,8 +820,13 @@ class PipelineResponse(_message.Message):
 
     RESULTS_FIELD_NUMBER: _builtins.int
     LEFT_NS_FIELD_NUMBER: _builtins.int
+    STOPPING_FIELD_NUMBER: _builtins.int
     left_ns: _builtins.int
     """when the first result was ready, on the machine's monotonic clock"""
+    stopping: _builtins.bool
+    """The node is shutting down: close the sending side and read on. If the call has the metadata
+    `replication-drain: 1`, the node sends this at once, even without results, and waits for that.
+    """
     @_builtins.property
     def results(self) -> _containers.RepeatedCompositeFieldContainer[Global___PipelineResult]: ...
     def __init__(
@@ -829,10 +834,11 @@ class PipelineResponse(_message.Message):
         *,
         results: _abc.Iterable[Global___PipelineResult] | None = ...,
         left_ns: _builtins.int = ...,
+        stopping: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["left_ns", b"left_ns", "results", b"results"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["left_ns", b"left_ns", "results", b"results", "stopping", b"stopping"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

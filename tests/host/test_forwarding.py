@@ -1,13 +1,14 @@
 """Followers forward operations to the leader, unless the client asks for redirects."""
 
 import asyncio
+from collections import Counter
 
 import grpc.aio
 import pytest
 
 from replication.client.grpc_client import decode_rpc_error
 from replication.errors import LeadershipLost, NotLeader
-from replication.host import forwarding
+from replication.host import forwarding, forwarding_queue
 from replication.host.config import REDIRECT_METADATA
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from tests.support.harness.host_cluster import eventually, nodes_in_process, pipeline_request
@@ -102,5 +103,66 @@ def test_an_isolated_follower_reports_a_lost_write_as_indefinite_and_a_later_one
         assert isinstance(await write, LeadershipLost)
         assert isinstance(await read, NotLeader)
         assert isinstance(await error_of(client.put("k", deadline_s=50)), NotLeader)
+
+    with_raft(tmp_path, scenario)
+
+
+@pytest.mark.long
+def test_a_full_backlog_refuses_reads_at_once_and_loses_no_result_of_a_write(tmp_path, monkeypatch):
+    monkeypatch.setattr(forwarding_queue, "BACKLOG_BYTES_MAX", 500_000)
+    monkeypatch.setattr("replication.node.admission.QUEUE_DELAY_NS_MAX", 10**12)
+
+    async def scenario(nodes, leader, follower):
+        client = nodes.clients[follower]
+        await client.put("k", bytes(100_000))
+        # The leader accepts all operations, and then completes the write behind the reads.
+        node, accepted = nodes.processes[leader].node, []
+        large = await client.storage.Get(GET)
+        node.submit = lambda sink, token, body, deadline_ns: accepted.append((sink, token))
+        batch = storage_pb2.PipelineRequest()
+        for number in range(20):
+            batch.operations.add(number=number, get=GET)
+        batch.operations.add(number=20, put=client.put_request("other"))
+        stream = client.storage.Pipeline(iter([batch]))
+        await eventually(lambda: len(accepted) == 21, "all are forwarded")
+        del node.submit
+        answers = [large] * 20 + [storage_pb2.PutResponse()]
+        for (sink, token), answer in zip(accepted, answers, strict=True):
+            sink.complete(token, answer)
+        results = [result async for response in stream for result in response.results]
+        outcomes = Counter(r.failure.reason or r.WhichOneof("result") for r in results)
+        assert outcomes == {"get": 5, "Overloaded": 15, "put": 1}
+
+    with_raft(tmp_path, scenario)
+
+
+@pytest.mark.long
+def test_a_stopping_follower_waits_for_the_result_of_a_forwarded_write(tmp_path, monkeypatch):
+    monkeypatch.setattr("replication.host.process.STOP_GRACE_SECONDS", 60)
+
+    async def scenario(nodes, leader, follower):
+        client, host = nodes.clients[follower], nodes.processes.pop(follower)
+        await set_faults(client, event_pb2.LinkFault(peer=leader, delay_ns=2 * 10**8))
+        write = asyncio.create_task(client.put("k"))
+        await eventually(lambda: host._storage._forwarder._unanswered or write.done(), "forwarded")
+        await host.stop("test")
+        assert (await write).served.node == leader
+
+    with_raft(tmp_path, scenario)
+
+
+@pytest.mark.long
+def test_a_write_that_a_stopping_leader_refuses_goes_to_its_successor(tmp_path):
+    async def scenario(nodes, leader, follower):
+        host = nodes.processes[leader]
+        transfer = control_pb2.CommandRequest(transfer_leadership={"to": follower})
+        await nodes.clients[leader].put("k")
+        host.node.begin_drain()
+        write = asyncio.create_task(nodes.clients[follower].put("k"))
+        await eventually(lambda: host.node.inbox_refused, "the leader refuses")
+        host.node._stopping = False  # only for the command
+        host.node.submit(forwarding.FutureSink(), 0, transfer, host.node.now_ns() + 10**10)
+        host.node.begin_drain()
+        assert (await write).served.node != leader
 
     with_raft(tmp_path, scenario)

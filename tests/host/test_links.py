@@ -13,6 +13,7 @@ from google.protobuf.message import Message
 
 from replication.host import links as links_module
 from replication.host.authentication import CHALLENGE_BYTES, peer_proof
+from replication.host.forwarding_queue import WINDOW_BYTES
 from replication.host.links import Link
 from replication.host.process import HostProcess
 from replication.node.link_faults import (
@@ -534,3 +535,35 @@ def test_a_frame_for_a_connection_that_has_just_ended_is_dropped() -> None:
             return far.recv(100)
 
     assert uvloop.run(run()) == b""
+
+
+def test_heartbeat_waits_for_at_most_one_window_of_forwarded_results(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(links_module, "STALL_SECONDS", 60)
+
+    async def scenario(peer: FakePeer, link: Link) -> None:
+        tickets = []
+        for number in range(30):  # before the link is connected
+            forwarded = peer_pb2.Forwarded()
+            forwarded.result.number = number
+            forwarded.result.get.context = bytes(WINDOW_BYTES // 8)
+            tickets.append(link.send_forwarded(forwarded))
+        await eventually(lambda: len(peer.frames) >= 8, "the window is sent")
+        link.send(b"heartbeat")
+        await eventually(lambda: peer.frames[-1].messages, "the heartbeat arrives")
+        assert len(peer.frames) == 9
+        assert not link.forwarding.withdraw(tickets[0])
+        assert link.forwarding.withdraw(tickets[-1])
+
+        def acknowledge_until_complete() -> bool:
+            if peer.unanswered:
+                peer.answer()
+            return len(peer.frames) == 30
+
+        await eventually(acknowledge_until_complete, "all results arrive")
+        numbers = [frame.forwarded.result.number for frame in peer.frames if not frame.messages]
+        assert numbers == list(range(29))
+        assert not link.forwarding
+
+    with_peer(scenario)

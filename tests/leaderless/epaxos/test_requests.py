@@ -177,3 +177,11 @@ def test_invalid_settings_are_named():
         "chunk_bytes is 0, expected at least 1",
         "recovery_timeout is 300 ms, expected at least 3 x heartbeat = 600 ms",
     ]
+
+
+def test_a_restarted_node_does_not_report_its_peers_as_dead():
+    cluster = EPaxosCluster()
+    cluster.start("n1")
+    refusal = cluster.answer("n1", put("k", b"1"))
+    assert isinstance(refusal, QuorumUnreachable)
+    assert "has just started" in refusal.message

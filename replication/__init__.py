@@ -9,6 +9,7 @@ A scenario becomes a Plan, a Plan is executed into a History, a History is analy
 and findings are rendered into a report. Data flows only in that direction.
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from replication import compat
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
         sweep,
     )
     from replication.errors import ConfigError, ReplicationError
+    from replication.store import connect, connect_async
 
 __all__ = [
     "ConfigError",
@@ -36,23 +38,29 @@ __all__ = [
     "check",
     "check_run",
     "compare",
+    "connect",
+    "connect_async",
     "list_scenarios",
     "load_scenario",
     "run",
     "simulate",
     "sweep",
 ]
+# All other names are in ``api``.
+_MODULES = {
+    "ConfigError": "errors",
+    "ReplicationError": "errors",
+    "connect": "store",
+    "connect_async": "store",
+}
 
 
 def __getattr__(name: str) -> Any:
     # Import lazily: every node process imports this package and must not load the analysis.
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from replication import api, errors
-
-    globals().update(
-        {export: getattr(errors if "Error" in export else api, export) for export in __all__}
-    )
+    module = import_module(f"{__name__}.{_MODULES.get(name, 'api')}")
+    globals()[name] = getattr(module, name)
     return globals()[name]
 
 

@@ -14,6 +14,7 @@
     │   ├── LeadershipLost      indefinite
     │   ├── QuorumTimeout       indefinite
     │   └── Indefinite          any unclassified error
+    ├── Siblings                an application asked for one value of a key that has several
     ├── ConfigError             invalid user input: all problems at once
     │   └── UnknownName         no scenario, system, setting, lab or run has this name
     ├── WrongHook               a protocol's method cannot take the arguments that it is called with
@@ -65,6 +66,20 @@ class UnknownName(ConfigError):
     def __init__(self, name: str, problem: str, hint: str) -> None:
         super().__init__([problem + hint])
         self.name, self.problem = name, problem
+
+
+class Siblings(ReplicationError):
+    """A key has several ``values``, whose writers had not seen each other's."""
+
+    def __init__(self, key: str, values: Sequence[bytes]) -> None:
+        super().__init__(key, values)
+        self.key, self.values = key, values
+
+    def __str__(self) -> str:
+        return (
+            f"{self.key!r} has {len(self.values)} siblings, from writers that had not read each "
+            "other's values; merge the read's `values`, and put the result"
+        )
 
 
 class WrongHook(ReplicationError, TypeError):
@@ -226,8 +241,10 @@ class Unreachable(OperationError):
     definite = True
     grpc_status = "UNAVAILABLE"
 
-    def __init__(self, node: str) -> None:
-        super().__init__(f"no connection to {node}; nothing was sent", {"node": node})
+    def __init__(self, node: str, cause: str = "") -> None:
+        detail = f" ({cause})" if cause else ""
+        super().__init__(f"no connection to {node}{detail}; nothing was sent", {"node": node})
+        self.cause = cause
 
 
 class Expired(OperationError):

@@ -7,7 +7,13 @@
     requests      builds requests, and records responses in the history (pure)
     final_reads   the final reads of all keys after healing (pure)
     command       routing and retries of an operator's command (pure)
-    grpc_client   attempts over gRPC: unary calls, or one ``Pipeline`` stream to each node
+    grpc_client   a workload's attempts over gRPC: one ``Pipeline`` stream to each node
+
+The public client, ``replication.store``, adds these to ``routing`` and ``retries``:
+
+    operations    requests, write ids and causal contexts
+    driver        finds the nodes, and executes a request
+    channels      unary gRPC calls
 
 This file imports none of them, so that importing the pure modules does not load gRPC.
 """

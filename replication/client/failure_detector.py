@@ -11,7 +11,10 @@ from replication.protocol import MILLISECOND_NS
 ATTEMPT_TIMEOUT_NS_MIN = 250 * MILLISECOND_NS  # the wait for a nearby node before trying another
 SUSPICION_NS = 500 * MILLISECOND_NS
 SUSPICION_NS_MAX = 4_000 * MILLISECOND_NS
-PEAK_DECAY = 8  # each answer lowers the peak latency by this fraction of it
+# The timeout is this multiple of the recent peak latency, so that a slow but live node gets to
+# finish. A Raft read can take twice as long as the writes before it.
+PEAK_FACTOR = 3
+PEAK_DECAY = 8  # each response lowers the peak latency by this fraction of it
 
 
 class FailureDetector:
@@ -21,7 +24,6 @@ class FailureDetector:
         """``network_ns`` is the time for the network round trips of one operation."""
         self.in_flight = 0
         self.answered_ns = -1  # the time of the last answer
-        # Twice the recent peak latency, so that a slow but live node gets to finish.
         self.timeout_ns = self._timeout_ns_min = ATTEMPT_TIMEOUT_NS_MIN + network_ns
         self._peak_ns = 0
         self._silent_since_ns: int | None = None  # the first request after the last answer
@@ -35,13 +37,17 @@ class FailureDetector:
             self._silent_since_ns = now_ns
             self._overdue_ns = now_ns + self.timeout_ns * 4 // 5
 
-    def record_answer(self, now_ns: int, latency_ns: int) -> None:
+    def record_answer(self, now_ns: int) -> None:
         """Record a response or an error of the node, which may be its own timeout."""
         self.in_flight -= 1
         self.answered_ns = now_ns
         self._silent_since_ns, self._suspicion_ns = None, 0
+
+    def record_success(self, now_ns: int, latency_ns: int) -> None:
+        """Record a response. Errors are no samples of the latency, as in Karn's algorithm."""
+        self.record_answer(now_ns)
         self._peak_ns = max(latency_ns, self._peak_ns - self._peak_ns // PEAK_DECAY)
-        self.timeout_ns = max(self._timeout_ns_min, 2 * self._peak_ns)
+        self.timeout_ns = max(self._timeout_ns_min, PEAK_FACTOR * self._peak_ns)
 
     def record_cancellation(self) -> None:
         """Record the end of a request that was not sent, or whose caller has left."""

@@ -4,8 +4,6 @@
 Operations submitted in one iteration of the event loop, or while a message is being written, are
 batched, since a message costs 30 to 100 times as much as an operation in it. There is no task or
 timer per operation; the caller enforces the deadline.
-
-``UnaryClient`` is for single operations.
 """
 
 import asyncio
@@ -20,8 +18,7 @@ import grpc.aio
 from google.rpc import error_details_pb2
 from grpc_status import rpc_status
 
-from replication.client.attempts import Attempt, AttemptSink, Wait
-from replication.client.session import FinishedOperation, Session
+from replication.client.attempts import Attempt, AttemptSink
 from replication.errors import (
     ERROR_DOMAIN,
     Indefinite,
@@ -29,7 +26,6 @@ from replication.errors import (
     Unreachable,
     decode_operation_error,
 )
-from replication.history import Phase
 from replication.host.authentication import TOKEN_METADATA, bearer
 from replication.host.config import (
     DRAIN_METADATA,
@@ -38,16 +34,15 @@ from replication.host.config import (
     split_address,
 )
 from replication.node.messages import unpack_result, wrap_request
-from replication.plan.model import PlannedOperation
-from replication.protocol import MILLISECOND_NS, SECOND_NS, NodeId, StorageResponse
+from replication.protocol import MILLISECOND_NS, NodeId
 from replication.v1 import storage_pb2, storage_pb2_grpc
 
 BACKOFF_MS = 100  # after a refused connection; gRPC's minimum, whatever is configured
 CONNECT_TIMEOUT_MS = 1_000
 # A forwarded request would hide the search for the leader from the history.
-_WANTS_REDIRECTS = (REDIRECT_METADATA, "1")
+WANTS_REDIRECTS = (REDIRECT_METADATA, "1")
 
-_OPTIONS: tuple[tuple[str, Any], ...] = (
+CHANNEL_OPTIONS: tuple[tuple[str, Any], ...] = (
     ("grpc.max_receive_message_length", MESSAGE_BYTES_MAX),
     ("grpc.max_send_message_length", MESSAGE_BYTES_MAX),
     # Reconnect quickly to a restarted node: it is on this machine, or a few hops away.
@@ -66,7 +61,7 @@ _OPTIONS: tuple[tuple[str, Any], ...] = (
 
 def open_channel(address: str) -> grpc.aio.Channel:
     """Return a channel to the node at ``address`` (host:port); it connects when it is used."""
-    return grpc.aio.insecure_channel(address, options=_OPTIONS)
+    return grpc.aio.insecure_channel(address, options=CHANNEL_OPTIONS)
 
 
 if TYPE_CHECKING:
@@ -90,7 +85,7 @@ class Pipeline:
         ``shares_clock`` must be false if the node is on another machine.
         """
         self._shares_clock = shares_clock
-        self._metadata = (_WANTS_REDIRECTS, *([(TOKEN_METADATA, bearer(token))] if token else ()))
+        self._metadata = (WANTS_REDIRECTS, *([(TOKEN_METADATA, bearer(token))] if token else ()))
         self.node = node
         self._address = address
         self._opened = asyncio.Event()
@@ -319,62 +314,6 @@ class Pipelines:
         """Close all streams; the outcome of outstanding attempts is unknown."""
         for link in self._pipelines.values():
             await link.close()
-
-
-class UnaryClient:
-    """A client that runs operations, including their retries, with one gRPC call per attempt."""
-
-    def __init__(self, endpoints: Mapping[NodeId, str]) -> None:
-        self._endpoints = dict(endpoints)
-        self._channels: dict[NodeId, grpc.aio.Channel] = {}
-
-    async def run(
-        self, session: Session, planned: PlannedOperation
-    ) -> tuple[FinishedOperation, StorageResponse | None]:
-        """Run one operation with its retries; return it, and the response or None if it failed."""
-        result: StorageResponse | OperationError | None = None
-        step: Attempt | Wait | FinishedOperation
-        step = session.begin(time.monotonic_ns(), planned, index=0, phase=Phase.LOAD)
-        while not isinstance(step, FinishedOperation):
-            if isinstance(step, Wait):
-                await asyncio.sleep((step.until_ns - time.monotonic_ns()) / SECOND_NS)
-                step = session.resume(time.monotonic_ns())
-                continue
-            result = await self.perform(step)
-            now_ns = time.monotonic_ns()
-            timed_out = isinstance(result, Indefinite) and result.code == "DEADLINE_EXCEEDED"
-            step = session.on_timeout(now_ns) if timed_out else session.on_result(now_ns, result)
-        return step, None if isinstance(result, OperationError) else result
-
-    async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
-        """Send one attempt and return its response, or the error that it ended with."""
-        node = attempt.node
-        channel = self._channels.get(node)
-        if channel is None:
-            channel = self._channels[node] = open_channel(self._endpoints[node])
-        timeout_s = (attempt.deadline_ns - time.monotonic_ns()) / SECOND_NS
-        try:
-            async with asyncio.timeout(timeout_s):
-                if not await _wait_for_connection(channel):
-                    await self._channels.pop(node).close()  # so the next attempt skips its backoff
-                    return Unreachable(node)
-        except TimeoutError:
-            return Unreachable(node)
-        node_timeout_s = attempt.node_timeout_ns / SECOND_NS
-        try:
-            name = type(attempt.request).__name__.removesuffix("Request")
-            method = getattr(storage_pb2_grpc.StorageServiceStub(channel), name)
-            response: StorageResponse = await method(
-                attempt.request, timeout=node_timeout_s, metadata=(_WANTS_REDIRECTS,)
-            )
-            return response
-        except grpc.aio.AioRpcError as error:
-            return decode_rpc_error(error)
-
-    async def close(self) -> None:
-        for channel in self._channels.values():
-            await channel.close()
-        self._channels.clear()
 
 
 async def is_listening(address: str, timeout_s: float) -> bool:

@@ -5,7 +5,7 @@ definitely not taken effect. The caller may allow resends of a write with an unk
 the same write id. After such an attempt, a later refusal says nothing about the write's outcome.
 
 Within one *round*, each node that is not suspected is tried once. Then the call backs off, longer
-each time. An attempt that could be repeated gets the node's adaptive timeout, which doubles with
+each time. An attempt that could be repeated gets the node's adaptive timeout, which grows with
 each timeout of the call (as in RFC 6298). Any other attempt gets all the time that is left.
 """
 
@@ -18,6 +18,7 @@ from replication.errors import (
     NotLeader,
     OperationError,
     Overloaded,
+    QuorumTimeout,
     QuorumUnreachable,
     Unreachable,
 )
@@ -103,7 +104,7 @@ class Call:
         """Learn from the response that ends this call."""
         router, node, latency_ns = self._router, self.node, now_ns - self.attempt_start_ns
         self._is_outstanding = False
-        router.detectors[node].record_answer(now_ns, latency_ns)
+        router.detectors[node].record_success(now_ns, latency_ns)
         if not router.follows_leader:
             router.slow_nodes.record(now_ns, node, latency_ns, is_write=self._is_write)
             if router.ring and response.served.HasField("ring"):
@@ -122,14 +123,19 @@ class Call:
         if isinstance(error, Unreachable):
             detector.record_cancellation()
             return self._on_node_down(now_ns)
-        # A live node reports its own timeout just before the client's.
-        if 2 * latency_ns >= self.answer_timeout_ns:
-            self._timeouts += 1
-        detector.record_answer(now_ns, latency_ns)
+        has_timed_out_before = self._timeouts > 0
+        # A live node reports its own timeout just before the client's. The cluster may then be
+        # slow as a whole, and another short attempt would waste the remaining time.
+        if isinstance(error, QuorumTimeout) or 2 * latency_ns >= self.answer_timeout_ns:
+            self._timeouts += 2
+        detector.record_answer(now_ns)
         if error.definite:
             return self._on_refusal(now_ns, error)
         if not router.follows_leader:
             router.slow_nodes.record_slow(now_ns, self.node, is_write=self._is_write)
+        elif isinstance(error, QuorumTimeout) and not (self._is_write or has_timed_out_before):
+            # No other node would be faster than a slow leader, so it gets a second, longer attempt.
+            return self._attempt_if_time_left(now_ns, self.node)
         return self._on_unknown_outcome(now_ns)
 
     def on_timeout(self, now_ns: int, error: OperationError | None = None) -> NextStep:

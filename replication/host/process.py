@@ -24,6 +24,7 @@ from replication.host.config import (
     build_settings,
     split_address,
 )
+from replication.host.description import describe_cluster
 from replication.host.forwarding import Forwarder, FutureSink
 from replication.host.health import HealthService
 from replication.host.interceptor import AuthAndErrorInterceptor
@@ -106,7 +107,8 @@ class HostProcess:
             hosted.attach(data_folder, self.node.perform)
         self._tasks: list[asyncio.Task[None]] = []  # background tasks, cancelled at shutdown
         forwarder = Forwarder(self.node, has_single_leader=promises.has_leader)
-        self._storage = StorageService(self.node, check_request, forwarder)
+        description = describe_cluster(config, backend.family, settings, promises)
+        self._storage = StorageService(self.node, check_request, forwarder, description)
         self._health = HealthService(STORAGE_SERVICE)
         control = ControlService(self.node, check_request, power_rng)
         self._servers = [self._make_server("" if config.public_address else config.token, control)]

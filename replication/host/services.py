@@ -215,7 +215,14 @@ _Context = grpc.aio.ServicerContext[Any, Any]
 class StorageService(storage_pb2_grpc.StorageServiceServicer):
     """The gRPC storage service: passes client operations to the core and returns results."""
 
-    def __init__(self, node: HostNode, check: RequestValidator, forwarder: Forwarder) -> None:
+    def __init__(
+        self,
+        node: HostNode,
+        check: RequestValidator,
+        forwarder: Forwarder,
+        description: storage_pb2.DescribeResponse,
+    ) -> None:
+        self._description = description
         self._node = node
         self._check = check
         self._forwarder = forwarder
@@ -240,6 +247,9 @@ class StorageService(storage_pb2_grpc.StorageServiceServicer):
         return _response_or_raise(result)
 
     Get = Put = Delete = CompareAndSet = Transact = _handle_unary
+
+    async def Describe(self, _request: Any, _context: _Context) -> Any:
+        return self._description
 
     # The stubs only allow iterator handlers; grpc.aio also accepts the read/write style.
     async def Pipeline(self, _requests: Any, context: _Context) -> None:  # type: ignore[override]

@@ -742,6 +742,89 @@ class TransactResponse(_message.Message):
 Global___TransactResponse: _TypeAlias = TransactResponse  # noqa: Y015
 
 @_typing.final
+class DescribeRequest(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___DescribeRequest: _TypeAlias = DescribeRequest  # noqa: Y015
+
+@_typing.final
+class DescribeResponse(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NODE_FIELD_NUMBER: _builtins.int
+    MEMBERS_FIELD_NUMBER: _builtins.int
+    LEADERLESS_FIELD_NUMBER: _builtins.int
+    MULTI_LEADER_FIELD_NUMBER: _builtins.int
+    KEEPS_SIBLINGS_FIELD_NUMBER: _builtins.int
+    DEDUPLICATES_FIELD_NUMBER: _builtins.int
+    SESSION_TIMEOUT_MS_FIELD_NUMBER: _builtins.int
+    node: _builtins.str
+    """the node that answers"""
+    leaderless: _builtins.bool
+    multi_leader: _builtins.bool
+    """every node leads every key"""
+    keeps_siblings: _builtins.bool
+    """a write or delete replaces only what its `context` covers"""
+    deduplicates: _builtins.bool
+    """A write that is resent to any node with the same id takes effect once."""
+    session_timeout_ms: _builtins.int
+    """for how long that holds; 0: time does not limit it"""
+    @_builtins.property
+    def members(self) -> _containers.RepeatedCompositeFieldContainer[Global___MemberAddress]:
+        """with which the cluster was started, including `node`"""
+
+    def __init__(
+        self,
+        *,
+        node: _builtins.str = ...,
+        members: _abc.Iterable[Global___MemberAddress] | None = ...,
+        leaderless: _builtins.bool = ...,
+        multi_leader: _builtins.bool = ...,
+        keeps_siblings: _builtins.bool = ...,
+        deduplicates: _builtins.bool = ...,
+        session_timeout_ms: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["deduplicates", b"deduplicates", "keeps_siblings", b"keeps_siblings", "leaderless", b"leaderless", "members", b"members", "multi_leader", b"multi_leader", "node", b"node", "session_timeout_ms", b"session_timeout_ms"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___DescribeResponse: _TypeAlias = DescribeResponse  # noqa: Y015
+
+@_typing.final
+class MemberAddress(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NODE_FIELD_NUMBER: _builtins.int
+    ADDRESS_FIELD_NUMBER: _builtins.int
+    node: _builtins.str
+    address: _builtins.str
+    """host:port of its storage service"""
+    def __init__(
+        self,
+        *,
+        node: _builtins.str = ...,
+        address: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["address", b"address", "node", b"node"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___MemberAddress: _TypeAlias = MemberAddress  # noqa: Y015
+
+@_typing.final
 class PipelineRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 

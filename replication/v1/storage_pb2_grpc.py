@@ -64,6 +64,11 @@ class StorageServiceStub(object):
                 request_serializer=replication_dot_v1_dot_storage__pb2.PipelineRequest.SerializeToString,
                 response_deserializer=replication_dot_v1_dot_storage__pb2.PipelineResponse.FromString,
                 _registered_method=True)
+        self.Describe = channel.unary_unary(
+                '/replication.v1.StorageService/Describe',
+                request_serializer=replication_dot_v1_dot_storage__pb2.DescribeRequest.SerializeToString,
+                response_deserializer=replication_dot_v1_dot_storage__pb2.DescribeResponse.FromString,
+                _registered_method=True)
 
 
 class StorageServiceServicer(object):
@@ -113,6 +118,13 @@ class StorageServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Describe(self, request, context):
+        """Returns what a client needs for routing and retries. It works without a leader or a quorum.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_StorageServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -145,6 +157,11 @@ def add_StorageServiceServicer_to_server(servicer, server):
                     servicer.Pipeline,
                     request_deserializer=replication_dot_v1_dot_storage__pb2.PipelineRequest.FromString,
                     response_serializer=replication_dot_v1_dot_storage__pb2.PipelineResponse.SerializeToString,
+            ),
+            'Describe': grpc.unary_unary_rpc_method_handler(
+                    servicer.Describe,
+                    request_deserializer=replication_dot_v1_dot_storage__pb2.DescribeRequest.FromString,
+                    response_serializer=replication_dot_v1_dot_storage__pb2.DescribeResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -309,6 +326,33 @@ class StorageService(object):
             '/replication.v1.StorageService/Pipeline',
             replication_dot_v1_dot_storage__pb2.PipelineRequest.SerializeToString,
             replication_dot_v1_dot_storage__pb2.PipelineResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Describe(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/replication.v1.StorageService/Describe',
+            replication_dot_v1_dot_storage__pb2.DescribeRequest.SerializeToString,
+            replication_dot_v1_dot_storage__pb2.DescribeResponse.FromString,
             options,
             channel_credentials,
             insecure,

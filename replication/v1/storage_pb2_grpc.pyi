@@ -57,6 +57,8 @@ class StorageServiceStub:
     order. Use it for high throughput: a unary call costs 30 to 100 times the CPU of a streamed
     operation.
     """
+    Describe: _grpc.UnaryUnaryMultiCallable[_storage_pb2.DescribeRequest, _storage_pb2.DescribeResponse]
+    """Returns what a client needs for routing and retries. It works without a leader or a quorum."""
 
 @_typing.type_check_only
 class StorageServiceAsyncStub(StorageServiceStub):
@@ -76,6 +78,8 @@ class StorageServiceAsyncStub(StorageServiceStub):
     order. Use it for high throughput: a unary call costs 30 to 100 times the CPU of a streamed
     operation.
     """
+    Describe: _aio.UnaryUnaryMultiCallable[_storage_pb2.DescribeRequest, _storage_pb2.DescribeResponse]  # type: ignore[assignment]
+    """Returns what a client needs for routing and retries. It works without a leader or a quorum."""
 
 class StorageServiceServicer(metaclass=_abc_1.ABCMeta):
     @_abc_1.abstractmethod
@@ -128,5 +132,13 @@ class StorageServiceServicer(metaclass=_abc_1.ABCMeta):
         order. Use it for high throughput: a unary call costs 30 to 100 times the CPU of a streamed
         operation.
         """
+
+    @_abc_1.abstractmethod
+    def Describe(
+        self,
+        request: _storage_pb2.DescribeRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_storage_pb2.DescribeResponse, _abc.Awaitable[_storage_pb2.DescribeResponse]]:
+        """Returns what a client needs for routing and retries. It works without a leader or a quorum."""
 
 def add_StorageServiceServicer_to_server(servicer: StorageServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -11,9 +11,9 @@ import grpc.aio
 import pytest
 
 from replication.client.attempts import Attempt
-from replication.client.grpc_client import BATCH_BYTES_MAX, Pipeline, Pipelines, UnaryClient
-from replication.client.routing import Topology
-from replication.client.session import Session
+from replication.client.channels import AsyncChannels
+from replication.client.driver import Rpc
+from replication.client.grpc_client import BATCH_BYTES_MAX, Pipeline, Pipelines
 from replication.cluster.ports import ReservedPorts
 from replication.errors import (
     Conflict,
@@ -27,12 +27,10 @@ from replication.errors import (
     QuorumUnreachable,
     Unreachable,
 )
-from replication.history import OperationKind, Outcome
 from replication.host.config import LOOPBACK
 from replication.host.interceptor import AuthAndErrorInterceptor
 from replication.node.messages import pack_result
-from replication.plan.model import PlannedClient, PlannedOperation, Route
-from replication.protocol import Family, StorageRequest, StorageResponse
+from replication.protocol import StorageRequest, StorageResponse
 from replication.v1 import storage_pb2, storage_pb2_grpc
 
 Answer = StorageResponse | OperationError | None  # None: no response
@@ -169,13 +167,16 @@ def test_every_error_class_survives_unary_and_streamed_calls() -> None:
             assert isinstance(request, storage_pb2.PutRequest)
             return ERRORS[request.write_id.sequence - 1]
 
-        unary = UnaryClient({"n1": f"{LOOPBACK}:{port}"})
+        unary = AsyncChannels()
         async with serving(answer, port), pipelines(port) as client:
             sink = CollectingSink(len(ERRORS))
             for sequence in range(1, len(ERRORS) + 1):
                 client.submit(attempt(sequence), sink)
             streamed = await sink.all()
-            called = [await unary.perform(attempt(number + 1)) for number in range(len(ERRORS))]
+            called = [
+                await unary.call(Rpc(f"{LOOPBACK}:{port}", attempt(number + 1).request, 10**10))
+                for number in range(len(ERRORS))
+            ]
             await unary.close()
         return streamed, called
 
@@ -257,25 +258,21 @@ def test_expired_operation_is_not_sent() -> None:
     assert messages == [1]
 
 
-@pytest.mark.long
 def test_refused_connection_is_definite_and_a_timeout_is_not() -> None:
     async def scenario(port: int) -> tuple[Any, Any]:
-        client = UnaryClient({"n1": f"{LOOPBACK}:{port}"})
-        session = Session(
-            PlannedClient("c1", "n1", Route.FOLLOW), Topology(Family.LEADERLESS, ("n1",)), 300000000
-        )
-        planned = PlannedOperation("c1", 1, None, OperationKind.PUT, "k", value="v")
-        refused, _ = await client.run(session, planned)
-        await client.close()
+        async def call(timeout_ns: int) -> Any:
+            channels = AsyncChannels()
+            result = await channels.call(Rpc(f"{LOOPBACK}:{port}", attempt().request, timeout_ns))
+            await channels.close()
+            return result
+
+        refused = await call(10**10)
         async with serving(lambda _: None, port):
-            silent, _ = await client.run(session, planned)
-            await client.close()
-        return refused.operation, silent.operation
+            return refused, await call(10**8)
 
     refused, silent = with_port(scenario)
-    assert (refused.outcome, refused.error) == (Outcome.FAIL, "Unreachable")
-    assert refused.attempts > 1
-    assert (silent.outcome, silent.attempts) == (Outcome.UNKNOWN, 1)
+    assert isinstance(refused, Unreachable)
+    assert silent == Indefinite("TIMEOUT")
 
 
 @pytest.mark.timing

@@ -128,11 +128,9 @@ def test_a_slow_node_still_gets_requests_once_the_others_are_busy():
 
 def test_a_timeout_that_the_leader_reports_lengthens_its_next_attempt():
     call = begin(make_router(Family.LEADER), request=storage_pb2.GetRequest, timeout_ms=5000)
-    call.on_error(225 * MS, QuorumTimeout(1, 3))
-    now_ns = call.on_error(225 * MS, NotLeader("n1", 1)).until_ns
-    call.resume(now_ns)
-    attempt = call.on_error(now_ns, NotLeader("n1", 1))
-    assert (attempt.node, attempt.deadline_ns - now_ns) == ("n1", 900 * MS)
+    attempt = call.on_error(225 * MS, QuorumTimeout(1, 3))
+    assert (attempt.node, attempt.deadline_ns) == ("n1", 1225 * MS)
+    assert call.on_error(1200 * MS, QuorumTimeout(1, 3)).node == "n2"
 
 
 def test_one_waiting_call_polls_for_the_leader_and_the_others_follow_it():

@@ -305,7 +305,7 @@ def test_rejected_write_is_resent_unchanged() -> None:
 def test_read_is_retried_on_other_nodes_until_it_times_out() -> None:
     session = make_session(Family.LEADERLESS)
     contacted, step = run_operation(
-        session, get(), [None, QuorumTimeout(1, 2), Indefinite("UNAVAILABLE"), None, None]
+        session, get(), [None, None, QuorumTimeout(1, 2), Indefinite("UNAVAILABLE"), None]
     )
     operation = finished_operation(step)
     assert sorted(contacted) == [*NODES]
@@ -482,7 +482,7 @@ def test_an_operation_that_cannot_finish_is_not_begun(took_ms: int, needed_ms: i
 
 
 def test_read_attempt_timeout_allows_for_the_round_trip_time() -> None:
-    """It is also at least twice the last latency."""
+    """It is also at least three times the last latency."""
     near = make_session()
     step = near.begin(0, get(), index=1, phase=Phase.LOAD)
     assert isinstance(step, Attempt)
@@ -495,7 +495,7 @@ def test_read_attempt_timeout_allows_for_the_round_trip_time() -> None:
     near.on_result(240 * MILLISECOND_NS, read())
     step = near.begin(0, get(2), index=2, phase=Phase.LOAD)
     assert isinstance(step, Attempt)
-    assert step.deadline_ns == 480 * MILLISECOND_NS
+    assert step.deadline_ns == 720 * MILLISECOND_NS
 
 
 def test_an_operation_in_progress_can_be_abandoned() -> None:

@@ -1,26 +1,25 @@
 """``replication kv``: single key-value operations on a running cluster."""
 
-import asyncio
 import base64
 import binascii
 import json
-import secrets
-from collections.abc import Sequence
-from dataclasses import asdict, replace
-from functools import partial
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import asdict
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
 from replication.cli.exit_codes import ExitCode
 from replication.cli.options import cluster_option, combine_options, runs_option
-from replication.errors import ConfigError
-from replication.history import Operation, OperationKind, Outcome
+from replication.errors import ConfigError, InvalidRequest, OperationError
+from replication.promises import Family
 
 if TYPE_CHECKING:
     from replication.addons.service.state import ClusterState
-    from replication.plan.model import PlannedOperation
-    from replication.protocol import StorageResponse
+    from replication.client.operations import WriteOptions
+    from replication.store import ReadResult, Store, WriteResult
 
 CONSISTENCY_LEVELS = (
     "one",
@@ -113,13 +112,14 @@ def get_command(key: str, **options: Any) -> None:
     $ replication kv get color
     blue
     """
-    operation, response = _run_single_key_operation(OperationKind.GET, key, options)
-    live = operation.live
+    with _open_store(_find_cluster(options), options, writes=False) as store:
+        read = store.get(key, consistency=options["consistency"], r=options["replicas"] or 0)
+    live = read.values
     if options["as_json"]:
-        _print_json(operation, response)
+        click.echo(json.dumps(_json_record(key, read), indent=2))
     else:
-        for version in live:
-            click.echo(version.value)
+        for value in live:
+            click.echo(value.decode(errors="replace"))
     if len(live) > 1:
         note = f"{len(live)} siblings: concurrent writes that have not been reconciled"
         click.echo(note, err=True)
@@ -144,7 +144,10 @@ def put_command(key: str, value: str, **options: Any) -> None:
     $ replication kv put color blue
     ok by n2, term 1, log index 4
     """
-    _write_and_print(OperationKind.PUT, key, options, value=value)
+    state = _find_cluster(options)
+    with _open_store(state, options) as store:
+        result = store.put(key, os.fsencode(value), **_write_options(state, store, key, options))
+    _print_write(key, result, options)
 
 
 @kv_command.command("delete")
@@ -160,7 +163,10 @@ def delete_command(key: str, **options: Any) -> None:
     $ replication kv delete color
     ok by n2, term 1, log index 5
     """
-    _write_and_print(OperationKind.DELETE, key, options)
+    state = _find_cluster(options)
+    with _open_store(state, options) as store:
+        result = store.delete(key, **_write_options(state, store, key, options))
+    _print_write(key, result, options)
 
 
 @kv_command.command("cas")
@@ -175,7 +181,10 @@ def cas_command(key: str, value: str, expected: str | None, **options: Any) -> N
     $ replication kv cas color green --expected blue
     ok by n2, term 1, log index 6
     """
-    _write_and_print(OperationKind.COMPARE_AND_SET, key, options, value=value, expected=expected)
+    old, new = None if expected is None else os.fsencode(expected), os.fsencode(value)
+    with _open_store(_find_cluster(options), options) as store:
+        result = store.compare_and_set(key, old, new, consistency=options["consistency"])
+    _print_write(key, result, options)
 
 
 @kv_command.command("transact")
@@ -205,186 +214,132 @@ def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **optio
         raise ConfigError(["--if applies only to writes; give KEY=VALUE arguments"])
     if not reads and None in requested.values():
         raise ConfigError(["expected either keys to read, or KEY=VALUE for each key to write"])
-    operation, response = _run_transaction(requested, expected, options)
-    if not reads:
-        _print_write(operation, response, options["as_json"])
-        return
-    values = {
-        key: version.value.decode(errors="replace")
-        for key, answer in zip(requested, getattr(response, "reads", [response]), strict=True)
-        for version in answer.versions
-        if not version.tombstone
-    }
-    if options["as_json"]:
-        click.echo(json.dumps(values, indent=2))
+    state = _find_cluster(options)
+    with _open_store(state, options, writes=not reads) as store:
+        if reads:
+            _print_snapshot(store, [*requested], options)
+        else:
+            result = _write_atomically(store, requested, expected, options["consistency"])
+            _print_write(next(iter(requested)), result, options)
+
+
+def _parse_assignment(text: str) -> tuple[str, bytes | None]:
+    key, separator, value = text.partition("=")
+    return key, os.fsencode(value) if separator else None
+
+
+def _print_snapshot(store: "Store", keys: list[str], options: dict[str, Any]) -> None:
+    level = options["consistency"]
+    if len(keys) == 1:  # this works without transactions too
+        reads = [store.get(keys[0], consistency=level)]
     else:
-        for key, value in values.items():
+        reads = [*store.snapshot(*keys, consistency=level).values()]
+    pairs = [(read.key, value.decode(errors="replace")) for read in reads for value in read.values]
+    if len(pairs) > len(keys):
+        click.echo(f"{len(pairs)} siblings; `kv get --json` lists their versions", err=True)
+    if options["as_json"]:
+        click.echo(json.dumps(dict(pairs), indent=2))
+    else:
+        for key, value in pairs:
             click.echo(f"{key}={value}")
 
 
-def _parse_assignment(text: str) -> tuple[str, str | None]:
-    key, separator, value = text.partition("=")
-    return key, value if separator else None
+def _write_atomically(
+    store: "Store", writes: dict[str, bytes | None], expected: dict[str, bytes | None], level: Any
+) -> "WriteResult":
+    """Write with a transaction, unless only one key is involved."""
+    if len(writes | expected) > 1:
+        return store.transact(writes, expected, consistency=level)
+    ((key, value),) = writes.items()
+    if expected:
+        return store.compare_and_set(key, expected[key], value or b"", consistency=level)
+    return store.put(key, value or b"", consistency=level)
 
 
-def _run_transaction(
-    requested: dict[str, str | None], expected: dict[str, str | None], options: dict[str, Any]
-) -> "tuple[Operation, StorageResponse]":
-    """Read the ``requested`` keys that map to None, or write them if ``expected`` holds."""
-    from replication.plan.model import PlannedOperation
-
-    client = f"cli-{secrets.token_hex(4)}"
-    parts = []
-    for number, (key, value) in enumerate(requested.items(), 1):
-        kind = OperationKind.GET if value is None else OperationKind.PUT
-        if key in expected:
-            kind = OperationKind.COMPARE_AND_SET
-        condition = expected.pop(key, None)
-        parts.append(PlannedOperation(client, number, None, kind, key, value, condition))
-    for key, value in expected.items():
-        check = PlannedOperation(client, 0, None, OperationKind.GET, key, expected=value)
-        parts.append(replace(check, expects_last=True))
-    level = options["consistency"]
-    first, *others = (replace(part, consistency=level, transaction=client) for part in parts)
-    return _run_operation(replace(first, also=tuple(others)), options)
-
-
-def _write_and_print(kind: OperationKind, key: str, options: dict[str, Any], **fields: Any) -> None:
-    operation, response = _run_single_key_operation(kind, key, options, **fields)
-    _print_write(operation, response, options["as_json"])
-
-
-def _print_write(operation: Operation, response: "StorageResponse", as_json: bool) -> None:
-    if as_json:
-        _print_json(operation, response)
-    else:
-        click.echo(f"ok by {format_served_by(operation)}")
-
-
-def format_served_by(operation: Operation) -> str:
-    text = operation.node or "?"
-    if operation.term is not None:
-        text += f", term {operation.term}, log index {operation.log_index}"
-    if operation.replicas:
-        text += f", replicas {', '.join(operation.replicas)}"
-    if operation.dot is not None:
-        text += f", dot {operation.dot}"
-    return text
-
-
-def _run_single_key_operation(
-    kind: OperationKind, key: str, options: dict[str, Any], **fields: Any
-) -> "tuple[Operation, StorageResponse]":
-    from replication.plan.model import PlannedOperation
-
-    planned = PlannedOperation(
-        client=f"cli-{secrets.token_hex(4)}",
-        sequence=1,
-        due_ns=None,
-        kind=kind,
-        key=key,
-        consistency=options["consistency"],
-        replicas=options.get("replicas") or 0,
-        **fields,
-    )
-    return _run_operation(planned, options)
-
-
-def _run_operation(
-    planned: "PlannedOperation", options: dict[str, Any]
-) -> "tuple[Operation, StorageResponse]":
+def _find_cluster(options: dict[str, Any]) -> "ClusterState":
+    """Return the chosen cluster; raise ConfigError if the other options do not fit it."""
     from replication.addons.cli.clusters import find_cluster
-    from replication.protocol import Family
 
     state = find_cluster(options["runs"], options["cluster"])
-    replicas, context = options.get("replicas"), options.get("context", b"")
     problems = []
     if options["node"] not in (None, *state.endpoints):
         nodes = ", ".join(state.endpoints)
         problems.append(f"unknown node {options['node']!r}; the nodes are {nodes}")
-    if replicas is not None and state.family is Family.LEADER:
+    if options.get("replicas") is not None and state.family is Family.LEADER:
         problems.append(f"--replicas applies only to leaderless clusters, not to {state.backend}")
     if problems:
         raise ConfigError(problems)
-    steps = [planned]
-    if state.family is Family.LEADERLESS and not (options.get("blind", True) or context):
-        steps.insert(0, _preceding_read(planned))
-    send = partial(_send_operations, state, steps, timeout_s=options["timeout"], context=context)
-    operation, response = asyncio.run(send(options["node"]))
-    refused = operation.error == "QuorumUnreachable" and options["node"] is None
-    if refused and (node := _substitute_if_excluded(state, operation.node)):
-        operation, response = asyncio.run(send(node))
-    if operation.outcome is not Outcome.OK or response is None:
-        if operation.kind is not planned.kind:
-            click.echo("nothing was written: the preceding read failed; --blind skips it", err=True)
-        _exit_with_failure(operation)
-    return operation, response
+    return state
 
 
-def _substitute_if_excluded(state: "ClusterState", node: str | None) -> str | None:
-    """Return another replica if ``node`` is permanently excluded from the cluster."""
-    from replication.addons.service.requests import query_overview
+@contextmanager
+def _open_store(
+    state: "ClusterState", options: dict[str, Any], *, writes: bool = True
+) -> Iterator["Store"]:
+    """Yield a client of the cluster. A failed operation ends the command."""
+    from replication.addons.service.detached import open_store
 
-    nodes = query_overview(state)["cluster"]["nodes"]
-    if node not in nodes or nodes[node]["role"] != "excluded":
-        return None
-    return next((name for name in nodes if nodes[name]["role"] == "replica"), None)
-
-
-def _preceding_read(write: "PlannedOperation") -> "PlannedOperation":
-    """Return the read that fetches the context for ``write``. It waits for no more replicas."""
-    level = "one" if write.consistency == "any" else write.consistency
-    return replace(write, kind=OperationKind.GET, value=None, consistency=level)
-
-
-async def _send_operations(
-    state: "ClusterState",
-    steps: "Sequence[PlannedOperation]",
-    node: str | None,
-    timeout_s: float,
-    context: bytes,
-) -> "tuple[Operation, StorageResponse | None]":
-    from replication.addons.service.detached import create_kv_client
-    from replication.client.requests import CausalContext
-    from replication.client.routing import Topology
-    from replication.client.session import Session
-    from replication.plan.model import PlannedClient, Route
-
-    nodes = tuple(state.endpoints)
-    name, key = steps[0].client, steps[0].key
-    client = PlannedClient(name, node or nodes[0], Route.PINNED if node else Route.FOLLOW)
-    session = Session(client, Topology(state.family, nodes), int(timeout_s * 1e9))
-    if context:
-        session.recorder.contexts[key] = CausalContext(context, ())
-    calls = create_kv_client(state)
     try:
-        for step in steps:  # a write carries the context of the read before it
-            finished, response = await calls.run(session, step)
-            if finished.operation.outcome is not Outcome.OK:
-                break
-    finally:
-        await calls.close()
-    return finished.operation, response
+        with open_store(state, options["node"], options["timeout"]) as store:
+            yield store
+    except OperationError as error:
+        _exit_with_failure(error, definite=error.definite or not writes)
+    except UnicodeError:
+        raise ConfigError(["a key is not valid UTF-8"]) from None
 
 
-def _exit_with_failure(operation: Operation) -> NoReturn:
-    definite = operation.outcome is Outcome.FAIL
+def _write_options(
+    state: "ClusterState", store: "Store", key: str, options: dict[str, Any]
+) -> "WriteOptions":
+    """Return the options of a put or delete; in a leaderless cluster, after reading ``key``."""
+    level, replicas, context = options["consistency"], options["replicas"] or 0, options["context"]
+    if state.family is Family.LEADERLESS and not (options["blind"] or context):
+        try:
+            # The read waits for no more replicas than the write.
+            read = store.get(key, consistency="one" if level == "any" else level, r=replicas)
+        except OperationError as error:
+            click.echo("nothing was written: the preceding read failed; --blind skips it", err=True)
+            _exit_with_failure(error, definite=True)
+        context = read.context
+    return {"consistency": level, "w": replicas, "context": context}
+
+
+def _exit_with_failure(error: OperationError, *, definite: bool) -> NoReturn:
     outcome = "failed" if definite else "outcome unknown (it may have taken effect, or may still)"
-    click.echo(f"{outcome}: {operation.error}: {operation.message}", err=True)
-    if operation.error == "InvalidRequest":
+    click.echo(f"{outcome}: {error.reason}: {error.message}", err=True)
+    if isinstance(error, InvalidRequest):
         raise SystemExit(int(ExitCode.USAGE))
     raise SystemExit(int(ExitCode.VIOLATED if definite else ExitCode.UNKNOWN))
 
 
-def _print_json(operation: Operation, response: "StorageResponse") -> None:
-    context = getattr(response, "context", b"")
-    names = ("attempts", "term", "log_index", "replicas", "fallbacks", "dot", "write_id")
-    record = {
-        "key": operation.key,
-        "outcome": operation.outcome.value,
-        "served_by": operation.node,
-        **{name: getattr(operation, name) for name in names},
-        "versions": [asdict(version) for version in operation.seen],
-        "context": base64.b64encode(context).decode() if context else None,
+def _print_write(key: str, result: "WriteResult", options: dict[str, Any]) -> None:
+    record = _json_record(key, result)
+    text = f"ok by {record['served_by']}"
+    if record["term"]:
+        text += f", term {record['term']}, log index {record['log_index']}"
+    if record["replicas"]:
+        text += f", replicas {', '.join(record['replicas'])}"
+    if record["dot"]:
+        text += f", dot {record['dot']}"
+    click.echo(json.dumps(record, indent=2) if options["as_json"] else text)
+
+
+def _json_record(key: str, result: "ReadResult | WriteResult") -> dict[str, Any]:
+    from replication.client.requests import format_dot, to_seen_version
+
+    served = result.response.served
+    fields = {field.name: value for field, value in result.response.ListFields()}
+    return {
+        "key": key,
+        "outcome": "ok",
+        "served_by": served.node,
+        "attempts": result.attempts,
+        "term": served.term or None,
+        "log_index": served.log_index or None,
+        "replicas": [replica.node for replica in served.replicas],
+        "fallbacks": [replica.node for replica in served.replicas if replica.fallback],
+        "dot": format_dot(fields["dot"]) if "dot" in fields else None,
+        "write_id": getattr(result, "write_id", None),
+        "versions": [asdict(to_seen_version(version)) for version in fields.get("versions", ())],
+        "context": base64.b64encode(result.context).decode() or None,
     }
-    click.echo(json.dumps(record, indent=2))

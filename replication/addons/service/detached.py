@@ -3,7 +3,6 @@
 This module implements the commands ``up``, ``down``, ``status`` and ``fault``.
 """
 
-import asyncio
 import contextlib
 import json
 import os
@@ -32,16 +31,18 @@ from replication.addons.service.state import (
     write_spec,
 )
 from replication.backends.registry import load_backend
-from replication.client.attempts import Attempt
-from replication.client.grpc_client import UnaryClient
+from replication.client.channels import Channels
+from replication.client.driver import Driver, Rpc
 from replication.cluster.launcher import ClusterSpec
 from replication.cluster.process import LOG_FILE as NODE_LOG_FILE
-from replication.errors import ConfigError, OperationError, Unreachable
+from replication.errors import ConfigError, Unreachable
 from replication.host.config import CONFIG_FILE
 from replication.node.messages import unpack_result, wrap_request
 from replication.ownership import is_real_folder, require_own
+from replication.plan.model import Route
 from replication.portability import require_linux, require_open_files
-from replication.protocol import MILLISECOND_NS, NodeId, StorageResponse
+from replication.protocol import MILLISECOND_NS, Family, NodeId
+from replication.store import Store
 from replication.system import NodeFailed
 from replication.v1 import storage_pb2
 
@@ -230,25 +231,32 @@ def query_processes(state: ClusterState) -> dict[NodeId, ProcessInfo]:
     return _request(state, Request("processes"), dict[NodeId, ProcessInfo])
 
 
-def create_kv_client(state: ClusterState) -> UnaryClient:
-    """Return a client for single key-value operations on the cluster."""
+def open_store(state: ClusterState, node: NodeId | None, timeout_s: float) -> Store:
+    """Return a client of the cluster, which contacts only ``node`` if that is given."""
     require_open_files(extra=len(state.endpoints))
-    return _DatabaseClient(state) if state.is_database else UnaryClient(state.endpoints)
+    addresses = {
+        name: name if state.is_database else address
+        for name, address in state.endpoints.items()
+        if node in (None, name)
+    }
+    driver = Driver(addresses, time.monotonic_ns, Route.PINNED if node else Route.FOLLOW)
+    return Store(driver, _DaemonChannels(state) if state.is_database else Channels(), timeout_s)
 
 
-class _DatabaseClient(UnaryClient):
-    """A key-value client that sends its operations to a real database through the daemon."""
+class _DaemonChannels(Channels):
+    """Sends operations to a real database through the daemon; addresses are the nodes' names."""
 
     def __init__(self, state: ClusterState) -> None:
-        super().__init__(state.endpoints)
+        super().__init__()
         self._state = state
 
-    async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
-        operation = wrap_request(1, attempt.request)
-        operation.timeout_ms = max(1, attempt.node_timeout_ns // MILLISECOND_NS)
-        request = Request("operate", [attempt.node], operation=operation.SerializeToString())
-        reply = await asyncio.to_thread(_request, self._state, request, bytes)
-        result = storage_pb2.PipelineResult.FromString(reply)
+    def call(self, rpc: Rpc) -> object:
+        if isinstance(rpc.request, storage_pb2.DescribeRequest):
+            return storage_pb2.DescribeResponse(leaderless=self._state.family is Family.LEADERLESS)
+        operation = wrap_request(1, rpc.request)
+        operation.timeout_ms = max(1, rpc.timeout_ns // MILLISECOND_NS)
+        request = Request("operate", [rpc.address], operation=operation.SerializeToString())
+        result = storage_pb2.PipelineResult.FromString(_request(self._state, request, bytes))
         if result.failure.reason == Unreachable.__name__:  # set by the daemon, never by a node
-            return Unreachable(attempt.node)
+            return Unreachable(rpc.address)
         return unpack_result(result)

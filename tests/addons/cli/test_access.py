@@ -8,7 +8,9 @@ import grpc
 import pytest
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
+from replication import ConfigError, connect
 from replication.cluster.ports import ClientAccess
+from replication.errors import Unreachable
 from replication.host.config import split_address
 from replication.v1 import control_pb2, control_pb2_grpc, storage_pb2, storage_pb2_grpc
 from tests.support.harness.shell import Shell, cluster
@@ -65,6 +67,10 @@ def test_a_listening_cluster_needs_its_token_and_hides_its_control_service(tmp_p
                 answer = health_pb2_grpc.HealthStub(channel).Check(check)
                 assert answer.status == answer.SERVING
         shell.output("kv put color blue")
+        with connect(address, token=token_file.read_text()) as store:
+            assert store.get("color").value == b"blue"
+        with pytest.raises(ConfigError, match="token is missing or wrong"):
+            connect(address, token=token[1:])
     for options, presented, host in (
         ("--listen 127.0.0.2", token, "127.0.0.2"),
         ("--listen 127.0.0.2 --no-token", None, "127.0.0.2"),
@@ -95,6 +101,10 @@ def test_tls_encrypts_the_clients_connections(tmp_path):
             assert status_of_get(channel) == "OK"
         with grpc.insecure_channel(address) as channel:
             assert status_of_get(channel) == "UNAVAILABLE"
+        with connect(address, tls=tmp_path / "certificate") as store:
+            assert len({store.get("k").response.served.node for _ in range(60)}) == 3
+        with pytest.raises(Unreachable, match=r"(?i)certificate"):
+            connect(address, tls=True)
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from replication import connect
 from replication.addons.service.control import SOCKET_FILE
 from replication.addons.service.detached import (
     _delete_earlier_nodes,
@@ -30,18 +31,13 @@ from replication.addons.service.state import (
     read_state,
 )
 from replication.backends.registry import load_backend
-from replication.client.grpc_client import UnaryClient
-from replication.client.routing import Topology
-from replication.client.session import Session
 from replication.cluster.control import ControlClient
 from replication.cluster.launcher import ClusterSpec
 from replication.cluster.process import process_state
 from replication.errors import ConfigError
-from replication.history import OperationKind
-from replication.plan.model import BackendChoice, PlannedClient, PlannedOperation, Route
-from replication.protocol import Family, StorageResponse
+from replication.plan.model import BackendChoice
+from replication.protocol import Family
 from replication.system import NodeFailed
-from replication.v1 import storage_pb2
 
 RAFT = "leader.raft:backend"
 
@@ -61,22 +57,6 @@ def all_exit(state: ClusterState, within_s: float = 60) -> bool:
     return True
 
 
-def perform(state: ClusterState, planned: PlannedOperation) -> StorageResponse | None:
-    async def run_operation() -> StorageResponse | None:
-        client = UnaryClient(state.endpoints)
-        nodes = tuple(state.endpoints)
-        session = Session(
-            PlannedClient("me", nodes[0], Route.FOLLOW), Topology(state.family, nodes), 10**10
-        )
-        try:
-            _, response = await client.run(session, planned)
-            return response
-        finally:
-            await client.close()
-
-    return asyncio.run(run_operation())
-
-
 @pytest.mark.long
 @pytest.mark.processes
 def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
@@ -91,8 +71,8 @@ def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
         assert [state.name for state in list_states(tmp_path / "up")] == ["mine"]
         control_status = asyncio.run(_serving_nodes(first))
         assert control_status == ["n1", "n2", "n3"]
-        put = PlannedOperation("me", 1, None, OperationKind.PUT, "k", value="kept")
-        assert isinstance(perform(first, put), storage_pb2.PutResponse)
+        with connect(first.endpoints.values()) as store:
+            store.put("k", b"kept")
         with pytest.raises(ConfigError, match="mine is already up"):
             start_protocol_cluster("mine", spec(folder))
     finally:
@@ -104,10 +84,8 @@ def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
 
     again = start_protocol_cluster("mine", spec(folder))
     try:
-        get = PlannedOperation("me", 2, None, OperationKind.GET, "k")
-        response = perform(again, get)
-        assert isinstance(response, storage_pb2.GetResponse)
-        assert [version.value for version in response.versions] == [b"kept"]
+        with connect(again.endpoints.values()) as store:
+            assert store.get("k").values == [b"kept"]
         os.kill(again.supervisor_pid, signal.SIGKILL)
         assert all_exit(again), "the nodes exit with their daemon"
         stale = read_state(folder)

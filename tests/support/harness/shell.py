@@ -25,9 +25,10 @@ class Shell:
 
 
 @contextmanager
-def cluster(tmp_path: Path, backend: str) -> Iterator[Shell]:
+def cluster(tmp_path: Path, backend: str, nodes: int = 3) -> Iterator[Shell]:
     shell = Shell(tmp_path / "runs")
-    assert f"{backend.split()[0]} is up: 3 nodes" in shell.output(f"up {backend} --nodes 3")
+    output = shell.output(f"up {backend} --nodes {nodes}")
+    assert f"{backend.split()[0]} is up: {nodes} nodes" in output
     try:
         yield shell
     finally:

@@ -1,0 +1,28 @@
+"""A node's answer to ``Describe``, from which clients choose their routing and retries."""
+
+from math import ceil
+
+from replication.host.config import NodeConfig
+from replication.promises import Family, Promises
+from replication.protocol import MILLISECOND_NS
+from replication.v1 import storage_pb2
+
+
+def describe_cluster(
+    config: NodeConfig, family: Family, settings: object, promises: Promises
+) -> storage_pb2.DescribeResponse:
+    """Return the description of the cluster that the node ``config`` belongs to."""
+    session_timeout_ns: int = getattr(settings, "session_timeout_ns", 0)
+    return storage_pb2.DescribeResponse(
+        node=config.node,
+        members=[
+            storage_pb2.MemberAddress(node=node, address=address)
+            for node, address in config.client_addresses.items()
+            if node not in config.spares
+        ],
+        leaderless=family is Family.LEADERLESS,
+        multi_leader=family is Family.LEADER and not promises.has_leader_per_key,
+        keeps_siblings=promises.keeps_siblings,
+        deduplicates=promises.deduplicates,
+        session_timeout_ms=ceil(session_timeout_ns / MILLISECOND_NS),
+    )

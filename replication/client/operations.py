@@ -95,7 +95,7 @@ class Operations:
         return ReadResult(key, response, attempts)
 
     def put(self, key: str, value: bytes, options: WriteOptions) -> Steps[WriteResult]:
-        context = self._contexts.get(_key(key))
+        context = self._contexts.get(_key(key), b"")
         request = storage_pb2.PutRequest(key=key, value=_value(value), context=context)
         result = yield from self._write(
             request, self._apply_options(request, options, WriteOptions)
@@ -104,7 +104,7 @@ class Operations:
         return result
 
     def delete(self, key: str, options: WriteOptions) -> Steps[WriteResult]:
-        request = storage_pb2.DeleteRequest(key=_key(key), context=self._contexts.get(key))
+        request = storage_pb2.DeleteRequest(key=_key(key), context=self._contexts.get(key, b""))
         deadline_ns = self._apply_options(request, options, WriteOptions)
         if not request.context and options.get("context") is None:
             yield from self._read_context(request, deadline_ns)

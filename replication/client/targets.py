@@ -39,7 +39,7 @@ def parse_contacts(target: Target) -> list[str] | dict[str, str]:
     addresses = [*listed] if isinstance(listed, Iterable) else []
     problems = [
         f'connect: the address is {address!r}, expected "HOST:PORT", such as "127.0.0.1:7000"'
-        for address in addresses or [target]
+        for address in addresses or (target,)
         if not _is_address(address)
     ]
     if problems:

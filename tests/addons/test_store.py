@@ -84,7 +84,7 @@ class Application:
     """Threads that write new keys, count, and share a register, and that log every outcome."""
 
     def __init__(self, store):
-        self.store, self.log = store, []
+        self.store, self.log, self.errors = store, [], []
         self.stopped, self.progress = threading.Event(), threading.Condition()
         self.rounds = [0] * THREADS
 
@@ -114,6 +114,7 @@ class Application:
                 value = b"|".join(self.store.get(key).values).decode()
         except OperationError as error:
             outcome = "fail" if error.definite or kind == "read" else "unknown"
+            self.errors.append(error)
         self.log.append((thread, kind, key, value, start, time.monotonic_ns(), outcome))
         return outcome
 
@@ -121,9 +122,6 @@ class Application:
         with self.progress:
             self.rounds = [0] * THREADS
             assert self.progress.wait_for(lambda: min(self.rounds) >= 8, 60)
-
-    def errors(self):
-        return [entry for entry in self.log if entry[-1] != "ok"]
 
 
 def inject_faults(shell, application):
@@ -140,7 +138,7 @@ def inject_faults(shell, application):
             shell.output(f"fault {fault} {node}")
         application.wait_until_every_thread_is_served()
         if fault == "stop":
-            assert application.errors() == []
+            assert application.errors == []
         shell.output("fault heal")
 
 
@@ -161,7 +159,7 @@ def test_outcomes_are_true_through_four_faults(tmp_path, system):
                     assert store.get(key).values == ([key.encode()] if outcome == "ok" else [])
             counted = [entry[-1] for entry in application.log if entry[1] == "increment"]
             assert 0 <= store.get("counter").count - counted.count("ok") <= counted.count("unknown")
-    print(f"{system}: {len(application.errors())} errors in {len(application.log)} operations")
+    print(f"{system}: {len(application.errors)} errors in {len(application.log)} operations")
     if system != "dynamo":
         with (path := tmp_path / "history.csv").open("w", newline="") as file:
             header = "client", "op", "key", "value", "start", "end", "outcome"

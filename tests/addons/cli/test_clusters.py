@@ -17,7 +17,7 @@ from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.processes
 
-CLIENT, TRANSACTIONS = re.findall(
+STORE, CLIENT, TRANSACTIONS = re.findall(
     r"^```python\n(.*?)^```$",
     (ROOT / "docs/api.md").read_text(encoding="utf-8"),
     re.DOTALL | re.MULTILINE,
@@ -57,6 +57,8 @@ def test_the_documented_client_can_run_twice_against_a_node_that_does_not_lead(
         address = next(row[1] for row in rows if row not in leaders)
         monkeypatch.setattr(sys, "argv", ["client.py", address])
         for _ in range(2):
+            exec(STORE.replace("127.0.0.1:7000", address), {})
+            assert capsys.readouterr().out == "b'milk'\n"
             exec(script, {})
             assert capsys.readouterr().out == "[b'green']\n[b'red']\n"
         if leaders:

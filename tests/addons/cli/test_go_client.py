@@ -43,7 +43,7 @@ def build_client(folder):
 
 
 @pytest.mark.needs("go")
-def test_a_round_robin_client_succeeds_and_continues_after_the_leader_is_killed(tmp_path):
+def test_a_round_robin_client_continues_through_a_pause_and_a_crash(tmp_path):
     client = build_client(tmp_path)
     for backend in ("raft", "dynamo", "epaxos"):
         with cluster(tmp_path, f"{backend} --listen 127.0.0.1") as shell:
@@ -54,5 +54,9 @@ def test_a_round_robin_client_succeeds_and_continues_after_the_leader_is_killed(
             with subprocess.Popen(command, text=True, **pipes) as running:
                 print(file=running.stdin, flush=True)
                 assert running.stdout.readline() == "3\n", backend
-                shell.output(f"fault kill {status['leader'] or 'n1'}")
+                node = status["leader"] or "n1"
+                shell.output(f"fault pause {node}")
+                print(file=running.stdin, flush=True)
+                assert running.stdout.readline() == "2\n", backend
+                shell.output(f"fault kill {node}")
                 assert running.communicate("\n")[0] == "2\n", backend

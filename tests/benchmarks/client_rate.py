@@ -1,0 +1,149 @@
+"""The rate of the public client relative to a bare stub, and the load generator's CPU time.
+
+    uv run python -m tests.benchmarks.client_rate [--earlier CHECKOUT]
+
+One caller alternates puts and gets on three real nodes. The stub calls the leader, or else one
+replica, and passes contexts like the client. Short rounds of both alternate.
+
+With ``--earlier``, an installed checkout of another commit, the load generators of both execute the
+same workload against a cluster that answers at once.
+"""
+
+import argparse
+import asyncio
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+import uuid
+from pathlib import Path
+
+import grpc
+
+import replication
+from replication.addons.service.state import list_states
+from replication.v1 import storage_pb2, storage_pb2_grpc
+from tests.support.harness.shell import cluster
+
+PAIRS = 60  # of a put and a get, in one round
+VALUE = bytes(100)
+
+# It uses only what earlier commits have too.
+LOAD = """
+import asyncio, sys, time
+from collections import deque
+from itertools import islice
+from types import SimpleNamespace as Object
+from replication.backends.registry import load_backend
+from replication.history import Phase
+from replication.plan.load import load_scenario
+from replication.plan.scenario import make_plan
+from replication.protocol import Family
+from replication.runner import load
+from replication.v1 import storage_pb2 as pb
+
+async def main(family):
+    closed = ['workload.arrival={kind="closed"}', "workload.clients=20"]
+    plan = make_plan(load_scenario("steady", [*closed, "workload.mix={get=0.5,put=0.5}"]), 1)
+    choice = plan.backends[family]
+    promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
+    answers = {pb.GetRequest: pb.GetResponse(), pb.PutRequest: pb.PutResponse()}
+    sent = deque()
+    driver = load.LoadDriver(Object(
+        clock=Object(now_ns=time.monotonic_ns, at=lambda *_: None),
+        connect=lambda _, sink: Object(submit=lambda attempt: not sent.append((sink, attempt))),
+    ))
+    work = [
+        (session, islice(plan.operations(session.client.name, family), 1500))
+        for session in load.workload_sessions(plan, family, promises)
+    ]
+    running = asyncio.create_task(driver.run(work, load.LoadWindow(0, None, Phase.LOAD)))
+    await asyncio.sleep(0)
+    with load.garbage_collector_disabled():
+        start = time.process_time()
+        while sent:
+            sink, attempt = sent.popleft()
+            sink.on_result(attempt, answers[type(attempt.request)])
+        print((time.process_time() - start) / len(driver.operations))
+    await running
+
+asyncio.run(main(Family(sys.argv[1])))
+"""
+
+
+def stub_calls(stub, key):
+    context = b""
+    for sequence in range(1, PAIRS + 1):
+        write_id = storage_pb2.WriteId(client_id=key, sequence=sequence)
+        put = storage_pb2.PutRequest(key=key, value=VALUE, context=context, write_id=write_id)
+        yield stub.Put(put, timeout=5)
+        context = (yield stub.Get(storage_pb2.GetRequest(key=key), timeout=5)).context
+
+
+def store_calls(store, key):
+    for _ in range(PAIRS):
+        yield store.put(key, VALUE)
+        yield store.get(key)
+
+
+async def rate(calls, is_async):
+    start, result = time.perf_counter(), None
+    for _ in range(2 * PAIRS):
+        result = await calls.send(result) if is_async else calls.send(result)
+    return 2 * PAIRS / (time.perf_counter() - start)
+
+
+async def compare_rates(label, store, channel, rounds):
+    stub = storage_pb2_grpc.StorageServiceStub(channel)
+    is_async = isinstance(channel, grpc.aio.Channel)
+    bare, ours = [], []
+    for _ in range(rounds):
+        bare.append(await rate(stub_calls(stub, uuid.uuid4().hex), is_async))
+        ours.append(await rate(store_calls(store, uuid.uuid4().hex), is_async))
+    print(f"{label:16} {ratio(ours, bare)} of a bare stub's {statistics.median(bare):.0f}/s")
+
+
+def ratio(values, references):
+    low, median, high = statistics.quantiles(a / b for a, b in zip(values, references, strict=True))
+    return f"{median:.2f} (quartiles {low:.2f} to {high:.2f})"
+
+
+async def measure_client(system, endpoints, rounds):
+    with replication.connect(endpoints.values()) as store:
+        address = endpoints[store.put("first", VALUE).response.served.node]
+        with grpc.insecure_channel(address) as channel:
+            await compare_rates(f"{system}, threads", store, channel, rounds)
+    async with (
+        replication.connect_async(address) as store,
+        grpc.aio.insecure_channel(address) as channel,
+    ):
+        await compare_rates(f"{system}, asyncio", store, channel, rounds)
+
+
+def measure_load_generator(earlier, family):
+    before, now = [], []
+    for _ in range(7):
+        for python, seconds in (earlier / ".venv/bin/python", before), (sys.executable, now):
+            seconds.append(float(subprocess.check_output([python, "-P", "-c", LOAD, family])))
+    microseconds = 1e6 * statistics.median(before)
+    print(f"load, {family:10} {ratio(now, before)} of {microseconds:.1f} µs per operation")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--rounds", type=int, default=20)
+    parser.add_argument("--systems", nargs="*", default=["raft", "dynamo", "epaxos"])
+    parser.add_argument("--earlier", type=Path, metavar="CHECKOUT")
+    options = parser.parse_args()
+    for system in options.systems:
+        with tempfile.TemporaryDirectory() as folder, cluster(Path(folder), system) as shell:
+            (state,) = list_states(shell.folder / "up")
+            asyncio.run(measure_client(system, state.endpoints, options.rounds))
+    if options.earlier:
+        for family in "leader", "leaderless":
+            measure_load_generator(options.earlier, family)
+
+
+if __name__ == "__main__":
+    main()

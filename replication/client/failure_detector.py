@@ -30,6 +30,7 @@ class FailureDetector:
         self._overdue_ns = 0  # when the answer to that request became, or will become, overdue
         self._timed_out_ns = 0
         self._suspicion_ns = 0  # from then on; 0: no timeout since the last answer
+        self._stopping_until_ns = 0
 
     def record_request(self, now_ns: int) -> None:
         self.in_flight += 1
@@ -49,6 +50,10 @@ class FailureDetector:
         self._peak_ns = max(latency_ns, self._peak_ns - self._peak_ns // PEAK_DECAY)
         self.timeout_ns = max(self._timeout_ns_min, PEAK_FACTOR * self._peak_ns)
 
+    def record_stopping(self, now_ns: int) -> None:
+        """Avoid a node that is shutting down, so that no request is in flight when it exits."""
+        self._stopping_until_ns = now_ns + SUSPICION_NS
+
     def record_cancellation(self) -> None:
         """Record the end of a request that was not sent, or whose caller has left."""
         self.in_flight -= 1
@@ -66,6 +71,8 @@ class FailureDetector:
 
     def is_suspected(self, now_ns: int) -> bool:
         """Return whether other nodes should be tried first."""
+        if now_ns < self._stopping_until_ns:
+            return True
         if self._silent_since_ns is None or now_ns < self._overdue_ns:
             return False
         return self.in_flight > 0 or now_ns < self._timed_out_ns + self._suspicion_ns

@@ -182,6 +182,7 @@ class Call:
             case NotLeader():
                 return self._on_redirect(now_ns, error)
             case Overloaded(stopping=True):
+                self._router.detectors[self.node].record_stopping(now_ns)
                 return self._on_node_down(now_ns)
             case Overloaded() if self._router.is_leaderless:
                 return self._try_next_node(now_ns)

@@ -153,10 +153,14 @@ def test_a_hint_without_a_term_leads_to_a_range_that_has_moved():
     assert begin(router).node == "n4"
 
 
-def test_a_stopping_leader_is_left_without_a_backoff():
+def test_a_stopping_leader_is_left_at_once_by_all_calls():
     sent = Overloaded("the node is stopping", stopping=True)
     received = decode_operation_error(sent.reason, sent.message, sent.metadata)
-    assert begin(make_router(Family.LEADER)).on_error(0, received).node == "n2"
+    router = make_router(Family.LEADER)
+    accepted = begin(router)
+    assert begin(router).on_error(0, received).node == "n2"
+    succeed(accepted, 1)
+    assert begin(router, 2).node == "n2"
 
 
 def test_the_clients_of_a_home_node_share_their_state_unless_a_fault_names_one():

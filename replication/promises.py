@@ -112,6 +112,8 @@ class Promises:
     forwards: bool = False  # followers forward writes to the leader instead of redirecting
     election: Election | None = None
     gossip_round_ns: int = 0  # gossip interval (one peer per round); 0: no gossip
+    # The shorter of the times for which reads and writes wait for replicas; 0: unspecified.
+    coordinator_timeout_ns: int = field(default=0, kw_only=True)
 
     @property
     def guarantees_nothing(self) -> bool:

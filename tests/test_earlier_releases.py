@@ -30,7 +30,7 @@ from replication.host.store import MAGIC, recover_log
 from replication.lab.answers import check_answer
 from replication.lab.catalogue import Task, find_lab, read_task
 from replication.lab.grader import Grade, write_grades
-from replication.lab.legacy_answers import value_by_earlier_definition
+from replication.lab.legacy.metrics import value_by_earlier_definition
 from replication.plan.load import read_plan
 from replication.report.results_db import import_run
 from replication.report.run_directory import read_findings
@@ -275,6 +275,14 @@ def test_answers_of_format_3_are_accepted_only_for_their_own_seed_and_format(
     task = read_task(folder)
     assert answer_problems(folder, replace(task, student="mallory"))
     assert answer_problems(folder, replace(task, format=4))
+
+
+@pytest.mark.long
+def test_answers_of_format_4_are_accepted_only_for_their_own_seed_and_format() -> None:
+    folder = FITTED / "labs/01-one-crash-eve"
+    task = read_task(folder)
+    assert answer_problems(folder, replace(task, student="mallory"))
+    assert answer_problems(folder, replace(task, format=5))
 
 
 @pytest.mark.long

@@ -399,6 +399,7 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
         r=settings.r,
         w=settings.w,
         strict_quorum=settings.quorum is not Quorum.SLOPPY,
+        coordinator_timeout_ns=min(settings.read_timeout_ns, settings.write_timeout_ns),
         gossip_round_ns=settings.probe_ns if settings.detector is DetectorKind.SWIM else 0,
     )
 

@@ -26,13 +26,17 @@ from replication.analysis.metrics.lookup import (
 from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.catalogue import FORMAT, Question
-from replication.lab.legacy_answers import (
+from replication.lab.legacy.metrics import (
     LAST_FORMAT_WITH_TOLERANCE,
-    UNFITTED_COSTS,
     metric_range_in_earlier_release,
-    overrides_of_earlier_release,
     value_by_earlier_definition,
-    with_earlier_clients,
+)
+from replication.lab.legacy.releases import (
+    UNFITTED_RELEASE,
+    as_in_release,
+    earlier_releases,
+    equivalent_release,
+    overrides_of_release,
 )
 from replication.plan.load import load_scenario
 from replication.plan.metrics import find_metric, is_fraction, metric_label, unit_ns
@@ -67,8 +71,8 @@ def check_answer(
     format version of the student's ``lab.lock``.
 
     ``folder`` is the lab's directory, which may have its own scenarios. Labs of format 1 ask for
-    predictions, so an answer may also be a table with a range or a verdict. Before format 4, an
-    answer may also be a value that an earlier release could have shown.
+    predictions, so an answer may also be a table with a range or a verdict. With an earlier format,
+    an answer may also be a value that its release, or a later one, could have shown.
     """
     if (folder / question.scenario.partition(":")[0]).is_file():
         question = msgspec.structs.replace(question, scenario=str(folder / question.scenario))
@@ -77,10 +81,10 @@ def check_answer(
         answer = answer.strip()
     if not answer and not isinstance(answer, int | float):
         return f"{question.name} has no answer yet{_typo_hint(question.name, answers)}"
-    is_earlier = lock_format < FORMAT
-    if is_earlier and not _check_against_run(question, answer, seed, lock_format, UNFITTED_COSTS):
-        return None
-    problem = _check_against_run(question, answer, seed, lock_format)
+    for release in earlier_releases(lock_format):
+        if not _check_against_run(question, answer, seed, lock_format, release):
+            return None
+    problem = _check_against_run(question, answer, seed, lock_format, FORMAT)
     if (
         problem
         and lock_format <= LAST_FORMAT_WITH_TOLERANCE
@@ -92,17 +96,17 @@ def check_answer(
 
 
 def _check_against_run(
-    question: Question, answer: object, seed: int, lock_format: int, *overrides: str
+    question: Question, answer: object, seed: int, lock_format: int, release: int
 ) -> str | None:
-    """Compare an answer with the run that has these ``overrides``; return an error, or None."""
+    """Compare an answer with the run of ``release``; return an error, or None."""
     may_guess = lock_format == _PREDICTION_FORMAT
     if question.needs:
-        return _check_chosen_side(question, answer, seed, *overrides)
+        return _check_chosen_side(question, answer, seed, release)
     if question.write:
-        return _check_violation_writes(question, answer, seed, 1 if may_guess else 2, *overrides)
+        return _check_violation_writes(question, answer, seed, 1 if may_guess else 2, release)
     if isinstance(answer, dict) and may_guess:
-        return _check_prediction(question, answer, seed, *overrides)
-    return _check_measurement(question, answer, seed, *overrides)
+        return _check_prediction(question, answer, seed, release)
+    return _check_measurement(question, answer, seed, release)
 
 
 def _metric_name(question: Question) -> str:
@@ -111,8 +115,8 @@ def _metric_name(question: Question) -> str:
 
 def _earlier_range(question: Question, seed: int, lock_format: int) -> tuple[float, float] | None:
     """Return the (min, max) that the release with ``lock_format`` could have shown."""
-    overrides = overrides_of_earlier_release(question.scenario, lock_format)
-    side, history = analyse_side(question.scenario, question.side, seed, *overrides)
+    release = equivalent_release(question.scenario, lock_format)
+    side, history = analyse_side(question.scenario, question.side, seed, release)
     return metric_range_in_earlier_release(_metric_name(question), side, history)
 
 
@@ -137,14 +141,12 @@ def _matches_earlier_release(
     return low <= value <= high or format_metric(name, value) == format_metric(name, low)
 
 
-def _check_measurement(
-    question: Question, answer: object, seed: int, *overrides: str
-) -> str | None:
+def _check_measurement(question: Question, answer: object, seed: int, release: int) -> str | None:
     name = _metric_name(question)
-    side, history = analyse_side(question.scenario, question.side, seed, *overrides)
+    side, history = analyse_side(question.scenario, question.side, seed, release)
     reported = format_metric(name, metric_value(side, name))
     accepted = [reported]
-    if UNFITTED_COSTS in overrides:
+    if release == UNFITTED_RELEASE:
         accepted.append(format_metric(name, value_by_earlier_definition(name, side, history)))
     if _normalize_number(answer) in map(_normalize_number, accepted):
         return None
@@ -177,7 +179,7 @@ def _normalize_number(value: object) -> str:
 
 
 def _check_prediction(
-    question: Question, answer: Mapping[str, Any], seed: int, *overrides: str
+    question: Question, answer: Mapping[str, Any], seed: int, release: int
 ) -> str | None:
     """Compare a predicted range or verdict with the run; return an error, or None if it holds."""
     for key, value in answer.items():
@@ -201,7 +203,7 @@ def _check_prediction(
             f"{question.name}: give a range with the bounds above and below, "
             f"at most a factor of {question.spread} apart"
         )
-    side, _ = analyse_side(question.scenario, question.side, seed, *overrides)
+    side, _ = analyse_side(question.scenario, question.side, seed, release)
     [result] = judge(plan.expectations, {question.side: side})
     if result.verdict is Verdict.VALID:
         return None
@@ -232,16 +234,14 @@ def _plan_with_expectations(scenario: str, expect: Sequence[Mapping[str, Any]]) 
     ).plan
 
 
-def _check_chosen_side(
-    question: Question, answer: object, seed: int, *overrides: str
-) -> str | None:
+def _check_chosen_side(question: Question, answer: object, seed: int, release: int) -> str | None:
     """Return an error unless the answer, "leader" or "leaderless", meets the question's needs."""
     family = str(answer.get("side") if isinstance(answer, dict) else answer)
     if family not in [*Family]:
         return f'{question.name} is {format_for_message(family)}, expected "leader" or "leaderless"'
     needs = [{**need, "side": family} for need in question.needs]
     plan = _plan_with_expectations(question.scenario, needs)
-    side, _ = analyse_side(question.scenario, family, seed, *overrides)
+    side, _ = analyse_side(question.scenario, family, seed, release)
     for result in judge(plan.expectations, {family: side}):
         if result.verdict is not Verdict.VALID:
             requirement = f"the service requires that {result.words}"
@@ -250,7 +250,7 @@ def _check_chosen_side(
 
 
 def _check_violation_writes(
-    question: Question, answer: object, seed: int, min_writes: int, *overrides: str
+    question: Question, answer: object, seed: int, min_writes: int, release: int
 ) -> str | None:
     """Return an error unless the answer names ``min_writes`` or more writes of one violation."""
     given = answer.get("write") if isinstance(answer, dict) else answer
@@ -260,7 +260,7 @@ def _check_violation_writes(
             f"{question.name} is {format_for_message(given)}, "
             f"expected {min_writes} writes of one violation"
         )
-    side, history = analyse_side(question.scenario, question.side, seed, *overrides)
+    side, history = analyse_side(question.scenario, question.side, seed, release)
     by_index = {operation.index: operation.write_id for operation in history.operations}
     for witness in side.findings[question.check].witnesses:
         if named <= {by_index[index] for index in witness.operations}:
@@ -271,7 +271,7 @@ def _check_violation_writes(
 
 @lru_cache(maxsize=32)
 def analyse_side(
-    scenario: str, side: str, seed: int, *overrides: str
+    scenario: str, side: str, seed: int, release: int = FORMAT
 ) -> tuple[SideFindings, History]:
     """Simulate ``scenario`` with ``seed``; return the findings and history of one cluster.
 
@@ -279,21 +279,18 @@ def analyse_side(
     for replication lag, the staleness prediction (PBS) and convergence. Those need measurements
     during the workload that can triple the CPU time, so no question may ask for them.
     """
-    history = _simulate_side(scenario, overrides, seed, Family(side)).history
+    history = _simulate_side(scenario, release, seed, Family(side)).history
     return analyse(history), history
 
 
 @lru_cache(maxsize=4)
-def _simulate_side(
-    scenario: str, overrides: tuple[str, ...], seed: int, family: Family
-) -> SimulationResult:
-    plan = make_plan(load_scenario(scenario, overrides), seed)
-    if UNFITTED_COSTS in overrides:
-        plan = with_earlier_clients(plan)
+def _simulate_side(scenario: str, release: int, seed: int, family: Family) -> SimulationResult:
+    loaded = load_scenario(scenario, overrides_of_release(scenario, release))
+    plan = as_in_release(make_plan(loaded, seed), release)
     resolved = None
     # A fault on the leader targets the same node on the leaderless side, so that side needs both.
     if family != Family.LEADER and any("leader" in fault.targets.values() for fault in plan.faults):
-        resolved = _simulate_side(scenario, overrides, seed, Family.LEADER).resolved
+        resolved = _simulate_side(scenario, release, seed, Family.LEADER).resolved
     result = simulate(plan, family, resolved=resolved)
     if result.history.interrupted:  # answers must not be compared with a partial run
         raise KeyboardInterrupt

@@ -18,8 +18,8 @@ COURSE = Path(__file__).parent / "course"
 LOCK = "lab.lock"
 ANSWERS = "answers.toml"
 LOCK_COPY_KEY = "whose"  # copy of the lock inside the answers file, which may be submitted alone
-# Format 1 asks for predictions. Runs of formats 1 to 3 gave other numbers (``legacy_answers``).
-FORMAT = 4
+# Format 1 asks for predictions. Runs of formats 1 to 4 gave other numbers (``legacy``).
+FORMAT = 5
 COMMON_SEED = 0
 
 

@@ -22,7 +22,7 @@ from replication.lab.catalogue import (
     find_lab,
     find_task,
 )
-from replication.lab.legacy_answers import LAST_FORMAT_WITH_TOLERANCE
+from replication.lab.legacy.metrics import LAST_FORMAT_WITH_TOLERANCE
 from replication.lab.student_toml import read_student_toml
 from replication.ownership import OutputFolder, Recogniser, require_own
 

@@ -45,8 +45,6 @@ class PlannedClient:
     round_trip_ns: int = 0  # the longest between two regions of the cluster
     # At a LOCAL level: the nodes of its region. Like a Cassandra driver, it contacts no others.
     local_nodes: tuple[NodeId, ...] = ()
-    # If false, timeouts do not affect which nodes count as slow. Earlier labs are graded that way.
-    tracks_timeouts: bool = True
 
 
 class Update(StrEnum):

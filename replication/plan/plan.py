@@ -88,6 +88,7 @@ class Plan:
     has_built_in_expectations: bool = field(default=False, compare=False)
     # If true, an extra client sends a request that is due while its own client is busy.
     adds_clients: bool = False
+    lab_format: int | None = None  # run as the release with this format of ``lab.lock`` did
 
     def with_remarks(self, *sentences: str) -> "Plan":
         """Return this plan with ``sentences`` added to its remark."""

@@ -162,6 +162,7 @@ def read_scenario(
         adds_clients=parts.adds_clients(document),
         estimated_operations=estimate_operations(document),
         stretch=stretch,
+        lab_format=run.lab_format,
     )
     plan = plan.with_remarks(*failover_remarks(plan, leader))
     if plan.assumes_request_cost and plan.room.processor.entry_ns == 0:

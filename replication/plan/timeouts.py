@@ -47,13 +47,12 @@ def timeout_warnings(document: ScenarioDocument, backends: SelectedBackends) -> 
         )
     timeouts_ns = {"run.operation_timeout": document.run.operation_timeout}
     if document.run.side is not Family.LEADER:
-        choice = backends[Family.LEADERLESS].choice
-        for name in ("read_timeout", "write_timeout"):
-            if timeout_ns := getattr(choice.settings, f"{name}_ns", 0):
-                timeouts_ns[f"leaderless.{choice.name}.{name}"] = timeout_ns
+        leaderless = backends[Family.LEADERLESS]
+        name = f"The read or write timeout of {leaderless.choice.name}"
+        timeouts_ns[name] = leaderless.promises.coordinator_timeout_ns
     for name, timeout_ns in timeouts_ns.items():
-        if timeout_ns <= trip_ns:
+        if 0 < timeout_ns <= trip_ns:
             yield (
-                f"{name} = {duration_text(timeout_ns)} {too_short}: requests may time out "
+                f"{name} ({duration_text(timeout_ns)}) {too_short}: requests may time out "
                 f"without any fault. Use {duration_text(2 * trip_ns)} or more."
             )

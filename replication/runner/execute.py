@@ -16,6 +16,7 @@ from replication.backends.registry import load_backend
 from replication.client import final_reads
 from replication.client.conflict_retries import with_conflict_retries
 from replication.client.requests import CausalContext
+from replication.client.session import Session
 from replication.compat import old_names
 from replication.errors import ReplicationError
 from replication.history import History, Outcome, Phase
@@ -49,6 +50,7 @@ from replication.runner.load import (
 )
 from replication.runner.nemesis import Nemesis
 from replication.runner.preload import preload
+from replication.runner.substitutes import implementation
 from replication.system import System, without_excluded
 
 
@@ -248,7 +250,7 @@ class SideRun:
     ) -> Callable[[], Coroutine[Any, Any, None]]:
         """Return a function that runs the workload; ``contexts`` are those of preloaded keys."""
         plan, family, promises = self._plan, self._family, self.history.promises
-        create_session = session_factory(plan, family, promises)
+        create_session = implementation(plan, session_factory)(plan, family, promises)
 
         def prepare(client: PlannedClient, operations: Iterator[PlannedOperation]) -> Work:
             session = create_session(client)
@@ -329,7 +331,13 @@ class SideRun:
             statuses = await self._system.statuses(operator.members)
             nodes = without_excluded(operator.members, statuses) or operator.members
             work = final_reads.assign_final_reads_to_clients(
-                self._plan, self._family, nodes, self._consistency_levels, keys, turn
+                self._plan,
+                self._family,
+                nodes,
+                self._consistency_levels,
+                keys,
+                turn,
+                implementation(self._plan, Session),
             )
             window = LoadWindow(self._clock.now_ns(), None, Phase.FINAL)
             await self.driver.run([(session, iter(reads)) for session, reads in work], window)

@@ -15,11 +15,13 @@ from replication.plan.plan import Plan
 from replication.promises import WipeTolerance
 from replication.protocol import Family, NodeId
 from replication.runner.execute import ProgressCallback, execute
+from replication.runner.substitutes import implementation
 from replication.simulation.cluster import VirtualCluster
 from replication.simulation.invariants import TrafficObserver, find_invariants
 from replication.simulation.isolation import isolate_backend
 from replication.simulation.liveness import then_check_liveness
 from replication.simulation.loop import VirtualLoop
+from replication.simulation.network import VirtualLink
 from replication.simulation.probes import LatencyProbes
 from replication.simulation.world import ClusterSpec, World
 
@@ -123,6 +125,7 @@ def make_world(
     """Build the simulation state (nodes, disks, network) for one cluster, without starting it."""
     choice = plan.backends[family]
     backend = isolate_backend(load_backend(choice.path), choice.path)
+    backend = replace(backend, create=implementation(plan, backend.create))
     sim_settings = settings or plan.room
     sim_settings = replace(
         sim_settings,
@@ -147,7 +150,8 @@ def make_world(
         watcher = create("invariants")
         if sim_settings.checks.auxiliary_invariants and sim_settings.disk.sync:
             auxiliary = create("auxiliary_invariants")
-    world = World(spec, sim_settings, plan.seed, watcher, recorder or traffic, auxiliary)
+    link_type = implementation(plan, VirtualLink)
+    world = World(spec, sim_settings, plan.seed, watcher, recorder or traffic, auxiliary, link_type)
     if recorder is not None:
         recorder.now_ns = lambda: world.now_ns
     return world

@@ -261,9 +261,11 @@ class Network:
         settings: NetworkSettings,
         seed: int,
         kinds: Callable[[], Mapping[str, MessageTest]] = dict,
+        link_type: type[VirtualLink] = VirtualLink,
     ) -> None:
         """``kinds`` returns the kinds of the protocol's messages, which rules may select."""
         self._kinds = kinds
+        self._link_type = link_type
         self._timeline = timeline
         self._settings = settings
         self._seed = seed
@@ -276,7 +278,9 @@ class Network:
     def create_link(self, sender: NodeId, receiver: NodeId, deliver: Deliver) -> VirtualLink:
         """Create the link from ``sender`` to ``receiver``. Call this only once per direction."""
         make_rng = partial(named_rng, self._seed, f"network:{sender}>{receiver}")
-        link = VirtualLink(sender, deliver, self._timeline, self._settings, make_rng, self._totals)
+        link = self._link_type(
+            sender, deliver, self._timeline, self._settings, make_rng, self._totals
+        )
         self._routes[sender, receiver] = link
         self._apply_link_fault(sender, receiver)
         return link

@@ -88,6 +88,7 @@ class World:
         watcher: Invariants[Any] | None = None,
         traffic: TrafficObserver | None = None,
         auxiliary: Invariants[Any] | None = None,
+        link_type: type[VirtualLink] = VirtualLink,
     ) -> None:
         self.spec = spec
         self.settings = settings
@@ -98,7 +99,7 @@ class World:
         self.progress: list[ProgressReport] | None = None
         self.costs = settings.processor.costs_of(spec.backend.cpu_costs)
         kinds = cache(partial(message_kinds, spec.backend))
-        self.network = Network(self.timeline, settings.network, seed, kinds)
+        self.network = Network(self.timeline, settings.network, seed, kinds, link_type)
         self.triggers = TriggerSet(kinds)
         self.promises = spec.backend.promises(spec.settings, len(spec.nodes))
         self._check = partial(validate_request, spec.backend, self.promises)

@@ -47,7 +47,7 @@ def test_a_delay_gives_the_same_warnings_and_clients_as_regions() -> None:
 
 def test_a_replica_timeout_below_the_round_trip_causes_a_warning() -> None:
     cautions = plan_with({"low": "1ms", "high": "300ms"}).cautions
-    assert any("leaderless.dynamo.write_timeout" in caution for caution in cautions)
+    assert any("timeout of dynamo (500ms)" in caution for caution in cautions)
     assert not plan_with("1ms").cautions
 
 

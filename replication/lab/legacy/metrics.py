@@ -1,13 +1,10 @@
-"""Grades answers that a student copied from a run of an earlier release (lock formats 1 to 3).
+"""The metrics that earlier releases reported (lock formats 1 to 3).
 
-``UNFITTED_COSTS`` and ``with_earlier_clients`` reproduce the runs of format 3, and
-``value_by_earlier_definition`` its metrics. In formats 1 and 2, the definition of an outage,
-Dynamo's coordinator and Dynamo's clients differ further, so the same seed gives different
-numbers. Leader-based runs still have the same history, once the scenario has the settings of that
-release.
+In formats 1 and 2, the definition of an outage, Dynamo's coordinator and Dynamo's clients differ
+from format 3, so the same seed gives different numbers, which get a tolerance. Leader-based runs
+have the same history.
 """
 
-from dataclasses import replace
 from math import sqrt
 
 import numpy as np
@@ -22,11 +19,8 @@ from replication.analysis.metrics.staleness import (
 from replication.checker.view import View, end_ns
 from replication.history import History
 from replication.plan.metrics import find_metric, is_fraction, unit_ns
-from replication.plan.plan import Plan
 from replication.protocol import Family
 
-# Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
-UNFITTED_COSTS = "simulation.processor.turn=100us"
 LAST_FORMAT_WITH_TOLERANCE = 2  # of ``lab.lock``
 
 # Tolerances for the leaderless side; guide.md states them.
@@ -34,25 +28,6 @@ OUTAGE_TOLERANCE_NS = 200_000_000
 SUCCESS_RATE_TOLERANCE = 0.15
 LATENCY_TOLERANCE = 0.1  # relative
 COUNT_DEVIATIONS = 5  # standard deviations of a Poisson count
-
-# By lock format and scenario: overrides that restore the defaults of that release.
-_EARLIER_DEFAULTS = {
-    (1, "wan-three-regions"): (
-        'cluster.round_trips={ us-east = { us-west = "88ms", eu-west = "81ms" },'
-        ' us-west = { eu-west = "137ms" } }',
-    ),
-}
-
-
-def overrides_of_earlier_release(scenario: str, lock_format: int) -> tuple[str, ...]:
-    """Return the overrides that make ``scenario`` run as in the release with this lock format."""
-    return (UNFITTED_COSTS, *_EARLIER_DEFAULTS.get((lock_format, scenario), ()))
-
-
-def with_earlier_clients(plan: Plan) -> Plan:
-    """Return ``plan`` with clients that keep using a node that answers with timeouts."""
-    clients = tuple(replace(client, tracks_timeouts=False) for client in plan.clients)
-    return replace(plan, clients=clients)
 
 
 def value_by_earlier_definition(name: str, side: SideFindings, history: History) -> float | None:

@@ -1,0 +1,13 @@
+"""Reproduces the runs of earlier releases, so that their hand-ins keep their points.
+
+A submission is graded by simulating its student's seed, so any change to a history would change
+its grade. Answers with an earlier ``lab.lock`` format are therefore also checked against the runs
+of their own release. The scenarios that grade code set ``run.lab_format``, so they never change.
+
+releases  what differs in each release: CPU costs, links, Dynamo's forwarding
+client    the routing and retry policy of lock formats 1 to 4
+metrics   earlier definitions of metrics, and the tolerances for formats 1 and 2
+
+The behaviour of this package must not change: ``tests/lab/test_legacy.py`` compares its histories
+with those that the releases recorded.
+"""

@@ -1,0 +1,119 @@
+"""Turns a plan into the one that an earlier release would have run."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from replication.backends.registry import load_backend
+from replication.client.routing import Topology
+from replication.client.session import Session
+from replication.errors import OperationError
+from replication.lab.legacy.client import LegacySession
+from replication.plan.model import PlannedClient
+from replication.plan.plan import Plan
+from replication.plan.regions import longest_round_trip_ns
+from replication.promises import Promises
+from replication.protocol import Family
+from replication.runner.load import session_factory
+from replication.simulation.network import VirtualLink
+
+# A release is identified by the format of its ``lab.lock``. These two are reproduced exactly.
+UNFITTED_RELEASE = 3
+FITTED_RELEASE = 4
+
+# Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
+_UNFITTED_COSTS = "simulation.processor.turn=100us"
+# By release and scenario: overrides that restore the defaults of that release.
+_EARLIER_DEFAULTS = {
+    (1, "wan-three-regions"): (
+        'cluster.round_trips={ us-east = { us-west = "88ms", eu-west = "81ms" },'
+        ' us-west = { eu-west = "137ms" } }',
+    ),
+}
+
+
+def earlier_releases(lock_format: int) -> range:
+    """Return the earlier releases whose runs count for a lock; its student may have upgraded."""
+    return range(max(lock_format, UNFITTED_RELEASE), FITTED_RELEASE + 1)
+
+
+def equivalent_release(scenario: str, release: int) -> int:
+    """Return the latest release for which ``scenario`` is simulated as for ``release``."""
+    return release if (release, scenario) in _EARLIER_DEFAULTS else max(release, UNFITTED_RELEASE)
+
+
+def overrides_of_release(scenario: str, release: int) -> tuple[str, ...]:
+    """Return the overrides that give ``scenario`` the settings that it had in ``release``."""
+    if release >= FITTED_RELEASE:
+        return ()
+    return (_UNFITTED_COSTS, *_EARLIER_DEFAULTS.get((release, scenario), ()))
+
+
+def as_in_release(plan: Plan, release: int) -> Plan:
+    """Return ``plan`` with the clients, the links and the Dynamo nodes of ``release``."""
+    if release > FITTED_RELEASE:
+        return plan
+    return replace(plan, lab_format=max(release, UNFITTED_RELEASE), adds_clients=False)
+
+
+def substitutes(plan: Plan) -> list[tuple[object, object]]:
+    """Return today's classes and factories, each with its substitute for ``plan.lab_format``."""
+    return [
+        (session_factory, _session_factory),
+        (Session, _session_type(plan)),
+        (VirtualLink, _StopAndWaitLink),
+        (_DynamoCore, _LegacyDynamoCore),
+    ]
+
+
+def _session_type(plan: Plan) -> Callable[[PlannedClient, Topology, int], Session]:
+    return partial(
+        LegacySession,
+        round_trip_ns=longest_round_trip_ns(plan.regions[: len(plan.nodes)], plan.round_trips),
+        tracks_timeouts=plan.lab_format == FITTED_RELEASE,
+    )
+
+
+def _session_factory(
+    plan: Plan, family: Family, promises: Promises
+) -> Callable[[PlannedClient], Session]:
+    create = _session_type(plan)
+    topology = Topology(
+        family,
+        plan.nodes,
+        plan.spares,
+        is_multi_leader=not promises.has_leader,
+        deduplicates=promises.any_node_deduplicates,
+    )
+    return lambda client: create(client, topology, plan.timing.operation_timeout_ns)
+
+
+class _StopAndWaitLink(VirtualLink):
+    """A link that sends a frame only when the previous one has been acknowledged."""
+
+    def _busy_until_ns(self, leave_ns: int, transmission_ns: int, delay_ns: int) -> int:
+        return self._last_arrival_ns + delay_ns
+
+
+# This package knows protocols only through the registry, so their classes have no static type.
+_DynamoCore: Any = load_backend("dynamo").create
+
+
+class _SingleAttemptForwarder(_DynamoCore.forwarder_type):  # type: ignore[misc]
+    """Forwards each operation to one known replica, and never to a second."""
+
+    def _should_await_contact(self, now_ns: int, operation: object) -> bool:
+        return False
+
+    def _should_reroute(self, error: OperationError) -> bool:
+        return False
+
+    def _should_hedge(self, now_ns: int, operation: object) -> bool:
+        return False
+
+
+class _LegacyDynamoCore(_DynamoCore):  # type: ignore[misc]
+    """It has today's graceful stop, which no question's scenario uses."""
+
+    forwarder_type = _SingleAttemptForwarder

@@ -1,0 +1,41 @@
+"""Hand-ins of earlier lock formats are checked against the runs of their release."""
+
+from pathlib import Path
+from shutil import copy
+
+import pytest
+
+from replication.errors import ConfigError
+from replication.lab.answers import analyse_side
+from replication.lab.catalogue import LOCK, Task, find_lab, read_task
+from replication.plan.load import load_scenario
+from tests.support.released_runs import DIGESTS, digest
+
+
+@pytest.mark.long
+@pytest.mark.core_cases(
+    "leader-crash:blind-writes leader 4 11",
+    "leader-crash:blind-writes leaderless 4 11",
+    "async-loses-writes:sync leader 4 11",
+    "sloppy-stale:strict leaderless 3 12",
+    "wan-three-regions leaderless 4 11",
+    "majority-lost:available leaderless 4 11",
+)
+@pytest.mark.parametrize("run", DIGESTS["labs"])
+def test_the_run_of_a_question_has_its_released_history(run: str) -> None:
+    scenario, side, release, seed = run.split()
+    if scenario.startswith("table.toml"):
+        scenario = str(find_lab("06-table").folder / scenario)
+    _, history = analyse_side(scenario, side, int(seed), int(release))
+    assert digest(history) == DIGESTS["labs"][run]
+
+
+@pytest.mark.parametrize("setting", ["workload.route=token-aware", "workload.transactions=0.5"])
+def test_what_the_earlier_client_lacks_is_refused(setting: str) -> None:
+    with pytest.raises(ConfigError, match="lab_format"):
+        load_scenario("steady", ["run.lab_format=4", setting])
+
+
+def test_a_lock_of_format_5_opens(tmp_path: Path) -> None:
+    copy(Path(__file__).parents[1] / "earlier/lab-5.lock", tmp_path / LOCK)
+    assert read_task(tmp_path) == Task("01-one-crash", "eve", format=5)

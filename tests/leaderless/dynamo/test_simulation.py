@@ -19,7 +19,7 @@ from tests.support.oracles.causal_histories import Violation
 
 @pytest.mark.long
 def test_guarantees_hold_in_every_seed() -> None:
-    results = [simulate(seed) for seed in range(25)]
+    results = [simulate(seed) for seed in (*range(25), 41)]  # few seeds have refusals
     # The seeds must exercise the system: operations, conflicts and repairs.
     assert sum(result.acknowledged_count for result in results) > 25 * 30
     assert max(result.watcher.oracle.max_siblings for result in results) > 2

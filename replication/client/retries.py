@@ -52,6 +52,7 @@ class Call:
     may_have_applied = False  # whether an attempt of this write has had an unknown outcome
     _nodes: list[NodeId] | None = None  # as the router has ordered them, the next one first
     _failed_in_round: tuple[NodeId, ...] = ()
+    _was_sent_in_round = False
     _node_after_pause: NodeId | None = None
     _transaction_client = ""
     _pauses = 0
@@ -153,7 +154,7 @@ class Call:
     def resume(self, now_ns: int) -> NextStep:
         """Begin a new round after the pause of a ``Wait`` step."""
         assert not self._is_outstanding, "no attempt is outstanding"
-        self._failed_in_round = ()
+        self._failed_in_round, self._was_sent_in_round = (), False
         router, node = self._router, self._only_node or self._node_after_pause
         if node is None and router.follows_leader and not self._at_home:
             leader = router.leaders.range_containing(self._key)
@@ -221,19 +222,23 @@ class Call:
         return self._back_off(now_ns)
 
     def _next_node(self, now_ns: int) -> NodeId | None:
-        """Return the next node that is not suspected and has not failed in this round."""
+        """Return the next node that is not suspected and has not failed in this round.
+
+        If all those are down, it is the suspected node that has answered most recently.
+        """
         detectors = self._router.detectors
-        for node in self._ordered_nodes(now_ns):
-            if node not in self._failed_in_round and not detectors[node].is_suspected(now_ns):
+        left = [node for node in self._ordered_nodes(now_ns) if node not in self._failed_in_round]
+        for node in left:
+            if not detectors[node].is_suspected(now_ns):
                 return node
-        return None
+        if self._was_sent_in_round:
+            return None
+        return max(left, key=lambda node: detectors[node].answered_ns, default=None)
 
     def _first_node_of_round(self, now_ns: int) -> NodeId:
-        """Return the next node. If all are suspected, it is the one that answered most recently."""
-        detectors = self._router.detectors
-        return self._next_node(now_ns) or max(
-            self._ordered_nodes(now_ns), key=lambda node: detectors[node].answered_ns
-        )
+        node = self._next_node(now_ns)
+        assert node is not None, "a new round always has a node to try"
+        return node
 
     def _ordered_nodes(self, now_ns: int) -> list[NodeId]:
         if self._nodes is None:
@@ -277,6 +282,7 @@ class Call:
         assert self._is_outstanding, "an attempt is outstanding"
         self._is_outstanding = False
         self._failed_in_round += (self.node,)
+        self._was_sent_in_round |= not isinstance(error, Unreachable)
         # That a node is down only confirms another node's report of a missing quorum.
         if not (isinstance(error, Unreachable) and isinstance(self.error, QuorumUnreachable)):
             self.error, self.error_node = error, self.node

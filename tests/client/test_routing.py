@@ -100,6 +100,14 @@ def test_concurrent_timeouts_count_once_and_then_one_request_probes_the_node(err
     assert [begin(router, over_ms).node == "n1" for _ in range(3)] == [True, False, False]
 
 
+def test_a_suspected_node_is_tried_if_all_others_are_down():
+    router = make_router()
+    begin(router).on_timeout(1000 * MS)
+    call = begin(router, 1000)
+    tried = [call.on_error(1000 * MS, Unreachable(call.node)).node for _ in range(4)]
+    assert tried[-1] == "n1"
+
+
 def test_neither_one_lost_message_nor_a_short_deadline_makes_a_node_suspected():
     router = make_router()
     lost = begin(router)

@@ -29,8 +29,8 @@ FIXED_COSTS = "simulation.processor.turn=100us"
         (
             "late-answers",
             [f"{DYNAMO}:reuses_request_numbers"],
-            15,
-            "An acknowledged write is durable",
+            17,
+            "A dot identifies one write",
         ),
         (
             "leave-with-hints",
@@ -105,5 +105,5 @@ def test_storm_finds_bugs_in_state_transfer_and_compare_and_set(
 )
 def test_regression_seeds_of_leave_with_hints_pass(seed: int, settings: dict[str, str]) -> None:
     drawn = [f"swarm.leaderless.dynamo.{name}=['{value}']" for name, value in settings.items()]
-    raw = load_scenario("leave-with-hints", [*drawn, FIXED_COSTS]).plan.scenario
+    raw = load_scenario("leave-with-hints", [*drawn, FIXED_COSTS, "run.lab_format=4"]).plan.scenario
     assert find_failure(simulate_seed(raw, "leave-with-hints", seed, Family.LEADERLESS)) is None

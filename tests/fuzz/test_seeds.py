@@ -44,6 +44,7 @@ BROKEN: dict[str, Any] = {
 }
 
 
+AS_FOUND = "run.lab_format=4"  # the clients and links with which the regression seeds failed
 # The limits of the scenario storm when the regression seeds below failed.
 STORM_BASIC: dict[str, Any] = {
     "nodes": [3, 5],
@@ -315,7 +316,7 @@ def test_an_interrupted_search_keeps_the_smallest_so_far() -> None:
     ],
 )
 def test_regression_seeds_of_the_basic_storm_pass(family: Family, seed: int) -> None:
-    storm = {**load_scenario("storm").plan.scenario, "swarm": STORM_BASIC}
+    storm = {**load_scenario("storm", [AS_FOUND]).plan.scenario, "swarm": STORM_BASIC}
     assert run_seed(storm, "storm", seed, family).failure is None
 
 
@@ -330,7 +331,7 @@ def test_regression_seeds_of_the_basic_storm_pass(family: Family, seed: int) -> 
     ],
 )
 def test_regression_seeds_of_the_extended_storm_pass(seed: int) -> None:
-    storm = {**load_scenario("storm").plan.scenario, "swarm": STORM_EXTENDED}
+    storm = {**load_scenario("storm", [AS_FOUND]).plan.scenario, "swarm": STORM_EXTENDED}
     assert run_seed(storm, "storm", seed, Family.LEADERLESS).failure is None
 
 
@@ -354,7 +355,7 @@ def test_regression_seeds_of_the_extended_storm_pass(seed: int) -> None:
     ],
 )
 def test_regression_seeds_with_node_replacement_pass(family: Family, seed: int) -> None:
-    storm = {**load_scenario("storm").plan.scenario, "swarm": STORM_REPLACING}
+    storm = {**load_scenario("storm", [AS_FOUND]).plan.scenario, "swarm": STORM_REPLACING}
     assert run_seed(storm, "storm", seed, family).failure is None
 
 
@@ -369,7 +370,7 @@ def test_regression_seeds_with_node_replacement_pass(family: Family, seed: int) 
     ],
 )
 def test_regression_variations_of_storm_pass(family: Family, seed: str) -> None:
-    storm = {**load_scenario("storm").plan.scenario, "swarm": {**STORM_REPLACING, "replay": 0.3}}
+    storm = {**load_scenario("storm", [AS_FOUND]).plan.scenario, "swarm": {**STORM_REPLACING, "replay": 0.3}}
     assert run_seed(storm, "storm", seed, family).failure is None
 
 

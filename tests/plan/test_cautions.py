@@ -41,4 +41,6 @@ def test_an_election_timeout_of_a_few_round_trips_causes_a_warning() -> None:
 def test_no_shipped_scenario_has_too_short_an_election_timeout() -> None:
     for summary in list_scenarios():
         cautions = load_scenario(summary.name).plan.cautions
-        assert not any("election" in caution for caution in cautions), summary.name
+        # Competing elections on slow links are part of that scenario's subject.
+        is_intended = summary.name == "crash-loop"
+        assert any("election" in caution for caution in cautions) == is_intended, summary.name

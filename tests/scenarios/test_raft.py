@@ -15,12 +15,12 @@ from replication.simulation.execute import SimulationResult, simulate
 RETRIED: dict[str, Any] = {
     "title": "Answers are lost",
     "question": "Does a write that is sent again take effect once?",
-    "run": {"duration": "4s", "warmup": "0s", "settle": "1s", "operation_timeout": "1s"},
+    "run": {"duration": "4s", "warmup": "0s", "settle": "1s", "operation_timeout": "3s"},
     "cluster": {"nodes": 3},
     "workload": {
         "clients": 12,
         "keys": {"count": 1},
-        "mix": {"get": 0.5, "put": 0.5},
+        "mix": {"get": 0.7, "put": 0.3},
         "arrival": {"kind": "closed", "think": "10ms"},
         "retries": 5,
     },
@@ -30,7 +30,7 @@ RETRIED: dict[str, Any] = {
             "target": [f"c{number}" for number in range(1, 9)],
             "at": "200ms",
             "for": "3600ms",
-            "loss": 0.4,
+            "loss": 0.2,
         }
     ],
 }

@@ -33,6 +33,7 @@ LINUX_COMMANDS = {
 }
 
 FIRST_STEPS = (
+    ("replication compare quick", "Both designs side by side, in a minute."),
     ("replication compare", "The answer: leader-based or leaderless?"),
     ("replication compare failover", "Downtime and data loss after each fault."),
     ("replication compare conflicts", "What happens to concurrent writes."),

@@ -102,10 +102,10 @@ run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
 def compare_command(**options: Any) -> None:
     """Compare a leader-based and a leaderless cluster on real processes.
 
-    Without an argument, it runs the whole comparison and writes one report. SUITE is `failover`,
-    `conflicts` or a suite file. SCENARIO is a name (see `replication scenarios`) or a file; several
-    scenarios also give one report. Both sides get the same operations and the same faults. The
-    reports and histories are written to runs/.
+    Without an argument, it runs the whole comparison and writes one report. SUITE is `quick`,
+    `failover`, `conflicts` or a suite file. SCENARIO is a name (see `replication scenarios`) or a
+    file; several scenarios also give one report. Both sides get the same operations and the same
+    faults. The reports and histories are written to runs/.
 
     SYSTEM is a protocol, database or model (see `replication systems`). It replaces Raft or Dynamo,
     according to its family. Several systems of one family are compared with each other in one
@@ -113,6 +113,7 @@ def compare_command(**options: Any) -> None:
     precedence over a system of the same name.
 
     \b
+    $ replication compare quick
     $ replication compare
     $ replication compare failover --open
     $ replication compare etcd cassandra

@@ -5,6 +5,7 @@
     schema      the tables of a suite file
     references  the syntax of a reference to a result, and of a condition on results
     load        finds, reads and validates suite files; builds a suite from a list of scenarios
+    include     combines a suite with the suite that it includes
     cases       what to run for each variant of each experiment, or why it cannot run
     sections    reduces a suite to one section
     execute     runs the cases, in the simulator and on real processes

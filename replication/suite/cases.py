@@ -17,6 +17,7 @@ from replication.promises import Promises
 from replication.protocol import Backend, Family
 from replication.simulation.execute import require_simulatable
 from replication.suite.needs import overrides_for, unmet_reason, unobservable_reason
+from replication.suite.references import parse_condition
 from replication.suite.schema import Design, ExperimentTable, NeedsTable, Suite, VariantTable
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
@@ -59,6 +60,9 @@ class Case:
     fixed_system: bool = False  # the variant names its own system, whichever the user chose
     unavailable: str = ""  # why it does not run, or only as ``generic``
     unshared: bool = False  # each node has a machine instead of its scenario's CPU share
+    priority: int = 2  # 0 if the suite's summary shows it, 1 if its figure does; lowest first
+    # It is measured, and also simulated, because it is compared with a case that is only simulated.
+    is_simulated_baseline: bool = False
 
     @property
     def experiment(self) -> str:
@@ -111,7 +115,28 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
     if not any(case.scenario for case in cases):
         raise ConfigError([f"{place}no experiment can run: {cases[0].unavailable}"])
     titles = {case.family: case.system for case in cases if case.system and not case.fixed_system}
-    return [replace(c, system=c.system or titles.get(c.family, c.family.title())) for c in cases]
+    baselines = _simulated_baselines(suite, cases)
+    in_summary, in_figure = (
+        suite.case_ids(chart.selectors) if chart else [] for chart in (suite.summary, suite.figure)
+    )
+    return [
+        replace(
+            case,
+            system=case.system or titles.get(case.family, case.family.title()),
+            priority=0 if case.id in in_summary else 1 if case.id in in_figure else 2,
+            is_simulated_baseline=case.id in baselines,
+        )
+        for case in cases
+    ]
+
+
+def _simulated_baselines(suite: Suite, cases: Sequence[Case]) -> set[str]:
+    """Return the measured cases that share an experiment or a condition with a simulated one."""
+    only_simulated = {case.id for case in cases if case.simulate and not case.measure}
+    groups = [{*suite.case_ids([experiment.name])} for experiment in suite.experiment]
+    groups += ({r.case_id for r in parse_condition(text).references} for text in suite.conditions)
+    compared = {case_id for group in groups if group & only_simulated for case_id in group}
+    return {case.id for case in cases if case.simulate and case.measure} & compared
 
 
 def _needs_no_cpu_shares(cases: Sequence[Case], request: Request) -> bool:

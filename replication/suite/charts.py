@@ -23,7 +23,7 @@ def draw_chart(chart: ChartTable, results: Results) -> Chart | None:
     title = chart.title or (metric_label(chart.metric) if chart.metric else "")
     drawn = _draw(chart, title, results.select(chart.of))
     return drawn and replace(
-        drawn, caption=f"{_plain(chart.caption, results)} {drawn.caption}".strip()
+        drawn, caption=f"{plain_label(chart.caption, results)} {drawn.caption}".strip()
     )
 
 
@@ -48,23 +48,33 @@ def _draw(chart: ChartTable, title: str, all_series: list[Series]) -> Chart | No
 
 def plan_grid(chart: ChartTable, results: Results) -> Grid:
     """Return the cells of a chart of the kind "grid"."""
-    columns = [
-        Column(_plain(c.title, results), c.metric or chart.metric, c.draw, c.group)
+    rows = [row for _, row in grid_rows(chart, results)]
+    title, caption = plain_label(chart.title, results), plain_label(chart.caption, results)
+    return build_grid(title, grid_columns(chart, results), rows, caption)
+
+
+def grid_columns(chart: ChartTable, results: Results) -> list[Column]:
+    """Return the columns of a grid, with the systems' names in their titles."""
+    return [
+        Column(plain_label(c.title, results), c.metric or chart.metric, c.draw, c.group)
         for c in chart.column
     ]
+
+
+def grid_rows(chart: ChartTable, results: Results) -> list[tuple[RowTable, Row]]:
+    """Return each row of a grid as the suite file describes it, and with its series."""
     listed = chart.rows(results.suite)
     chosen = [_setups(row, results) for row in listed if not _is_fixed(row, results)]
-    rows = [
-        _row(row, chart, results)
+    return [
+        (row, _row(row, chart, results))
         for row in listed
         # A row that always shows one system would repeat the row of the user's choice.
-        if not (_is_fixed(row, results) and _setups(row, results) in chosen)
+        if not (_is_fixed(row, results) and _setups(row, results) in filter(None, chosen))
     ]
-    return build_grid(_plain(chart.title, results), columns, rows, _plain(chart.caption, results))
 
 
 def _is_fixed(row: RowTable, results: Results) -> bool:
-    return all(results.cases[case_id].fixed_system for case_id in row.of if case_id)
+    return bool(row.of) and all(results.cases[i].fixed_system for i in row.of if i)
 
 
 def _setups(row: RowTable, results: Results) -> set[tuple[str, str]]:
@@ -77,12 +87,18 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
     case_ids = row.case_ids(len(chart.column))
     all_series = [results.series.get(case_id) for case_id in case_ids]
     present = [series for series in all_series if series]
-    label, note = _plain(row.label, results) or present[0].name, row.note
+    label, note = plain_label(row.label, results) or present[0].name, row.note
     settings = {configuration for _, configuration in _setups(row, results)}
     is_generic = any(results.cases[case_id].generic for case_id in case_ids if case_id)
-    if "{" in row.label and (is_generic or len(settings) > 1):
+    if row.draw or row.metric:
+        # The columns name the systems, so the label cannot give way to one system's settings.
+        for position, case_id in enumerate(case_ids):
+            if case_id and results.cases[case_id].generic:
+                all_series[position] = replace(results.series[case_id], measured=[], simulated=[])
+    elif "{" in row.label and (is_generic or len(settings) > 1):
         label, note = present[0].system, " or ".join(sorted(settings))
-    return Row(label, all_series, note, row.group if _groups_apply(results) else "")
+    group = row.group if _groups_apply(results) else ""
+    return Row(label, all_series, note, group, row.metric, row.draw)
 
 
 def _groups_apply(results: Results) -> bool:
@@ -96,7 +112,8 @@ def _groups_apply(results: Results) -> bool:
     return "consensus" in leader.designs and "quorum" in leaderless.designs
 
 
-def _plain(text: str, results: Results) -> str:
+def plain_label(text: str, results: Results) -> str:
+    """Return a title or caption with its references filled in; "" while one has no result."""
     return plain_text(fill_text(text, results, with_source=False) or "")
 
 
@@ -109,7 +126,7 @@ def metrics_shown(chart: ChartTable, results: Results) -> Iterator[tuple[Series,
                 cells = zip(chart.column, row.case_ids(len(chart.column)), strict=True)
                 for column, case_id in cells:
                     if case_id and column.draw != "guarantee":
-                        yield results.series[case_id], column.metric or chart.metric
+                        yield results.series[case_id], row.metric or column.metric or chart.metric
         case "availability":
             yield from (result[1:] for result in charts.availability_results(all_series))
         case "read-latency" | "write-latency":

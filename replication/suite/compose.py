@@ -64,14 +64,22 @@ def compose(results: Results) -> Document:
         blocks.append(Details("Method and ranges", [*_paragraphs(suite.note, results), ranges]))
     else:
         blocks += _paragraphs(suite.note, results)
+    if suite.summary and (summary := draw_chart(suite.summary, results)):
+        blocks.append(Details("Summary table", [summary]))
     blocks += host_blocks(results.measured_sides())
     if judged := judge_claims(suite.section, results):
         blocks += [Heading(count_verdicts(judged), anchor="claims"), claims_table(judged, results)]
+    skipped = skipped_sections(results)
     for section in suite.section:
-        blocks += section_blocks(section, results)
+        if section not in skipped:
+            blocks += section_blocks(section, results)
+    for section in skipped:
+        reasons = source_note(replace(s, label="") for s in _series_of(section, results))
+        blocks.append(Paragraph(f"{section.title}. {reasons}", "small", section.anchor))
     machines = "the machines listed above" if results.request.hosts else "one machine"
     runs = [Paragraph(_SOURCES.format(machines=machines)), *_runs(results)]
     blocks.append(Details("Every run and its command", runs, RUNS_ANCHOR))
+    blocks += (Command(command, "See also") for command in suite.see_also)
     return Document(suite.title, [*blocks, Command(results.command, "Reproduce")])
 
 
@@ -124,16 +132,25 @@ def _setup(results: Results) -> Iterator[Block]:
             yield setup_diagram(len(run.side.nodes), caption)
 
 
+def skipped_sections(results: Results) -> list[SectionTable]:
+    """Return the sections that need runs and have none."""
+    return [
+        section
+        for section in results.suite.section
+        if (own := _series_of(section, results)) and not any(series.runs for series in own)
+    ]
+
+
+def _series_of(section: SectionTable, results: Results) -> list[Series]:
+    named = cases_named_by(section, results.suite)
+    return [series for case_id, series in results.series.items() if case_id in named]
+
+
 def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
     """Yield a section's finding, its text and its first chart, then the rest as details."""
     findings = filter(None, (true_statement(finding, results) for finding in section.finding))
     finding = next(findings, None)
     yield Heading(finding or section.title, 2, section.anchor, section.title if finding else "")
-    named = cases_named_by(section, results.suite)
-    own = [series for case_id, series in results.series.items() if case_id in named]
-    if own and not any(series.runs for series in own):
-        yield Paragraph(source_note(replace(series, label="") for series in own), "small")
-        return
     yield from _paragraphs(section.text, results)
     claims = claims_about_the_systems(section.claim, results)
     source = Span(" (from documentation)", "note")

@@ -12,6 +12,7 @@ from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.plan.load import find_suite, split_variant
 from replication.suite.cases import Case, Request
+from replication.suite.load import find_included
 from replication.version import VERSION, installed_commit
 
 VERSION_INPUT = "the version of replication"
@@ -27,7 +28,9 @@ def digest_inputs(request: Request, cases: Sequence[Case]) -> dict[str, str]:
     for source in request.sources:
         with suppress(ConfigError):  # a file that is gone or unreadable counts as changed
             if path := find_suite(source):
-                inputs[f"the suite {source}"] = [read_toml(path)]
+                inputs[f"the suite {source}"] = [table := read_toml(path)]
+                if "include" in table and (included := find_included(str(table["include"]), path)):
+                    inputs[f"the suite {table['include']}"] = [read_toml(included)]
             else:
                 variants = load_scenario(source).variants
                 inputs[f"the scenario {split_variant(source)[0]}"].append(variants)

@@ -8,10 +8,11 @@ from replication.analysis.metrics.lookup import measure_problem
 from replication.batch.runs import load_scenario
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
-from replication.plan.load import find_suite, is_shipped
+from replication.plan.load import find_suite, is_shipped, shipped_suites
 from replication.plan.problems import Problems, did_you_mean
 from replication.plan.scenario import Scenario
 from replication.plan.validation import read_table
+from replication.suite.include import merge_suites
 from replication.suite.report_problems import check_report
 from replication.suite.schema import (
     ChartTable,
@@ -31,19 +32,45 @@ def load_suite(path: Path) -> Suite:
     A scenario file is looked up next to the suite file first.
     """
     problems = Problems(path.name)
-    suite = read_table(Suite, read_toml(path), problems)
-    problems.raise_if_any()
-    experiments = [_with_paths(experiment, path.parent) for experiment in suite.experiment]
-    suite = suite.model_copy(update={"title": suite.title or path.stem, "experiment": experiments})
-    suite = suite.model_copy(update={"stretch": suite.stretch or is_shipped(path)})
-    _check_experiments(suite, problems)
+    own = suite = _read_suite(path)
+    if own.include:
+        suite = merge_suites(_load_included(own.include, path, problems), own)
+    _check_experiments(own, suite, problems)
     problems.raise_if_any()
     check_report(suite, problems)
     problems.raise_if_any()
-    if suite.section:
+    if "section" in suite.model_fields_set:
         return suite
     sections = [_default_section(e.name, load_scenario(_scenario_of(e))) for e in suite.experiment]
     return suite.model_copy(update={"section": sections})
+
+
+def find_included(name: str, including: Path) -> Path | None:
+    """Return the file of an included suite: one next to ``including``, or a built-in one."""
+    return find_suite(str(including.parent / name)) or shipped_suites().get(name)
+
+
+def _read_suite(path: Path) -> Suite:
+    problems = Problems(path.name)
+    suite = read_table(Suite, read_toml(path), problems)
+    problems.raise_if_any()
+    completed = {
+        "title": suite.title or path.stem,
+        "experiment": [_with_paths(experiment, path.parent) for experiment in suite.experiment],
+        "stretch": suite.stretch or is_shipped(path),
+    }
+    return suite.model_copy(update=completed)
+
+
+def _load_included(name: str, including: Path, problems: Problems) -> Suite:
+    path = find_included(name, including)
+    if path is None:
+        problems.add("include", f'there is no suite "{name}"{did_you_mean(name, shipped_suites())}')
+    elif _read_suite(path).include:
+        problems.add("include", f'"{name}" includes a suite itself, expected one that does not')
+    problems.raise_if_any()
+    assert path is not None
+    return load_suite(path)
 
 
 def suite_of_scenarios(names: Sequence[str], control: bool) -> Suite:
@@ -91,16 +118,17 @@ def _scenario_of(experiment: ExperimentTable) -> str:
 def _with_paths(experiment: ExperimentTable, folder: Path) -> ExperimentTable:
     """Resolve the names of scenario files that lie next to the suite file."""
 
-    def resolve(source: str) -> str:
+    def resolved(source: str) -> dict[str, str]:
         stem, suffix, _ = source.partition(".toml")
-        return str(folder / source) if suffix and (folder / f"{stem}.toml").is_file() else source
+        is_local = suffix and (folder / f"{stem}.toml").is_file()
+        return {"scenario": str(folder / source)} if is_local else {}
 
-    variants = [v.model_copy(update={"scenario": resolve(v.scenario)}) for v in experiment.variant]
-    resolved = {"scenario": resolve(experiment.scenario), "variant": variants}
-    return experiment.model_copy(update=resolved)
+    variants = [v.model_copy(update=resolved(v.scenario)) for v in experiment.variant]
+    return experiment.model_copy(update={**resolved(experiment.scenario), "variant": variants})
 
 
-def _check_experiments(suite: Suite, problems: Problems) -> None:
+def _check_experiments(own: Suite, suite: Suite, problems: Problems) -> None:
+    """Check the experiments of a file, ``own``. ``suite`` also has the keys that they inherit."""
     if not suite.experiment:
         problems.add("experiment", "the suite has none, expected at least one [[experiment]]")
     if (count := sum(len(e.variants) for e in suite.experiment)) > VARIANTS_MAX:
@@ -108,17 +136,19 @@ def _check_experiments(suite: Suite, problems: Problems) -> None:
         problems.add("experiment", problem)
         return
     checked: set[str] = set()
-    for index, experiment in enumerate(suite.experiment):
-        here = problems.at("experiment", index)
-        _check_name(experiment.name, [other.name for other in suite.experiment[:index]], here)
-        for position, variant in enumerate(experiment.variant):
-            earlier = [other.name for other in experiment.variant[:position]]
+    merged = {experiment.name: experiment for experiment in suite.experiment if own.include}
+    for index, written in enumerate(own.experiment):
+        here, experiment = problems.at("experiment", index), merged.get(written.name, written)
+        _check_name(written.name, [other.name for other in own.experiment[:index]], here)
+        with_side = {v.name for v in experiment.variant if "side" in v.model_fields_set}
+        for position, variant in enumerate(written.variant):
+            earlier = [other.name for other in written.variant[:position]]
             _check_name(variant.name, earlier, here.at("variant", position))
-            if "side" not in variant.model_fields_set:
+            if variant.name not in with_side:
                 here.at("variant", position).add_missing("side", '"leader" or "leaderless"')
             if variant.needs.metric and (unknown := measure_problem(variant.needs.metric)):
                 here.at("variant", position, "needs").add("metric", unknown)
-            others = [other.name for other in experiment.variant if other is not variant]
+            others = [other.name for other in experiment.variant if other.name != variant.name]
             if variant.relative_to and variant.relative_to not in others:
                 hint = did_you_mean(variant.relative_to, others)
                 problem = f'the experiment has no other variant "{variant.relative_to}"{hint}'

@@ -4,10 +4,11 @@ from collections.abc import Callable, Sequence
 
 from replication.analysis.analyse import known_checks
 from replication.analysis.metrics.lookup import measure_problem
+from replication.plan.metrics import Unit, metric_unit
 from replication.plan.problems import Problems, did_you_mean
 from replication.report.documents.series import RATIO
 from replication.suite.references import Reference, parse_condition, references_in
-from replication.suite.schema import ChartTable, ClaimTable, StatementTable, Suite
+from replication.suite.schema import ChartTable, ClaimTable, RowTable, StatementTable, Suite
 
 _Parser = Callable[[str], list[Reference]]
 
@@ -89,15 +90,21 @@ def check_report(suite: Suite, problems: Problems) -> None:
             here.add("column", 'a chart has columns and rows if and only if its kind is "grid"')
         for position, column in enumerate(chart.column):
             there, name = here.at("column", position), column.metric or chart.metric
-            if column.draw != "guarantee":
+            if column.draw == "guarantee":
+                _check_name_of_check(there, name)
+            elif name or chart.of or not all(row.metric for row in chart.row):
                 check_metric(there, "metric", name)
-            elif name not in known_checks():
-                there.add(
-                    "metric", f'there is no check "{name}"{did_you_mean(name, known_checks())}'
-                )
         for position, row in enumerate(chart.row):
             there = here.at("row", position)
-            if len(row.of) not in (1, len(chart.column)) or not any(row.of):
+            if row.draw == "check":
+                _check_name_of_check(there, row.metric)
+            elif row.metric or row.covers_column:
+                check_metric(there, "metric", row.metric)
+            if (row.metric or row.draw) and any(c.draw == "guarantee" for c in chart.column):
+                there.add("metric", "a row has no metric or drawing next to a column of guarantees")
+            if row.covers_column:
+                _check_covering_row(there, row)
+            elif len(row.of) not in (1, len(chart.column)) or not any(row.of):
                 there.add(
                     "of", f"expected one variant, or {len(chart.column)}: one for each column"
                 )
@@ -109,6 +116,8 @@ def check_report(suite: Suite, problems: Problems) -> None:
 
     check(problems, "introduction", [suite.introduction], references_in)
     check_statements(problems, "note", suite.note)
+    if suite.summary:
+        check_chart(problems.at("summary"), suite.summary)
     if suite.figure:
         check_chart(problems.at("figure"), suite.figure)
     for index, conclusion in enumerate(suite.conclusion):
@@ -133,6 +142,20 @@ def check_report(suite: Suite, problems: Problems) -> None:
             check_metric(here.at("result", position), "metric", result.metric)
         for position, chart in enumerate(section.chart):
             check_chart(here.at("chart", position), chart)
+
+
+def _check_name_of_check(here: Problems, name: str) -> None:
+    if name not in known_checks():
+        here.add("metric", f'there is no check "{name}"{did_you_mean(name, known_checks())}')
+
+
+def _check_covering_row(here: Problems, row: RowTable) -> None:
+    if not row.label:
+        here.add_missing("label", "the name of the row")
+    if row.of:
+        here.add("of", f'a "{row.draw}" covers all variants of its column; remove this key')
+    if row.draw == "total" and metric_unit(row.metric) is not Unit.COUNT:
+        here.add("metric", f'a total needs a count, such as "lost-writes", not "{row.metric}"')
 
 
 def _condition_references(text: str) -> list[Reference]:

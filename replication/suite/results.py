@@ -20,7 +20,7 @@ from replication.suite.references import Reference, parse_condition
 from replication.suite.schema import Suite
 from replication.wording.phrases import pluralize
 
-FORMAT = 3
+FORMAT = 4
 RUNS = "runs"  # the subfolder that holds the individual runs
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
 
@@ -241,8 +241,9 @@ class Results:
 
         def holds(measured: bool, index: int) -> bool:
             for condition in parsed:
-                left = value(condition.left, measured, index)
-                right = value(condition.right, measured, index)
+                is_measured = measured and not self.needs_simulated_runs(condition.references)
+                left = value(condition.left, is_measured, index)
+                right = value(condition.right, is_measured, index)
                 if not (
                     left and right and left.satisfies(condition.comparison, right, condition.factor)
                 ):

@@ -50,7 +50,7 @@ class ExperimentTable(Section):
     set: list[str] = Field(default_factory=list)  # applied before the user's ``--set``
     # Applied after ``set``, to both sides, if one of the chosen systems is a real database.
     set_for_databases: list[str] = Field(default_factory=list)
-    real: bool = True  # ``compare`` also runs it on real processes, if the system has a simulation
+    real: bool = True  # if false, ``compare`` simulates it, provided that the system allows that
     simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
     seeds: int | None = Field(default=None, ge=1, le=SEEDS_MAX)  # replaces the suite's ``seeds``
     control: bool = False  # it also runs once without its faults
@@ -135,9 +135,18 @@ class RowTable(Section):
     note: str = ""
     group: str = ""  # a heading that adjacent rows share
     of: list[str] = Field(default_factory=list)  # one variant, or one or "" for each column
+    metric: str = ""  # replaces that of each column; for "check", the name of a check
+    # It replaces the drawing of each column. "total" and "check" cover all variants of the column.
+    draw: Literal["bar", "requests", "number", "total", "check"] | None = None
+
+    @property
+    def covers_column(self) -> bool:
+        """Whether the row summarises the variants of the other rows, and has none of its own."""
+        return self.draw in ("total", "check")
 
     def case_ids(self, column_count: int) -> list[str]:
-        return self.of * column_count if len(self.of) == 1 else self.of
+        """Return the variant of each cell; "" for a cell without one."""
+        return self.of if len(self.of) > 1 else (self.of or [""]) * column_count
 
 
 class ChartTable(Section):
@@ -205,10 +214,13 @@ class Suite(Section):
 
     suite: Literal[1] = 1  # the format; this key tells a suite from a scenario
     title: str = ""
+    include: str = ""  # a suite whose experiments come first; loading adds them to ``experiment``
     introduction: str = ""
     note: list[Text] = Field(default_factory=list)  # paragraphs on the method, below the figure
     diagram: bool = False  # the report shows the two designs next to its conclusions
+    summary: ChartTable | None = None  # it is measured first; by default the included figure
     figure: ChartTable | None = None
+    see_also: list[str] = Field(default_factory=list)  # commands, printed at the end
     seeds: int = Field(default=3, ge=1, le=SEEDS_MAX)
     stretch: bool = False  # the times in ``set`` do not turn a scenario's ``run.stretch`` off
     experiment: list[ExperimentTable] = Field(default_factory=list)
@@ -218,6 +230,20 @@ class Suite(Section):
     @property
     def claims(self) -> list[ClaimTable]:
         return [claim for section in self.section for claim in section.claim]
+
+    @property
+    def main_charts(self) -> list[ChartTable]:
+        """The summary and the figure, in the order in which they are measured and printed."""
+        return [chart for chart in (self.summary, self.figure) if chart]
+
+    @property
+    def conditions(self) -> list[str]:
+        """The conditions of all claims and statements."""
+        statements = [*self.note, *self.conclusion]
+        statements += (clause for conclusion in self.conclusion for clause in conclusion.clause)
+        statements += (statement for section in self.section for statement in section.statements)
+        of_claims = [text for claim in self.claims for text in claim.conditions]
+        return [*of_claims, *(text for statement in statements for text in statement.when)]
 
     def seed_count(self, experiment: ExperimentTable) -> int:
         """Return with how many seeds an experiment is simulated, unless the user chooses seeds."""

@@ -59,6 +59,7 @@ def select_section(suite: Suite, cases: Sequence[Case], title: str) -> tuple[Sui
         "introduction": "",
         "note": [],
         "diagram": False,
+        "summary": None,
         "figure": None,
         "conclusion": [],
     }
@@ -67,6 +68,8 @@ def select_section(suite: Suite, cases: Sequence[Case], title: str) -> tuple[Sui
 
 
 def _find_section(suite: Suite, title: str) -> SectionTable:
+    if not suite.section:
+        raise ConfigError(["--section: this suite has no sections; run it without the option"])
     wanted = title.casefold()
     matches = [section for section in suite.section if section.title.casefold() == wanted]
     matches = matches or [s for s in suite.section if s.title.casefold().startswith(wanted)]

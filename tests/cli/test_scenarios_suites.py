@@ -13,7 +13,12 @@ def test_scenarios_lists_every_suite_first() -> None:
     assert SUITE_QUESTIONS.keys() == shipped_suites().keys()
     heading, *lines = invoke("scenarios").output.splitlines()
     assert heading.startswith("Suites")
-    assert [line.split()[0] for line in lines[:3]] == ["comparison", "failover", "conflicts"]
+    assert [line.split()[0] for line in lines[:4]] == [
+        "quick",
+        "comparison",
+        "failover",
+        "conflicts",
+    ]
 
 
 def test_show_names_the_scenarios_of_a_suite(tmp_path: Path) -> None:

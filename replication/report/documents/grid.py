@@ -1,22 +1,29 @@
 """A table as a chart: each cell has one number, with a bar or with the requests of its run."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby
 from typing import Literal
 
 from markupsafe import Markup
 
+from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.checker.findings import Verdict, worst_verdict
 from replication.plan.metrics import Unit, find_metric
 from replication.report.documents import plot
 from replication.report.documents.html import template_environment
 from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.requests import load_axis, request_legend, request_marks
-from replication.report.documents.series import RATIO, Series, comparable
+from replication.report.documents.series import RATIO, Run, Series, comparable
 from replication.report.documents.tables import is_zero, notable_control, source_note, value_cell
 from replication.report.svg import LinearScale
 
-Drawing = Literal["bar", "requests", "number", "guarantee"]
+Drawing = Literal["bar", "requests", "number", "guarantee", "total", "check"]
+_VERDICTS = {
+    Verdict.VALID: Span("passed", "held"),
+    Verdict.UNKNOWN: Span("unknown", "unclear"),
+    Verdict.VIOLATED: Span("violated", "failed"),
+}
 _HEIGHTS = {"bar": 12, "requests": 50}
 
 
@@ -38,6 +45,19 @@ class Row:
     series: Sequence[Series | None]
     note: str = ""
     group: str = ""  # a heading that adjacent rows share
+    metric: str = ""  # replaces that of each column
+    draw: Drawing | None = None  # likewise; "total" and "check" cover all runs of the column
+
+    @property
+    def covers_column(self) -> bool:
+        return self.draw in ("total", "check")
+
+    def apply_to(self, columns: Sequence[Column]) -> list[Column]:
+        """Return the columns with the metric and the drawing that they have in this row."""
+        return [
+            replace(column, metric=self.metric or column.metric, draw=self.draw or column.draw)
+            for column in columns
+        ]
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,36 +87,51 @@ class Grid:
 
 def build_grid(title: str, columns: Sequence[Column], rows: Sequence[Row], caption: str) -> Grid:
     """Return the cells of a grid. Its caption also gives the source, and any rows of zeros."""
-    given = [series for row in rows for series in row.series if series]
-    shown = dict(zip(map(id, given), comparable(given), strict=True))
-    rows = [replace(row, series=[s and shown[id(s)] for s in row.series]) for row in rows]
-    ran = [row for row in rows if any(series and series.runs for series in row.series)]
+    rows = comparable_rows(rows)
+    shown = [series for row in rows for series in row.series if series]
+    ran = [row for row in rows if row.covers_column or any(s and s.runs for s in row.series)]
     zeros = [row for row in ran if _has_only_zeros(columns, row)]
     ran = [row for row in ran if not any(row is zero for zero in zeros)]
-    cells = [(row, [*_cells(columns, row, ran)]) for row in ran]
-    source = source_note(shown.values())
+    cells = [(row, [*_drawn_cells(columns, row, rows)]) for row in ran]
+    source, has_requests = source_note(shown), _draws_requests(columns, rows)
     # A picture of requests looks like a measurement, so its title names the source.
-    if source == "Simulated." and any(column.draw == "requests" for column in columns):
+    if source == "Simulated." and has_requests:
         title, source = f"{title} (simulated)", ""
     notes = [caption, source]
-    if any(column.draw == "requests" for column in columns) and any(
-        len(series.measured) == len(series.runs) == 1 for series in shown.values()
-    ):
+    if has_requests and any(len(series.measured) == len(series.runs) == 1 for series in shown):
         notes.append("A measured cell is one run.")
     notes += [f"Zero in every run: {'; '.join(row.label for row in zeros)}."] if zeros else []
     return Grid(title, columns, cells, " ".join(filter(None, notes)))
 
 
+def comparable_rows(rows: Sequence[Row]) -> list[Row]:
+    """Return the rows with series that are, if possible, all measured or all simulated."""
+    given = [series for row in rows for series in row.series if series]
+    shown = dict(zip(map(id, given), comparable(given), strict=True))
+    return [replace(row, series=[s and shown[id(s)] for s in row.series]) for row in rows]
+
+
+def _draws_requests(columns: Sequence[Column], rows: Sequence[Row]) -> bool:
+    return any(column.draw == "requests" for row in rows for column in row.apply_to(columns))
+
+
 def _has_only_zeros(columns: Sequence[Column], row: Row) -> bool:
-    return all(
+    """Return whether a row is left out. One with its own metric or drawing never is."""
+    return not (row.metric or row.draw) and all(
         series is None or (column.draw != "guarantee" and is_zero(series, column.metric))
         for column, series in zip(columns, row.series, strict=True)
     )
 
 
-def _cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Iterator[GridCell]:
-    for column, series in zip(columns, row.series, strict=True):
-        if series is None:
+def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Iterator[GridCell]:
+    """Yield the cells of ``row``, which is one of ``rows``, without their drawings."""
+    for position, column in enumerate(row.apply_to(columns)):
+        series = row.series[position]
+        if row.covers_column:
+            above = filter(None, (other.series[position] for other in rows))
+            runs = {run.href: run for each in above for run in each.runs}
+            yield _covering_cell(column, [*runs.values()])
+        elif series is None:
             yield GridCell(Span(""))
         elif column.draw == "guarantee" and series.runs:
             finding = series.runs[0].side.findings.get(column.metric)
@@ -104,26 +139,44 @@ def _cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Iterator
         elif (figure := series.figure(column.metric)) is None:
             yield GridCell(value_cell(series, column.metric))
         else:
-            value, side = figure.median.value, figure.median.run.side
-            number, drawing = figure.number(), None
+            value, number = figure.median.value, figure.number()
             if _is_share(column.metric):
                 number = replace(number, text=_whole_percent(value))
-            if column.draw == "requests":
-                x = load_axis(side)
-                drawing = plot.frame(x, None, request_marks(side, x), _HEIGHTS["requests"])
-            elif column.draw == "bar":
-                x = plot.Axis(LinearScale(0, _largest(column.metric, columns, rows), 0, 100))
-                marks = plot.bar_marks(x, series.family, 0, value)
-                drawing = plot.frame(x, None, marks, _HEIGHTS["bar"])
+            elif row.metric:
+                number = replace(number, text=figure.text, style="strong")
             control = notable_control(series, column.metric)
-            yield GridCell(
-                number,
-                is_zero=not value,
-                control=f"{_whole_percent(control.median.value)} without the fault"
-                if control
-                else "",
-                drawing=Markup(drawing) if drawing else None,
-            )
+            note = f"{_whole_percent(control.median.value)} without the fault" if control else ""
+            yield GridCell(number, is_zero=not value, control=note)
+
+
+def _covering_cell(column: Column, runs: Sequence[Run]) -> GridCell:
+    """Return the sum of a count, or the worst verdict of a check, over the runs that have it."""
+    if column.draw == "total":
+        values = (metric_value(run.side, column.metric) for run in runs)
+        if counts := [value for value in values if value is not None]:
+            total = Span(format_metric(column.metric, sum(counts)), "strong")
+            return GridCell(total, is_zero=not any(counts))
+    elif checked := [run for run in runs if column.metric in run.side.findings]:
+        verdicts = [run.side.findings[column.metric].verdict for run in checked]
+        worst = worst_verdict(verdicts)
+        run = checked[verdicts.index(worst)]
+        return GridCell(replace(_VERDICTS[worst], href=run.href, tooltip=run.command))
+    return GridCell(Span("does not apply" if runs else "not run", "note"))
+
+
+def _drawn_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Iterator[GridCell]:
+    cells = value_cells(columns, row, rows)
+    for column, series, cell in zip(row.apply_to(columns), row.series, cells, strict=True):
+        if column.draw in _HEIGHTS and series and (figure := series.figure(column.metric)):
+            marks: Iterable[str]
+            if column.draw == "requests":
+                x = load_axis(figure.median.run.side)
+                marks = request_marks(figure.median.run.side, x)
+            else:
+                x = plot.Axis(LinearScale(0, _largest(column.metric, columns, rows), 0, 100))
+                marks = plot.bar_marks(x, series.family, 0, figure.median.value)
+            cell = replace(cell, drawing=Markup(plot.frame(x, None, marks, _HEIGHTS[column.draw])))
+        yield cell
 
 
 def _is_share(metric: str) -> bool:
@@ -143,7 +196,7 @@ def _largest(metric: str, columns: Sequence[Column], rows: Sequence[Row]) -> flo
     figures = (
         series.figure(metric)
         for row in rows
-        for column, series in zip(columns, row.series, strict=True)
+        for column, series in zip(row.apply_to(columns), row.series, strict=True)
         if series and column.metric == metric
     )
     largest = max(figure.median.value for figure in figures if figure)
@@ -152,7 +205,7 @@ def _largest(metric: str, columns: Sequence[Column], rows: Sequence[Row]) -> flo
 
 def grid_chart(grid: Grid) -> Chart:
     """Return a grid as a chart, which has only its caption if it has no rows."""
-    has_requests = any(column.draw == "requests" for column in grid.columns)
+    has_requests = _draws_requests(grid.columns, [row for row, _ in grid.rows])
     html = Markup(template_environment().get_template("grid.html").render(grid=grid))
     html += request_legend() if has_requests and grid.rows else ""
     heads = [f"{c.group}: {c.title}" if c.group else c.title for c in grid.columns]

@@ -25,9 +25,8 @@ def part_of_suite(name, selectors):
         names = {name for variant in chosen for name in (variant.name, variant.relative_to)}
         if variants := [variant for variant in experiment.variants if variant.name in names]:
             experiments.append(experiment.model_copy(update={"variant": variants}))
-    return suite.model_copy(
-        update={"experiment": experiments, "section": [], "conclusion": [], "figure": None}
-    )
+    no_report = {"section": [], "conclusion": [], "summary": None, "figure": None}
+    return suite.model_copy(update={"experiment": experiments, **no_report})
 
 
 def plan_suite(suite, overrides=(), **systems):

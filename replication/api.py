@@ -11,9 +11,10 @@ from typing import Any, Concatenate, ParamSpec, Protocol, cast, overload
 from replication.analysis.findings import Finding, RunFindings
 from replication.analysis.metrics.lookup import metrics_row
 from replication.batch import sweeps
-from replication.batch.execute import Batch, analyse_histories
-from replication.batch.runs import PlannedRun, format_reproduce_command
+from replication.batch.execute import Batch
+from replication.batch.runs import PlannedRun, format_reproduce_command, with_serial_option
 from replication.batch.runs import load_scenario as load_scenario
+from replication.batch.saving import analyse_histories
 from replication.batch.workers import WorkerSpec
 from replication.checker.findings import worst_verdict
 from replication.compat import old_names
@@ -98,18 +99,31 @@ def compare(
     *,
     leader: str | None = None,
     leaderless: str | None = None,
+    serial: bool = False,
 ) -> RunFindings | Report:
     """Run a scenario or a suite on a leader-based and a leaderless cluster of real processes.
 
     ``scenario`` is a loaded scenario, or the name or path of a scenario or suite. One run gives its
     findings. A suite, or the name of a scenario with several variants, gives a ``Report``.
     ``leader`` and ``leaderless`` select the systems. All reports are written below ``runs``.
+    Clusters run at the same time if the machine has room, unless ``serial`` is set.
 
     ``tell`` is a scenario's progress callback; ``again`` is the command that reports give for
     reproducing a single run. Ctrl-C and SIGTERM end the run early: the partial history is kept and
     analysed, and the findings of the side are marked as interrupted.
     """
-    return _execute("compare", scenario, tuple(Family), seed, runs, tell, again, leader, leaderless)
+    return _execute(
+        "compare",
+        scenario,
+        tuple(Family),
+        seed,
+        runs,
+        tell,
+        again,
+        leader,
+        leaderless,
+        serial=serial,
+    )
 
 
 @_entry_point
@@ -123,14 +137,17 @@ def run(
     *,
     leader: str | None = None,
     leaderless: str | None = None,
+    serial: bool = False,
 ) -> RunFindings | Report:
     """Run a scenario or a suite on real processes for each side in ``families``.
 
-    The sides (leader, leaderless or both) of a scenario run in the given order. The other arguments
-    and the result are the same as for ``compare``.
+    The sides (leader, leaderless or both) are given in order: the first chooses the nodes that
+    faults hit. The other arguments and the result are the same as for ``compare``.
     """
     command = "run" if len(families) == 1 else "compare"
-    return _execute(command, scenario, families, seed, runs, tell, again, leader, leaderless)
+    return _execute(
+        command, scenario, families, seed, runs, tell, again, leader, leaderless, serial=serial
+    )
 
 
 @_entry_point
@@ -162,16 +179,17 @@ def _execute(
     tell: ProgressCallback | None,
     again: str | None,
     *names: str | None,
+    serial: bool = False,
 ) -> RunFindings | Report:
     """Do what ``command`` does, with the systems ``names`` in the order of ``Family``."""
     sides = parse_sides(families)
     systems = {side.value: name for side, name in zip(Family, names, strict=True) if name}
     overrides = [f"cluster.{side}={name}" for side, name in systems.items()]
     if not isinstance(scenario, Scenario) and find_suite(str(scenario)):
-        return _execute_suite(command, str(scenario), sides, seed, systems, Path(runs))
+        return _execute_suite(command, str(scenario), sides, seed, systems, Path(runs), serial)
     if real := command != "simulate":
         require_linux()
-    batch = Batch(runs and Path(runs), on_progress=tell)
+    batch = Batch(runs and Path(runs), on_progress=tell, serial=serial)
     if isinstance(scenario, Scenario):
         if overrides:
             scenario = load_scenario(scenario.source, [*scenario.overrides, *overrides], sides)
@@ -180,6 +198,8 @@ def _execute(
         return DisplayedFindings(batch.execute_one(PlannedRun(scenario, seed, sides, again, real)))
     variants = sweeps.expand_variants(str(scenario), overrides, {}, sides)
     planned = sweeps.plan_runs(command, sides, variants, None if seed is None else [seed])
+    if serial:
+        planned = [with_serial_option(each) for each in planned]
     if again and len(planned) == 1:
         planned = [replace(planned[0], reproduce_command=again)]
     finished, interrupted = batch.execute_sweep(planned)
@@ -209,10 +229,11 @@ def _execute_suite(
     seed: int | None,
     systems: Mapping[str, str],
     runs: Path,
+    serial: bool,
 ) -> Report:
     from replication.suite import pipeline, terminal
 
-    request = pipeline.make_request(command, [name], sides, systems, (), seed=seed)
+    request = pipeline.make_request(command, [name], sides, systems, (), seed=seed, serial=serial)
     folder, results, cases = pipeline.start_suite(
         [name], request, runs, check=pipeline.require_chosen_systems
     )

@@ -3,5 +3,8 @@
 runs      a planned run, the nodes that its faults target, and the command that reproduces it
 sweeps    a run for each combination of values, variant and seed
 execute   executes planned runs in the simulator or on real processes, and saves them
+measure   runs on real processes, in ``rounds`` of ``sides`` that fit the machine's ``capacity``
+drivers   the processes that run those sides, and the clusters that they keep
+saving    the analysis and the reports of a finished run
 workers   the cores of this machine, or a Dask cluster (``dask_cluster``)
 """

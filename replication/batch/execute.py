@@ -1,22 +1,25 @@
-"""Executes planned runs: simulations on workers, and runs in real time one after another."""
+"""Executes planned runs: simulations on workers, and real clusters side by side."""
 
-import time
 from collections.abc import Callable, Generator, Hashable, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, closing, nullcontext
 from dataclasses import dataclass, field, replace
-from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
-from replication.analysis.analyse import RunHeader, analyse_run
-from replication.analysis.findings import RunFindings
-from replication.backends.registry import load_addon
-from replication.batch.runs import FaultTargets, PlannedRun, pin_fault_targets
+from replication.analysis.analyse import RunHeader
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.batch.runs import FaultTargets, PlannedRun, pin_fault_targets, target_sources
+from replication.batch.saving import (
+    Outcome,
+    analyse_histories,
+    as_outcome,
+    has_failed,
+    write_reports,
+)
 from replication.batch.workers import Workers, WorkerSpec, first_finished, open_workers
-from replication.checker.findings import Verdict
-from replication.errors import DiskFull, ReplicationError, is_disk_full
+from replication.errors import ReplicationError
 from replication.history import History
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
@@ -26,16 +29,12 @@ from replication.report import run_directory
 from replication.report.jobs import creating_runs
 from replication.report.run_contents import record_node_files
 from replication.report.run_file import installed_versions, make_folder, make_header
-from replication.runner.disk_space import save_histories, writing_reports
-from replication.runner.execute import ProgressCallback
+from replication.runner.disk_space import save_histories
+from replication.runner.execute import Progress, ProgressCallback
 from replication.simulation.execute import simulate, simulate_both
 from replication.simulation.sides import check_plan_supported, execute_sides, uses_external_program
 from replication.trace.rerun import add_trace_to_report
 
-if TYPE_CHECKING:
-    from replication.cluster.execute import PlanExecutor
-
-Outcome = RunFindings | ReplicationError | OSError
 _JOBS_PER_WORKER = 2  # one waits, so that the worker is busy while this process saves a run
 
 
@@ -51,14 +50,13 @@ class Simulation:
     @property
     def has_failed(self) -> bool:
         """Whether a side had an error or violated a guarantee."""
-        sides = self.findings.sides.values()
-        return any(side.problems or side.verdict is Verdict.VIOLATED for side in sides)
+        return has_failed(self.findings)
 
     def save(self, runs: Path) -> None:
         """Write the histories and all reports into a new folder below ``runs``."""
         folder = make_folder(self.plan, self.header, runs)
         save_histories(self.histories.values(), folder)
-        _write_reports(folder, self.findings)
+        write_reports(folder, self.findings)
 
 
 @dataclass(slots=True)
@@ -76,8 +74,10 @@ class Batch:
     finished: Mapping[Hashable, RunFindings] = field(default_factory=dict)  # skipped, by their key
     # If false, ``save`` gets histories only if the run has failed: a worker is slow to send them.
     saves_all_histories: bool = True
-    # If set, it executes the runs on real processes, on a database cluster that it keeps running.
-    running_cluster: "PlanExecutor | None" = None
+    serial: bool = False  # real clusters run one at a time, and none is reused
+    clusters: Path | None = None  # the folder for clusters that runs share; None: they share none
+    on_run_progress: Callable[[PlannedRun, Progress], None] | None = None  # like ``on_progress``
+    is_wanted: Callable[[PlannedRun], bool] = lambda run: True  # asked before a real run begins
     _fault_targets: dict[Hashable, FaultTargets] = field(default_factory=dict, init=False)
 
     def execute_one(self, run: PlannedRun) -> RunFindings:
@@ -124,50 +124,78 @@ class Batch:
                 yield run, outcome
 
     def attempt(
-        self, planned: Sequence[PlannedRun], *, isolated: int | Workers = 0
+        self, planned: Sequence[PlannedRun], *, isolated: int = 0
     ) -> Generator[tuple[PlannedRun, Outcome], None, None]:
         """Yield each run with its findings or its error, as soon as it has ended and is saved.
 
-        Runs in real time need the whole machine, so they take turns in this process, unless
-        ``isolated`` says how many may run at once, each in a process of its own, or is a pool
-        for them.
+        Real clusters run at the same time as far as the machine has room, and before the
+        simulations. With ``isolated``, that many runs execute at once instead, each in a new
+        process and independently of the others.
 
-        Raises KeyboardInterrupt after yielding a run that was interrupted. A full disk is raised
-        too. A run that lost a machine is the last. Any early end stops the runs in progress.
+        Raises KeyboardInterrupt after yielding the runs that were interrupted. A full disk is
+        raised too. A run that lost a machine is the last. Any early end stops the runs in progress.
         """
-        target_sources: dict[Hashable, PlannedRun] = {}
-        for run in planned:
-            if run.group is not None and Family.LEADER in run.families and run.scenario.plan.faults:
-                target_sources.setdefault(run.group, run)
-        for run in [run for run in target_sources.values() if run.key in self.finished]:
-            self._note_fault_targets(target_sources.pop(run.group), self.finished[run.key])
+        sources = target_sources(planned)
+        for run in [run for run in sources.values() if run.key in self.finished]:
+            self._note_fault_targets(sources.pop(run.group), self.finished[run.key])
         waiting = [run for run in planned if run.key not in self.finished]
-        running: dict[Future[Simulation | RunFindings], PlannedRun] = {}
-        workers = self._open_workers(waiting, isolated)
+        real = [run for run in waiting if run.real and not isolated]
+        others = [run for run in waiting if isolated or not run.real]
+        workers = self._open_workers(others, isolated)
         with nullcontext() if self.runs is None else creating_runs(self.runs), workers as pool:
-            while waiting or running:
-                ready = [
-                    run
-                    for run in waiting
-                    if Family.LEADER in run.families or run.group not in target_sources
-                ]
-                for run in ready[: max(0, _JOBS_PER_WORKER * max(pool.count(), 1) - len(running))]:
-                    waiting.remove(run)
-                    running[self._submit(pool, run)] = run
-                future = first_finished(running)
-                run = running.pop(future)
-                outcome = self._collect(future)
-                if target_sources.get(run.group) is run:
-                    self._note_fault_targets(target_sources.pop(run.group), outcome)
-                yield run, outcome
-                sides = outcome.sides.values() if isinstance(outcome, RunFindings) else ()
-                if any(side.interrupted for side in sides):
-                    raise KeyboardInterrupt
-                if any(side.machine.failure for side in sides):
-                    return
+            for outcomes in self._measure(real, sources), self._distribute(others, sources, pool):
+                with closing(outcomes):
+                    for run, outcome in outcomes:
+                        if sources.get(run.group) is run:
+                            self._note_fault_targets(sources.pop(run.group), outcome)
+                        yield run, outcome
+                        if any(side.machine.failure for side in _sides(outcome)):
+                            return
+
+    def _measure(
+        self, planned: Sequence[PlannedRun], sources: Mapping[Hashable, PlannedRun]
+    ) -> Generator[tuple[PlannedRun, Outcome], None, None]:
+        if not planned:
+            return
+        require_linux()
+        from replication.batch.capacity import Resources, machine_capacity
+        from replication.batch.measure import Measurement
+
+        assert self.runs is not None, "real nodes need a folder"
+        yield from Measurement(
+            self.runs,
+            Resources() if self.serial else machine_capacity(),
+            None if self.serial else self.clusters,
+            sources,
+            self._fault_targets,
+            self._report_progress,
+            self.is_wanted,
+        ).attempt(planned)
+
+    def _report_progress(self, run: PlannedRun, progress: Progress) -> None:
+        if self.on_progress is not None:
+            self.on_progress(progress)
+        if self.on_run_progress is not None:
+            self.on_run_progress(run, progress)
+
+    def _distribute(
+        self, waiting: list[PlannedRun], sources: Mapping[Hashable, PlannedRun], pool: Workers
+    ) -> Generator[tuple[PlannedRun, Outcome], None, None]:
+        """Execute runs on workers. A leaderless run waits while its group is in ``sources``."""
+        running: dict[Future[Simulation | RunFindings], PlannedRun] = {}
+        while waiting or running:
+            ready = [r for r in waiting if Family.LEADER in r.families or r.group not in sources]
+            for run in ready[: max(0, _JOBS_PER_WORKER * max(pool.count(), 1) - len(running))]:
+                waiting.remove(run)
+                running[self._submit(pool, run)] = run
+            future = first_finished(running)
+            outcome = self._collect(future)
+            yield running.pop(future), outcome
+            if any(side.interrupted for side in _sides(outcome)):
+                raise KeyboardInterrupt
 
     def _open_workers(
-        self, planned: Sequence[PlannedRun], isolated: int | Workers
+        self, planned: Sequence[PlannedRun], isolated: int
     ) -> AbstractContextManager[Workers]:
         """Check that the runs can begin, and return the workers for them."""
         plans = [(run.scenario.plan, run.families) for run in planned if not run.real]
@@ -176,11 +204,9 @@ class Batch:
             check_plan_supported(plan, families)
         if self.runs is not None:
             run_directory.require_disk_space(self.runs)
-        if isinstance(isolated, Workers):
-            return nullcontext(isolated)
         if isolated:
             return open_workers(isolated, len(planned), isolated=True)
-        if len(simulated) < len(planned) or any(uses_external_program(*run) for run in simulated):
+        if not planned or any(uses_external_program(*run) for run in simulated):
             return open_workers(1, 1)
         if isinstance(self.workers, Workers):
             return nullcontext(self.workers)
@@ -194,8 +220,10 @@ class Batch:
             return pool.executor.submit(_raise, error)
         if run.real:
             assert self.runs is not None, "real nodes need a folder"
-            arguments = run, self.runs, self.on_progress, self.running_cluster
-            return pool.executor.submit(run_on_processes, *arguments)
+            require_linux()
+            from replication.batch.measure import measure_alone
+
+            return pool.executor.submit(measure_alone, run, self.runs)
         plan = make_plan(run.scenario, run.seed)
         header = make_header(plan, installed_versions(), run.reproduce_command, "simulate")
         if uses_external_program(plan, plan.sides(run.families)):
@@ -207,9 +235,7 @@ class Batch:
         try:
             result = future.result()
         except (ReplicationError, OSError) as error:
-            if isinstance(error, DiskFull) or (isinstance(error, OSError) and is_disk_full(error)):
-                raise
-            return error
+            return as_outcome(error)
         if isinstance(result, RunFindings):
             return result
         if self.runs is not None:
@@ -223,38 +249,8 @@ class Batch:
             self._fault_targets.setdefault(run.group, targets)
 
 
-def analyse_histories(header: RunHeader, histories: Mapping[Family, History]) -> RunFindings:
-    """Return the findings of a run, with the time that each check took."""
-    by_side = {family.value: history for family, history in histories.items()}
-    return analyse_run(header, by_side, time.perf_counter)
-
-
-def run_on_processes(
-    run: PlannedRun,
-    runs: Path,
-    on_progress: ProgressCallback | None,
-    running_cluster: "PlanExecutor | None" = None,
-) -> RunFindings:
-    """Execute a run on real processes, in a new folder below ``runs``."""
-    require_linux()
-    from replication.cluster.execute import check_open_files, check_prerequisites, execute_plan
-
-    plan = make_plan(run.scenario, run.seed)
-    families = plan.sides(run.families)
-    if running_cluster is None:  # otherwise its own memory would count as unavailable
-        check_prerequisites(plan, families)
-    check_open_files(plan, families)
-    run_directory.require_disk_space(runs)
-    versions = installed_versions()
-    header = make_header(plan.for_real_processes(), versions, run.reproduce_command, "compare")
-    folder = make_folder(plan, header, runs)
-    if run.hosts:
-        running_cluster = partial(load_addon("hosts.system:execute_on_hosts"), run.hosts)
-    try:
-        histories = execute_plan(plan, families, folder, on_progress, running_cluster)
-    finally:
-        record_node_files(folder, families)
-    return _write_reports(folder, analyse_histories(header, histories))
+def _sides(outcome: Outcome) -> list[SideFindings]:
+    return [*outcome.sides.values()] if isinstance(outcome, RunFindings) else []
 
 
 def _run_external_programs(
@@ -270,7 +266,7 @@ def _run_external_programs(
         findings = analyse_histories(header, histories)
         if runs is not None:
             save_histories(histories.values(), folder)
-            _write_reports(folder, findings)
+            write_reports(folder, findings)
     return findings
 
 
@@ -287,13 +283,6 @@ def _simulate(
     simulation = Simulation(plan, header, histories, findings)
     needs_histories = saves and (saves_all or simulation.has_failed)
     return simulation if needs_histories else replace(simulation, histories={})
-
-
-def _write_reports(folder: Path, findings: RunFindings) -> RunFindings:
-    findings.folder = folder.as_posix()
-    with writing_reports(folder):
-        run_directory.write_reports(folder, findings)
-    return findings
 
 
 def _raise(error: Exception) -> NoReturn:

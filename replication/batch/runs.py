@@ -11,6 +11,7 @@ from replication.analysis.metrics.lookup import measure_problem
 from replication.errors import ConfigError
 from replication.plan.faults import ALL_TARGETS, TargetRole, parse_target
 from replication.plan.load import load_scenario as load_any_scenario
+from replication.plan.model import PlannedFault
 from replication.plan.scenario import Scenario
 from replication.plan.units import parse_duration_ns, toml_value
 from replication.portability import shell_join
@@ -42,6 +43,9 @@ class PlannedRun:
     group: Hashable = None
     # The addresses of Dask workers, one on each machine for real nodes; empty: this machine.
     hosts: Sequence[str] = ()
+    # Consecutive real runs with one side and the same turn are compared with each other, so they
+    # run at the same time if they fit. None: no other run executes meanwhile.
+    turn: Hashable = None
 
 
 def load_scenario(
@@ -129,6 +133,26 @@ def place_on_hosts(run: PlannedRun, scheduler: str, workers: Sequence[str]) -> P
     return replace(run, reproduce_command=command, hosts=workers)
 
 
+def with_serial_option(run: PlannedRun) -> PlannedRun:
+    """Return ``run`` with --serial in its reproduce command."""
+    return replace(run, reproduce_command=f"{run.reproduce_command} --serial")
+
+
+def target_sources(planned: Sequence[PlannedRun]) -> dict[Hashable, PlannedRun]:
+    """Return, by group, the run that chooses the nodes for the faults of the leaderless runs."""
+    sources: dict[Hashable, PlannedRun] = {}
+    for run in planned:
+        if run.group is not None and Family.LEADER in run.families and run.scenario.plan.faults:
+            sources.setdefault(run.group, run)
+    return sources
+
+
+def lacks_own_target(fault: PlannedFault) -> bool:
+    """Return whether a fault targets a role that only the leader-based side has."""
+    role = parse_target(fault.targets.get(Family.LEADERLESS, ALL_TARGETS)).role
+    return fault.shared_target and role in _RANDOM_WITHOUT_LEADER
+
+
 def pin_fault_targets(run: PlannedRun, affected_nodes: FaultTargets) -> PlannedRun:
     """Return ``run`` with its faults aimed at ``affected_nodes``.
 
@@ -144,7 +168,7 @@ def pin_fault_targets(run: PlannedRun, affected_nodes: FaultTargets) -> PlannedR
     for fault, (place, _) in zip(plan.faults, tables, strict=True):
         role = parse_target(fault.targets.get(Family.LEADERLESS, ALL_TARGETS)).role
         nodes = list(affected_nodes.get(fault.number, ()))
-        if nodes and fault.shared_target and role in _RANDOM_WITHOUT_LEADER:
+        if nodes and lacks_own_target(fault):
             target = nodes if role is TargetRole.MINORITY else nodes[:1]
             pins.append(f"fault[{place}].target={json.dumps(target)}")
     pinned = load_scenario(scenario.source, [*scenario.overrides, *pins], plan.families)

@@ -90,7 +90,6 @@ def open_workers(
     backends: Iterable[str] = (),
     *,
     isolated: bool = False,
-    reused: bool = False,
 ) -> Iterator[Workers]:
     """Open a pool of workers: local processes, or the Dask cluster that ``worker_spec`` names.
 
@@ -99,8 +98,7 @@ def open_workers(
     code differs or the Dask cluster is unreachable.
 
     With ``isolated``, each job gets a new process, so that leftover state cannot affect the next
-    one, unless the processes are ``reused`` to save their start-up. Such jobs may start nodes. Jobs
-    that still run when the pool closes are interrupted.
+    one. Such jobs may start nodes. Jobs that still run when the pool closes are interrupted.
     """
     if isinstance(worker_spec, str):
         with dask_executor(worker_spec, backends) as (dask, count_threads):
@@ -108,11 +106,7 @@ def open_workers(
         return
     count = usable_workers(min(worker_spec or cpu_count() or 1, max(jobs, 1)))
     is_inline = count == 1 and not isolated
-    with (
-        _InlineExecutor()
-        if is_inline
-        else _ProcessExecutor(count, isolated, reused or not isolated) as executor
-    ):
+    with _InlineExecutor() if is_inline else _ProcessExecutor(count, isolated) as executor:
         yield Workers(executor, lambda: count)
 
 
@@ -123,8 +117,8 @@ class _ProcessExecutor(Executor):
     fails only its own job, with a ReplicationError.
     """
 
-    def __init__(self, count: int, isolated: bool, reused: bool) -> None:
-        self._isolated, self._reused = isolated, reused
+    def __init__(self, count: int, isolated: bool) -> None:
+        self._isolated = isolated
         self._jobs: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = SimpleQueue()
         self._busy: set[BaseProcess] = set()
         self._is_stopping = False
@@ -163,7 +157,7 @@ class _ProcessExecutor(Executor):
                 future.set_result(worker.call(work))
             except BaseException as error:
                 future.set_exception(error)
-            if worker and not (self._reused and worker.process.is_alive()):
+            if worker and (self._isolated or not worker.process.is_alive()):
                 self._close(worker)
                 worker = None
             elif worker:

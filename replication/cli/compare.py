@@ -19,7 +19,7 @@ from rich.console import Console
 from replication.analysis.findings import findings_to_json
 from replication.backends.registry import load_addon
 from replication.batch import sweeps
-from replication.batch.runs import PlannedRun, place_on_hosts, sweep_values
+from replication.batch.runs import PlannedRun, place_on_hosts, sweep_values, with_serial_option
 from replication.checker.findings import worst_verdict
 from replication.cli.arguments import resolve_arguments
 from replication.cli.browser import open_if_requested, open_option
@@ -91,11 +91,15 @@ run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
     open_option,
     quiet_option,
 )
+serial_option = click.option(
+    "--serial", is_flag=True, help="Run one cluster at a time, and a new one for every run."
+)
 
 
 @click.command("compare")
 @run_options
 @hosts_option
+@serial_option
 @click.option(  # ``expand_aliases`` replaces it before the command is parsed
     "--simulate", is_flag=True, expose_value=False, help="The same as `replication simulate`."
 )
@@ -133,6 +137,7 @@ def compare_command(**options: Any) -> None:
 @click.command("run")
 @run_options
 @hosts_option
+@serial_option
 def run_command(**options: Any) -> None:
     """Run SCENARIO like compare, but on one side only.
 
@@ -185,6 +190,8 @@ def _run_on_processes(command: str, families: Sequence[Family], options: dict[st
     from replication.cluster.execute import check_prerequisites, describe_resource_needs
 
     planned = plan_requested_runs(command, families, options)
+    if options["serial"]:
+        planned = [with_serial_option(run) for run in planned]
     plans = [(run.scenario.plan, run.scenario.plan.sides(run.families)) for run in planned]
     if scheduler := options["hosts"]:
         workers = load_addon("hosts.discovery:find_hosts")(scheduler, plans)
@@ -286,6 +293,7 @@ def run_and_report(planned: Sequence[PlannedRun], options: dict[str, Any]) -> No
     warn_of_unused_settings([run.scenario for run in planned])
     with sigterm_interrupts(), _progress_line(planned, options["quiet"]) as (on_progress, advance):
         batch = Batch(options["runs"], options.get("workers"), on_progress)
+        batch.serial = options.get("serial", False)
         runs, interrupted = batch.execute_sweep(planned, advance)
     page = write_comparison(options["runs"], runs) if len(runs) > 1 else None
     open_if_requested(page or Path(runs[0].folder or "", PAGE))

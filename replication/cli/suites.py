@@ -197,6 +197,7 @@ def _request(command: str, families: Sequence[Family], options: dict[str, Any]) 
     names, overrides = options["scenarios"], options["overrides"]
     overrides += (NODES + options["nodes"],) if options["nodes"] else ()
     hosts = options.get("hosts") or ""
+    choices["serial"] = options.get("serial", False)
     return make_request(command, names, families, systems, overrides, hosts=hosts, **choices)
 
 
@@ -212,7 +213,7 @@ def _progress_bar(quiet: bool) -> Iterator[Callable[[SuiteProgress], None]]:
     def on_progress(progress: SuiteProgress) -> None:
         nonlocal lines
         elapsed_s = time.monotonic() - started
-        left_s = progress.seconds_left(elapsed_s)
+        left_s = progress.seconds_left()
         text = (
             f"{progress.done} of {progress.total} runs, about {5 * round(left_s / 5) or 5} s left: "
             f"{progress.activity}"

@@ -5,6 +5,9 @@
     process     lifecycle of one node process, with evidence that each fault took effect
     control     calls to the nodes' control service
     processes   a cluster as a ``replication.system.System``, for a run or the cluster daemon
+    execute     one side of a run, with a probe for ``disk_stalls``
+    together    several clusters at the same time, each with a ``driver`` process
+    reuse       a cluster that serves several runs, each in its own ``run_namespace``
     event_loop  the event loop of a run, and the signals that end it
     links       faults on the links between nodes, and between clients and nodes
     timers      a precise clock

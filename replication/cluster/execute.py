@@ -1,11 +1,12 @@
-"""Checks that this machine can run a plan on real processes, and runs it."""
+"""Checks that this machine can run a plan on real processes, and runs one side of it."""
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from replication.backends.registry import has_addons, load_addon, load_backend
-from replication.cluster.event_loop import run_until_signal
+from replication.cluster.disk_stalls import probing_disk, stalled_fraction
+from replication.cluster.driver_messages import SideResult
 from replication.cluster.process import has_no_free_space
 from replication.cluster.processes import (
     PlannedProcessSystem,
@@ -13,19 +14,17 @@ from replication.cluster.processes import (
     planned_spec,
 )
 from replication.errors import ConfigError
-from replication.history import History
+from replication.host.config import SYNC_ALWAYS
+from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.portability import require_open_files
 from replication.protocol import Family
 from replication.runner.disk_space import SpaceReservation, save_histories
-from replication.runner.execute import ProgressCallback, execute_both
+from replication.runner.execute import ProgressCallback, execute
+from replication.runner.lockstep import Lockstep
 from replication.system import System
 
 OPEN_FILES_PER_DISK = 3  # the pipes to the server of a simulated disk
-
-PlanExecutor = Callable[
-    [Plan, Sequence[Family], Path, ProgressCallback | None], Awaitable[Mapping[Family, History]]
-]
 
 
 def check_prerequisites(plan: Plan, families: Sequence[Family]) -> None:
@@ -68,26 +67,12 @@ def describe_resource_needs(plan: Plan, families: Sequence[Family]) -> Iterator[
             )
 
 
-def execute_plan(
-    plan: Plan,
-    families: Sequence[Family],
-    folder: Path,
-    on_progress: ProgressCallback | None,
-    running_cluster: PlanExecutor | None = None,
-) -> Mapping[Family, History]:
-    """Execute the plan on real processes, and return each side's history.
-
-    SIGINT, SIGTERM and SIGHUP end it early.
-    """
-    execute: PlanExecutor = running_cluster or execute_and_save
-    if _uses_database(plan, families) and not running_cluster:
-        execute = load_addon("engines.run_process:execute_with_databases")
-    return run_until_signal(lambda: execute(plan, families, folder, on_progress))
-
-
 def create_system(plan: Plan, family: Family, folder: Path) -> System:
-    """Create, but do not start, the backend's own ``System``, or a cluster of node processes."""
+    """Create, but do not start, the cluster of one side of the run in ``folder``."""
     backend = load_backend(plan.backends[family].path)
+    if backend.engine is not None:
+        database: Callable[..., System] = load_addon("engines.run_process:create_database")
+        return database(plan, family, folder)
     folder /= family.value
     # A control run gets the same disks as the run with the faults.
     with_faults = replace(plan, faults=plan.omitted_faults or plan.faults)
@@ -97,24 +82,35 @@ def create_system(plan: Plan, family: Family, folder: Path) -> System:
     return (backend.system or PlannedProcessSystem)(plan, family, folder)
 
 
-async def execute_and_save(
+async def execute_side(
     plan: Plan,
-    families: Sequence[Family],
+    family: Family,
+    system: System,
     folder: Path,
+    earlier: Mapping[int, ResolvedFault],
     on_progress: ProgressCallback | None,
-    create: Callable[[Plan, Family, Path], System] = create_system,
-) -> Mapping[Family, History]:
-    """Execute the sides in this process, and write each history as soon as its side has ended."""
+    *,
+    lockstep: Lockstep | None = None,
+    concurrent_with: Sequence[str] = (),
+    earlier_runs: int = 0,
+) -> SideResult:
+    """Execute one side in this process, and write its history into the run's ``folder``.
+
+    ``concurrent_with`` and ``earlier_runs`` are recorded in the history's ``MachineReport``.
+    """
     with SpaceReservation(folder, plan.estimated_operations) as reservation:
-
-        def start_side(family: Family) -> System:
-            reservation.reserve()
-            return create(plan, family, folder)
-
-        def save(history: History) -> None:
-            if not history.problems and has_no_free_space(folder):  # a database may keep running
-                history.problems.append(f"{folder}: the disk is full, which affects the results")
-            reservation.close()
-            save_histories([history], folder)
-
-        return await execute_both(plan, start_side, save, on_progress, families)
+        reservation.reserve()
+        with probing_disk(folder, system.clock.now_ns) as syncs:
+            side = await execute(plan, family, system, earlier, on_progress, lockstep=lockstep)
+        history, machine = side.history, side.history.machine
+        if not history.problems and has_no_free_space(folder):  # a database may keep running
+            history.problems.append(f"{folder}: the disk is full, which affects the results")
+    # Only systems whose nodes use this machine's disk measure its latency.
+    if history.fdatasync_ns_p50 and not history.simulated_disks and plan.sync == SYNC_ALWAYS:
+        workload_ns = history.load_start_ns, history.load_end_ns
+        machine.disk_stalled_share = stalled_fraction(syncs, *workload_ns)
+    machine.concurrent_with, machine.earlier_runs = [*concurrent_with], earlier_runs
+    if concurrent_with:
+        machine.others_share = None  # it would count the other clusters
+    save_histories([history], folder)
+    return SideResult(history, side.resolved_faults)

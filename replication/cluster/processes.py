@@ -11,6 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
+from copy import deepcopy
 from dataclasses import asdict
 from pathlib import Path
 
@@ -20,7 +21,7 @@ from replication.client.grpc_client import Pipelines
 from replication.cluster.control import ControlCallFailed, ControlClient
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.launcher import Cluster, ClusterSpec
-from replication.cluster.links import ClientLink, ClientLinks, LinkFaults
+from replication.cluster.links import AttemptTransport, ClientLink, ClientLinks, LinkFaults
 from replication.cluster.machine import LocalMachine, Machine
 from replication.cluster.timers import TimerfdClock
 from replication.errors import ConfigError
@@ -49,6 +50,7 @@ from replication.v1 import control_pb2, peer_pb2
 SYNC_COUNT = 100
 SYNC_BYTES = 200
 SYNC_SECONDS_MAX = 0.5
+_HOST_COUNTERS = ("inbox_refused", "persists", "syncs")
 
 
 class NodeCounters:
@@ -60,13 +62,24 @@ class NodeCounters:
 
     def __init__(self) -> None:
         self._last_statuses: dict[tuple[NodeId, int], control_pb2.StatusResponse] = {}
+        self._baselines: dict[tuple[NodeId, int], control_pb2.StatusResponse] = {}
+
+    def reset(self) -> None:
+        """Count from the last recorded statuses on."""
+        self._baselines |= self._last_statuses
+        self._last_statuses = {}
+
+    def _statuses(self) -> Iterator[tuple[NodeId, control_pb2.StatusResponse]]:
+        for (node, pid), answer in sorted(self._last_statuses.items()):
+            baseline = self._baselines.get((node, pid))
+            yield node, answer if baseline is None else _counts_since(baseline, answer)
 
     def record(self, responses: Mapping[NodeId, control_pb2.StatusResponse]) -> None:
         for node, answer in responses.items():
             self._last_statuses[node, answer.host.pid] = answer
 
     def _links(self) -> Iterator[tuple[NodeId, control_pb2.LinkStatus]]:
-        for (node, _), answer in self._last_statuses.items():
+        for node, answer in self._statuses():
             yield from ((node, link) for link in answer.host.links)
 
     def link_counts(self, counter: str) -> dict[Link, int]:
@@ -92,19 +105,37 @@ class NodeCounters:
     def cpu_seconds(self) -> dict[NodeId, float]:
         """Return the CPU time of each node, summed over its restarts."""
         seconds: dict[NodeId, float] = {}
-        for (node, _), answer in self._last_statuses.items():
+        for node, answer in self._statuses():
             seconds[node] = round(seconds.get(node, 0.0) + answer.host.cpu_seconds, 3)
         return dict(sorted(seconds.items()))
 
     def counters(self) -> dict[NodeId, dict[str, int]]:
         """Return each node's protocol and host counters, summed over its restarts."""
         totals: dict[NodeId, Counter[str]] = {}
-        for (node, _), answer in sorted(self._last_statuses.items()):
+        for node, answer in self._statuses():
             counts = totals.setdefault(node, Counter())
             counts.update(answer.status.counters)
-            for name in ("inbox_refused", "persists", "syncs"):
+            for name in _HOST_COUNTERS:
                 counts[f"host.{name}"] += getattr(answer.host, name)
         return {node: dict(sorted(counts.items())) for node, counts in totals.items()}
+
+
+def _counts_since(
+    baseline: control_pb2.StatusResponse, latest: control_pb2.StatusResponse
+) -> control_pb2.StatusResponse:
+    """Return a copy of ``latest`` whose counters begin at ``baseline``, of the same process."""
+    result = deepcopy(latest)
+    for name in ("cpu_seconds", *_HOST_COUNTERS):
+        setattr(result.host, name, getattr(latest.host, name) - getattr(baseline.host, name))
+    for name, count in latest.status.counters.items():
+        result.status.counters[name] = max(0, count - baseline.status.counters.get(name, 0))
+    links = {link.peer: link for link in result.host.links}
+    for before in baseline.host.links:
+        for counter, count in before.ListFields():
+            if counter.type == counter.TYPE_UINT64:
+                link = links[before.peer]
+                setattr(link, counter.name, getattr(link, counter.name) - count)
+    return result
 
 
 async def read_latency_probes(
@@ -231,8 +262,11 @@ class ProcessSystem:
         self._counters = NodeCounters()
         self._delays: Spans = {}
         self._sync_ns: tuple[int, int] | None = None
-        self._contention = CpuContentionMonitor(lambda: cluster.pids().values())
+        self._contention = self._create_contention_monitor()
         self._resources = AsyncExitStack()
+
+    def _create_contention_monitor(self) -> CpuContentionMonitor:
+        return CpuContentionMonitor(lambda: self.cluster.pids().values())
 
     @property
     def _control(self) -> ControlClient:
@@ -256,9 +290,15 @@ class ProcessSystem:
             self.cluster.endpoints, self._spec.access.token, shares_clock=self._is_local
         )
         self._resources.push_async_callback(pipelines.close)
+        await self._connect_clients(pipelines)
+
+    async def _connect_clients(self, pipelines: Pipelines) -> None:
         await pipelines.wait_until_open(CONNECT_TIMEOUT_S, self._spec.nodes)
-        self._clients = ClientLinks(pipelines, self.clock, self._rng)
+        self._clients = ClientLinks(self._transport(pipelines), self.clock, self._rng)
         self._clients.set_rules(self._client_rules)
+
+    def _transport(self, pipelines: Pipelines) -> AttemptTransport:
+        return pipelines
 
     async def unavailability_reason(self, members: Sequence[NodeId]) -> str:
         return not_serving_reason(members, await self.statuses(members))
@@ -266,21 +306,28 @@ class ProcessSystem:
     async def stop(self) -> None:
         """Collect the final counters and latency probes from the nodes, then stop the nodes."""
         try:
-            if self._pipelines is not None:
-                up = [node for node in self._spec.all_nodes if self.is_up(node)]
-                await self.statuses(up)
-                if self._spec.probes:
-                    zero_ns = self.clock.zero_ns
-                    probes = await read_latency_probes(self._control, up)
-                    self._delays = {
-                        **probe_spans_by_leg(probes, zero_ns),
-                        **self._pipelines.delays(zero_ns),
-                    }
+            await self._collect_measurements()
         finally:
-            try:
-                await self._resources.aclose()
-            finally:
-                self.clock.close()
+            await self._stop_nodes()
+
+    async def _collect_measurements(self) -> None:
+        if self._pipelines is None:
+            return
+        up = [node for node in self._spec.all_nodes if self.is_up(node)]
+        await self.statuses(up)
+        if self._spec.probes:
+            zero_ns = self.clock.zero_ns
+            probes = await read_latency_probes(self._control, up)
+            self._delays = {
+                **probe_spans_by_leg(probes, zero_ns),
+                **self._pipelines.delays(zero_ns),
+            }
+
+    async def _stop_nodes(self) -> None:
+        try:
+            await self._resources.aclose()
+        finally:
+            self.clock.close()
 
     # Nodes.
 

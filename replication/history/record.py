@@ -239,6 +239,10 @@ class DriverReport:
 # Measured with busy loops competing with 101 runs: up to 25 % no run lost an operation; above 45 %
 # most did, and latencies were ten times those of an idle machine, where nodes wait about 15 %.
 WAITED_SHARE_MAX = 0.25
+# A sync that takes this long is a stall: a rotating disk needs about a tenth of it.
+DISK_STALL_NS_MIN = 150_000_000
+# Requests during a stall count as slow, so longer stalls add over five points to that percentage.
+DISK_STALLED_SHARE_MAX = 0.05
 
 
 @dataclass(slots=True)
@@ -269,6 +273,9 @@ class MachineReport:
     others_share: float | None = None  # fraction of all cores used by programs outside the run
     hosts: list[HostReport] = field(default_factory=list)  # empty: the load driver's machine
     failure: str = ""  # the loss of a machine, which ended the run and is not a result
+    disk_stalled_share: float | None = None  # fraction of the workload in which the disk stalled
+    concurrent_with: list[str] = field(default_factory=list)  # systems that ran at the same time
+    earlier_runs: int = 0  # number of runs that the same cluster had served before
 
     @property
     def clock_uncertainty_ns(self) -> int:
@@ -276,10 +283,14 @@ class MachineReport:
         return max((host.clock_uncertainty_ns for host in self.hosts), default=0)
 
     @property
+    def has_disk_stalled(self) -> bool:
+        return (self.disk_stalled_share or 0.0) > DISK_STALLED_SHARE_MAX
+
+    @property
     def too_busy(self) -> bool:
-        """Whether CPU contention was so high that the measured times and rates are invalid."""
+        """Whether contention for the CPU or the disk made the measured times and rates invalid."""
         waited = (self.nodes_waited_share or 0.0, self.driver_waited_share or 0.0)
-        return max(waited) > WAITED_SHARE_MAX
+        return max(waited) > WAITED_SHARE_MAX or self.has_disk_stalled
 
 
 @dataclass(slots=True)

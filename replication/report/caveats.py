@@ -101,6 +101,9 @@ def _describe_cpu_contention(machine: MachineReport) -> str:
         if share is not None
     ]
     sentences = [f"{'A' if machine.hosts else 'This'} machine was too busy.", *waited]
+    if machine.has_disk_stalled:
+        stalled = format_percentage(machine.disk_stalled_share)
+        sentences.append(f"The disk stalled for {stalled} of the workload.")
     if (others := machine.others_share) is not None:
         sentences.append(f"Other programs used {format_percentage(others)} of the CPU.")
     sentences.append("This side's latencies, throughput and success rates are unreliable.")

@@ -213,7 +213,7 @@ def _metric_row(metric: Metric, columns: Columns, requested: Collection[str]) ->
     is_expected = metric.is_primary and (metric.subject not in _OPTIONAL_GROUPS or samples)
     if not (any(samples) or is_expected or metric.name in requested):
         return None
-    # Sides run one after the other, so on a busy machine they ran under different background load.
+    # On a busy machine the sides take turns, so they ran under different background load.
     busy = any(side.machine.too_busy for side in sides)
     return Row(
         label=_metric_row_label(metric, columns),

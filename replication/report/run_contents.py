@@ -51,7 +51,7 @@ class Kind(Enum):
 _PAGES = r"findings\.json|report\.(html|md)"
 _SIDE = "leader(less)?/"
 _NODE_FILES = r"config\.json|store\.(log|made|new)|(events|progress)\.jsonl|node\.log|raftos/.*"
-_SHARED_CLUSTERS = r"clusters/([^/]+-\w{8}/(n\d+/(node\.log)?)?)?"
+_SHARED_CLUSTERS = rf"clusters/([^/]+-\w{{8}}/(n\d+/({_NODE_FILES})?)?)?"
 _LAYOUTS = {
     Kind.RUN: (
         rf"{_PAGES}|(run|plan|trace)\.json|junit\.xml|printed\.txt|(failover|conflicts)\.(html|md)"

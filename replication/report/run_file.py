@@ -46,10 +46,15 @@ def make_header(
 def make_folder(plan: Plan, header: RunHeader, runs: Path) -> Path:
     """Create a run's directory, write ``run.json`` and ``plan.json`` into it, and return it."""
     folder = run_directory.create(runs, plan.name, plan.seed, header.started_unix_ns)
+    write_header(plan, header, folder)
+    return folder
+
+
+def write_header(plan: Plan, header: RunHeader, folder: Path) -> None:
+    """Write ``run.json`` and ``plan.json``."""
     write_json(folder / PLAN_FILE, plan.to_json(header.versions))
     record = msgspec.to_builtins(replace(header, folder=folder.as_posix()))
     write_json(folder / RUN_FILE, {"format": RUN_FORMAT, **record})
-    return folder
 
 
 def read_header(folder: Path) -> RunHeader:

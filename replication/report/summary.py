@@ -34,6 +34,7 @@ from replication.report.documents.series import Series
 from replication.report.formats import join_units, sanitize_prose
 from replication.report.hosts import describe_hosts
 from replication.report.recovery import exclusion_remarks, recovery_remarks
+from replication.report.sharing import describe_sharing
 from replication.report.variants import ANSWERS_MAX, columns_of, split_controls, variant_headlines
 from replication.report.verdicts import (
     VERDICT_STYLES,
@@ -147,6 +148,7 @@ def setup_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:
     yield from dict.fromkeys(run.remark for run in split_controls(runs)[0])
     yield from dict.fromkeys(side.conditions for side in sides)
     yield describe_hosts(sides)
+    yield describe_sharing(sides)
 
 
 def result_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:

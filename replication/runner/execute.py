@@ -1,7 +1,7 @@
 """Runs a plan on one cluster: start, workload and faults, healing, convergence, final reads.
 
-A comparison runs the plan on two clusters, called sides, one after the other. Both get the same
-operations and the same faults.
+A comparison runs the plan on two clusters, called sides. Both get the same operations and the same
+faults.
 """
 
 import asyncio
@@ -48,6 +48,7 @@ from replication.runner.load import (
     garbage_collector_disabled,
     session_factory,
 )
+from replication.runner.lockstep import Lockstep
 from replication.runner.nemesis import Nemesis
 from replication.runner.preload import preload
 from replication.runner.substitutes import implementation
@@ -98,20 +99,21 @@ async def execute(
     *,
     compare_during_load: bool = False,
     load_only: bool = False,
+    lockstep: Lockstep | None = None,
 ) -> "SideRun":
     """Start ``system``, run the plan on it, stop it, and return the run with its history.
 
     ``earlier`` holds the ``resolved_faults`` of the cluster that ran first in a comparison. With
     ``compare_during_load``, replicas are also compared during the workload. Use that only for
     systems that it does not disturb. With ``load_only``, the run skips the wait for convergence and
-    the final reads.
+    the final reads. ``lockstep`` links the run to others that execute at the same time.
 
     If a node exits unexpectedly or does not start, the run ends early and ``history.problems`` says
     why. A cancellation (Ctrl-C) also ends the run, and is not re-raised: ``history.interrupted`` is
     set and the caller continues with what was recorded. On every exit path all faults are healed
     and all nodes are stopped.
     """
-    side = SideRun(plan, family, system, earlier or {}, on_progress)
+    side = SideRun(plan, family, system, earlier or {}, on_progress, lockstep)
     await side.run(compare_during_load, load_only)
     return side
 
@@ -130,6 +132,7 @@ class SideRun:
         system: System,
         earlier: Mapping[int, ResolvedFault],
         on_progress: ProgressCallback | None,
+        lockstep: Lockstep | None = None,
     ) -> None:
         choice = plan.backends[family]
         backend = load_backend(choice.path)
@@ -139,12 +142,15 @@ class SideRun:
         self._system = system
         self._clock = system.clock
         self._on_progress = on_progress
+        self._lockstep = lockstep
         self._stage = Stage.STARTING
         self.driver = LoadDriver(system)
         self._links = LinkRuleSet(system, [client.name for client in plan.clients])
         promises = effective_guarantees(plan, family, backend)
         self._serving_limit_ns = promises.serving_limit_ns(SERVING_LIMIT_NS)
-        self.nemesis = Nemesis(plan, family, promises.has_leader, system, self._links, earlier)
+        self.nemesis = Nemesis(
+            plan, family, promises.has_leader, system, self._links, earlier, lockstep
+        )
         self.history = History(
             family=family.value,
             backend=backend.name,
@@ -227,7 +233,10 @@ class SideRun:
 
     async def _run_load(self, contexts: dict[str, CausalContext]) -> None:
         history, timing = self.history, self._plan.timing
-        history.load_start_ns = self._clock.earliest_start_ns()
+        if self._lockstep is None:
+            history.load_start_ns = self._clock.earliest_start_ns()
+        else:
+            history.load_start_ns = await self._lockstep.agree_on_start_ns(self._clock)
         history.measure_start_ns = history.load_start_ns + timing.warmup_ns
         history.load_end_ns = history.load_start_ns + timing.duration_ns
         window = LoadWindow(
@@ -451,35 +460,6 @@ async def _run_unless_background_fails(
     finally:
         task.cancel()
         await asyncio.wait((task,))
-
-
-SIDE_ORDER = (Family.LEADER, Family.LEADERLESS)
-
-
-async def execute_both(
-    plan: Plan,
-    make_system: Callable[[Family], System],
-    on_history: Callable[[History], None],
-    on_progress: ProgressCallback | None = None,
-    families: Sequence[Family] = SIDE_ORDER,
-) -> dict[Family, History]:
-    """Run the plan on the leader cluster, then on the leaderless one; return their histories.
-
-    ``make_system`` creates each cluster just before it runs, and ``on_history`` receives each
-    history as soon as its run has ended. The second cluster gets its faults on the same nodes and
-    at the same times as the first, unless the scenario names a target for each. If the first run
-    fails or is interrupted, the second is skipped.
-    """
-    histories: dict[Family, History] = {}
-    earlier: Mapping[int, ResolvedFault] = {}
-    for family in families:
-        side = await execute(plan, family, make_system(family), earlier, on_progress)
-        history = histories[family] = side.history
-        on_history(history)
-        if history.interrupted or history.problems:
-            break
-        earlier = side.resolved_faults
-    return histories
 
 
 if not TYPE_CHECKING:

@@ -28,6 +28,7 @@ from replication.plan.workload import named_rng
 from replication.protocol import Family, NodeId
 from replication.runner.convergence import fetch_contents
 from replication.runner.faults import HANDLERS, FaultHandler, LinkRuleSet, create_handler
+from replication.runner.lockstep import Lockstep
 from replication.runner.node_state import NodeFaultState
 from replication.runner.operator import COMMANDS, STATUS_TIMEOUT_S, Operator
 from replication.system import Evidence, System, TriggerSource
@@ -94,11 +95,13 @@ class Nemesis:
         system: System,
         links: LinkRuleSet,
         earlier: Mapping[int, ResolvedFault],
+        lockstep: Lockstep | None = None,
     ) -> None:
         """Prepare to inject the faults of ``plan`` into ``system``.
 
         ``earlier`` holds the faults as resolved for the cluster that ran first in a comparison.
         Their ``planned.at_ns`` is the time at which they were actually injected into that cluster.
+        ``lockstep`` exchanges the targets with clusters that run at the same time.
         """
         self.records: list[FaultRecord] = []
         self.resolved: dict[int, ResolvedFault] = {}
@@ -109,6 +112,7 @@ class Nemesis:
         self._system = system
         self._links = links
         self._first_side_faults = earlier
+        self._lockstep = lockstep
         self._load_start_ns = 0
         self._active: dict[int, _ActiveFault] = {}
         self._machines = {
@@ -180,7 +184,12 @@ class Nemesis:
     async def inject(self, fault: PlannedFault) -> None:
         """Resolve a fault's targets and inject it; return once it is in effect."""
         record = self._add_record(fault)
-        resolution = await self._resolve(fault, record)
+        earlier = self._first_side_faults.get(fault.number)
+        if self._lockstep is not None:
+            earlier = earlier or await self._lockstep.followed_fault(fault.number)
+        resolution = await self._resolve(fault, record, earlier)
+        if self._lockstep is not None:
+            self._lockstep.announce(fault.number, resolution[0] if resolution else None)
         if resolution is not None:
             await self._inject_resolved(record, *resolution)
 
@@ -302,7 +311,7 @@ class Nemesis:
     # Targets.
 
     async def _resolve(
-        self, fault: PlannedFault, record: FaultRecord
+        self, fault: PlannedFault, record: FaultRecord, earlier: ResolvedFault | None
     ) -> tuple[ResolvedFault, NodeId | None] | None:
         """Resolve a fault's target to nodes, and return the resolved fault and the current leader.
 
@@ -315,7 +324,7 @@ class Nemesis:
             half_ns = (fault.at_ns + fault.until_ns) // 2
             give_up_ns = max(give_up_ns, self._load_start_ns + half_ns)
             give_up_ns = min(give_up_ns, self._load_start_ns + fault.until_ns)
-        rng, earlier = self._plan.fault_rng(fault), self._first_side_faults.get(fault.number)
+        rng = self._plan.fault_rng(fault)
         timeout_s = STATUS_TIMEOUT_S
         while True:
             view = await self._cluster_view(fault, timeout_s)

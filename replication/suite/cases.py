@@ -38,6 +38,7 @@ class Request:
     hosts: str = ""  # the address of the Dask scheduler whose machines run the real nodes
     workers: Sequence[str] = ()  # the addresses of its workers, one on each machine
     sources: Sequence[str] = ()  # the suite or the scenarios, as the command line names them
+    serial: bool = False  # real clusters run one at a time, and none is reused
 
 
 @dataclass(frozen=True, slots=True)

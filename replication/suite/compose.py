@@ -33,6 +33,7 @@ from replication.report.documents.tables import (
     source_note,
 )
 from replication.report.hosts import host_blocks
+from replication.report.sharing import describe_sharing
 from replication.suite.charts import draw_chart, metrics_shown
 from replication.suite.claims import claims_about_the_systems
 from replication.suite.results import Results
@@ -67,6 +68,8 @@ def compose(results: Results) -> Document:
     if suite.summary and (summary := draw_chart(suite.summary, results)):
         blocks.append(Details("Summary table", [summary]))
     blocks += host_blocks(results.measured_sides())
+    if sharing := describe_sharing(results.measured_sides()):
+        blocks.append(Paragraph([Span(sharing)], "small"))
     if judged := judge_claims(suite.section, results):
         blocks += [Heading(count_verdicts(judged), anchor="claims"), claims_table(judged, results)]
     skipped = skipped_sections(results)

@@ -1,37 +1,53 @@
-"""Runs the cases of a suite: first the simulations on all cores, then real processes one by one.
+"""Runs the cases of a suite: first on real processes, then the simulations on all cores.
 
 Every run has one side. The faults of an experiment's leaderless runs target the same nodes as in
 its first leader-based run of that seed.
 
-The two runs of a ratio are measured at the same time if their nodes have CPU shares. The speed of a
-shared machine varies from second to second, and that then affects both alike. Such saturated
-clusters are slow to simulate, so they are simulated only if they cannot be measured.
+The variants of an experiment are measured at the same time, as far as they fit (``batch.rounds``).
+Of those with CPU shares, only the two runs of a ratio are. A measured case is simulated only if it
+is compared with a simulated one, or if a measurement is missing.
 """
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+import time
+from collections.abc import Callable, Hashable, Iterator, Sequence, Set
+from contextlib import closing
 from dataclasses import dataclass, replace
 from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
 from replication.analysis.findings import RunFindings
-from replication.batch.execute import Batch, Outcome
-from replication.batch.runs import PlannedRun, format_reproduce_command, place_on_hosts
-from replication.batch.workers import Workers, WorkerSpec, open_workers
+from replication.batch.capacity import Resources, machine_capacity
+from replication.batch.execute import Batch
+from replication.batch.rounds import group_by_database, plan_rounds, seconds_left
+from replication.batch.runs import (
+    PlannedRun,
+    format_reproduce_command,
+    place_on_hosts,
+    target_sources,
+)
+from replication.batch.saving import Outcome, has_failed
+from replication.batch.workers import WorkerSpec
 from replication.checker.findings import Verdict
-from replication.plan.plan import Plan
 from replication.protocol import Family
 from replication.report import run_directory
+from replication.runner.execute import Progress, Stage
 from replication.suite.cases import Case
-from replication.suite.folder import compress_run, delete_node_data, save_findings
+from replication.suite.folder import (
+    CLUSTERS,
+    compress_run,
+    delete_cluster_data,
+    delete_node_data,
+    save_findings,
+)
 from replication.suite.results import RUNS, Results, Role, write_results
 from replication.suite.schema import ExperimentTable
-from replication.suite.turns import group_turns
 
 BUSY_WARNING = "This machine was too busy for valid measurements, so simulations replace them."
 SIMULATIONS_WITH_FILES_MAX = 20  # in a larger suite, simulated runs keep only their findings
-CLUSTERS = "clusters"  # the subfolder with the logs of database clusters that runs have shared
+_CONTROL_PRIORITY = 3  # after that of every case
 _SIMULATION_S = 0.5  # a first estimate of one simulated run's share of the elapsed time
+_SIMULATIONS_FOR_ESTIMATE = 8
 
 
 class _Key(NamedTuple):
@@ -50,26 +66,28 @@ class _Key(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SuiteProgress:
-    """The state of a suite's execution after a run has finished."""
+    """The state of a suite's execution after a run has finished, or a real one has progressed."""
 
     activity: str  # what runs next
     done: int  # number of finished runs, since the suite was started or resumed
     total: int
     simulations_left: int
     real_seconds_left: float
+    pending: Set[str] = frozenset()  # ids of the cases with a run to come, other than a control run
+    running: Sequence[tuple[str, Progress]] = ()  # the case id and the progress of each cluster
+    simulation_s: float = _SIMULATION_S  # one simulated run's share of the elapsed time
 
-    def seconds_left(self, elapsed_s: float) -> float:
-        """Estimate the remaining time, given the time since the first run began."""
-        per_simulation_s = elapsed_s / self.done if self.done > 8 else _SIMULATION_S
-        return self.simulations_left * per_simulation_s + self.real_seconds_left
+    def seconds_left(self) -> float:
+        """Estimate the remaining time."""
+        return self.simulations_left * self.simulation_s + self.real_seconds_left
 
 
 class Execution:
     """Executes the runs that ``results`` lacks, and updates ``suite.json`` after each.
 
-    If the machine is too busy for a valid measurement, the remaining cases that have a simulation
-    are not measured. A run that fails adds to ``errors``, and the others continue. The loss of a
-    machine ends the execution.
+    If the machine is too busy for a valid measurement of even one cluster, the remaining cases that
+    have a simulation are not measured. A run that fails adds to ``errors``, and the others
+    continue. The loss of a machine ends the execution.
     """
 
     def __init__(self, results: Results, cases: Sequence[Case], folder: Path) -> None:
@@ -78,14 +96,17 @@ class Execution:
         self._cases = {case.id: case for case in cases}
         self._keys: dict[PlannedRun, _Key] = {}
         self._rounds: dict[str, tuple[bool, int, int]] = {}  # by the name of the run's folder
-        simulations = [run for turn in self._plan(real=False) for run in turn]
-        self._groups = [*group_turns([*self._plan(real=True)])]
-        turns = [turn for group in self._groups for turn in group.turns]
-        self._paired = {self._case(r).id for turn in turns if len(turn) > 1 for r in turn}
-        self._fallbacks = [run for run in simulations if self._case(run).id in self._paired]
-        self._simulations = [run for run in simulations if run not in self._fallbacks]
-        measurements = [run for turn in turns for run in turn]
-        self._waiting = dict.fromkeys([*self._simulations, *measurements, *self._fallbacks])
+        self._sharing_control = _group_by_control(cases)
+        self._simulations = [*self._plan(real=False)]
+        self._measurements = self._order_by_priority([*self._plan(real=True)])
+        self._fallbacks = set(filter(self._is_fallback, self._simulations))
+        self._waiting = dict.fromkeys([*self._measurements, *self._simulations])
+        self._running: dict[PlannedRun, Progress] = {}
+        self._simulation_s = _SIMULATION_S
+        sources = target_sources(self._measurements)
+        capacity = Resources() if results.request.serial else machine_capacity()
+        rounds = plan_rounds(self._measurements, sources, capacity)
+        self._expected_rounds = group_by_database(rounds, sources)
         self._done = 0
         self._has_lost_machine = False
         self._finished: dict[Hashable, RunFindings] = {}  # before the suite was resumed
@@ -103,52 +124,97 @@ class Execution:
         if not (is_small or self._results.request.keep_runs):
             batch.save, batch.saves_all_histories = save_findings, False
 
-        def execute(runs: Sequence[PlannedRun], isolated: int | Workers = 0) -> None:
-            wanted = [run for run in runs if run in self._waiting or run.key in self._finished]
-            if not wanted or self._has_lost_machine:
-                return
-            for run, outcome in batch.attempt(wanted, isolated=isolated):
-                self._record(run, outcome)
-                on_progress(self._progress())
+        batch.serial, batch.clusters = self._results.request.serial, self._folder / CLUSTERS
+        batch.is_wanted = self._waiting.__contains__
+        latest = self._progress()
 
+        def on_run_progress(run: PlannedRun, progress: Progress) -> None:
+            if progress.stage is Stage.STARTING:  # a round that is repeated has not been recorded
+                self._running = {
+                    r: p for r, p in self._running.items() if p.stage is not Stage.DONE
+                }
+            self._running[run] = progress
+            on_progress(replace(latest, running=self._running_cases()))
+
+        def execute(runs: Sequence[PlannedRun]) -> None:
+            nonlocal latest
+            wanted = [run for run in runs if run in self._waiting or run.key in self._finished]
+            began_s = time.monotonic()
+            with closing(batch.attempt(wanted)) as outcomes:
+                for count, (run, outcome) in enumerate(outcomes, 1):
+                    if not run.real and count > _SIMULATIONS_FOR_ESTIMATE:
+                        self._simulation_s = (time.monotonic() - began_s) / count
+                    self._running.pop(run, None)
+                    self._record(run, outcome)
+                    on_progress(latest := self._progress())
+
+        batch.on_run_progress = on_run_progress
+        on_progress(latest)
+        execute(self._measurements)
+        self._running = {}
+        needs_evidence = self.errors or self._results.verdict is Verdict.VIOLATED
+        if not (needs_evidence or self._results.request.keep_runs):
+            delete_cluster_data(self._folder)
+        if self._has_lost_machine:
+            return
+        replaceable = (run for run in self._measurements if self._case(run).simulate)
+        if all(str(run.key) in self._results.finished for run in replaceable):
+            self._skip([*self._fallbacks])
+            self._store()
+        self._fallbacks = set()
         on_progress(self._progress())
         execute(self._simulations)
-        # The pool starts its processes only when a pair needs them.
-        with open_workers(2, 2, isolated=True, reused=True) as pool:
-            for group in self._groups:
-                with group.open_cluster(self._folder / CLUSTERS) as batch.running_cluster:
-                    for turn in group.turns:
-                        execute(turn, isolated=pool if len(turn) > 1 else 0)
-        if all(self._results.series[case_id].measured for case_id in self._paired):
-            self._skip(self._fallbacks)
-            self._store()
-            on_progress(self._progress())
-        execute(self._fallbacks)
+
+    def _served_cases(self, run: PlannedRun) -> list[Case]:
+        case = self._case(run)
+        return self._sharing_control[case.id] if self._keys[run].control else [case]
+
+    def _is_fallback(self, run: PlannedRun) -> bool:
+        """Return whether a simulation is needed only if a measurement is missing."""
+        return all(c.measure and not c.is_simulated_baseline for c in self._served_cases(run))
+
+    def _order_by_priority(self, runs: Sequence[PlannedRun]) -> list[PlannedRun]:
+        """Put the runs of the main results first. The two runs of a ratio stay together."""
+
+        def priority(run: PlannedRun) -> int:
+            if self._keys[run].control:
+                return _CONTROL_PRIORITY
+            if run.scenario.plan.cpu_share == 1:
+                return self._case(run).priority
+            return min(self._case(other).priority for other in runs if other.turn == run.turn)
+
+        return sorted(runs, key=priority)
 
     def _case(self, run: PlannedRun) -> Case:
         return self._cases[self._keys[run].case_id]
 
-    def _plan(self, *, real: bool) -> Iterator[list[PlannedRun]]:
+    def _plan(self, *, real: bool) -> Iterator[PlannedRun]:
         """Yield the simulations or the measurements, in the order of the experiments."""
         suite = self._results.suite
+        controlled: set[str] = set()
         for experiment in suite.experiment:
             cases = [self._cases[case_id] for case_id in suite.case_ids([experiment.name])]
             chosen = [case for case in cases if (case.measure if real else case.simulate)]
             chosen.sort(key=lambda case: case.family is Family.LEADERLESS)
             pairs = _pairs(chosen) if real else []
-            turns = [*pairs, *([case] for case in chosen if not any(case in p for p in pairs))]
+            unpaired = [case for case in chosen if not any(case in pair for pair in pairs)]
+            limited = [case for case in unpaired if real and _has_cpu_share(case)]
+            others = [case for case in unpaired if case not in limited]
+            turns = [*pairs, *([case] for case in limited), others]
             seed_count = 1 if real else suite.seed_count(experiment)
             seeds = self._results.request.seeds or range(1, seed_count + 1)
             choices = range(1 if real else len(experiment.choices) or 1)
             for seed, choice, turn in product(seeds, choices, turns):
-                keys = (_Key(case.id, real, False, seed, choice) for case in turn)
-                yield [self._plan_run(experiment, key) for key in keys]
+                keys = tuple(_Key(case.id, real, False, seed, choice) for case in turn)
+                yield from (self._plan_run(experiment, key, turn=keys) for key in keys)
             # A control run is obtained in the same way as the runs that it is compared with.
             for case in chosen:
-                if case.control and _sharing_control(case, chosen)[0] is case:
-                    yield [self._plan_run(experiment, _Key(case.id, real, True, seeds[0], 0))]
+                if case.control and case.id not in controlled:
+                    controlled.update(other.id for other in self._sharing_control[case.id])
+                    key = _Key(case.id, real, True, seeds[0], 0)
+                    yield self._plan_run(experiment, key, turn=key)
 
-    def _plan_run(self, experiment: ExperimentTable, key: _Key) -> PlannedRun:
+    def _plan_run(self, experiment: ExperimentTable, key: _Key, turn: Hashable) -> PlannedRun:
         case = self._cases[key.case_id]
         chosen = case.choices[key.choice] if case.choices else case.scenario
         scenario, sides = case.control if key.control else chosen, (case.family,)
@@ -156,7 +222,9 @@ class Execution:
         verb = "run" if key.real else "simulate"
         command = format_reproduce_command(verb, scenario, sides, str(key.seed))
         group = experiment.name, key._replace(case_id="")
-        run = PlannedRun(scenario, key.seed, sides, command, key.real, key=key, group=group)
+        run = PlannedRun(
+            scenario, key.seed, sides, command, key.real, key=key, group=group, turn=turn
+        )
         run = place_on_hosts(run, self._results.request.hosts, self._results.request.workers)
         self._keys[run] = key
         return run
@@ -173,7 +241,7 @@ class Execution:
             return
         elif side.problems:
             self._fail(case, f"{side.problems[0]} ({outcome.again})")
-        elif run.real and case.simulate and side.machine.too_busy:
+        elif run.real and case.simulate and side.machine.too_busy and not has_failed(outcome):
             results.warnings.append(BUSY_WARNING)
             self._skip([r for r in self._waiting if r.real and self._case(r).simulate])
         else:
@@ -194,11 +262,11 @@ class Execution:
 
     def _add(self, run: PlannedRun, name: str, findings: RunFindings) -> None:
         """Add a run to its cases, in the order of the seeds: conditions pair runs by position."""
-        key, case = self._keys[run], self._case(run)
+        key = self._keys[run]
         role: Role = "controls" if key.control else "measured" if key.real else "simulated"
         self._rounds[name] = key.real, key.seed, key.choice
-        for served in _sharing_control(case, [*self._cases.values()]) if key.control else [case]:
-            if served.measure or not key.real:
+        for served in self._served_cases(run):
+            if served.measure if key.real else served.simulate:
                 others = self._results.cases[served.id].runs.get(role, ())
                 position = sum(self._rounds[other] < self._rounds[name] for other in others)
                 self._results.add_run(served.id, role, name, findings, position)
@@ -213,15 +281,31 @@ class Execution:
         write_results(self._folder, self._results)
 
     def _progress(self) -> SuiteProgress:
+        needs_fallbacks = BUSY_WARNING in self._results.warnings
+        left = [run for run in self._waiting if needs_fallbacks or run not in self._fallbacks]
         activity = "writing the report"
-        for run in [*self._waiting][:1]:
+        for run in left[:1]:
             case = self._case(run)
             name = case.id.partition(".")[0]
             activity = f"measuring {name} on {case.system}" if run.real else f"simulating {name}"
-        real_s = sum(group.seconds_left(self._waiting) for group in self._groups)
-        simulations = sum(not run.real for run in self._waiting)
-        total = self._done + len(self._waiting)
-        return SuiteProgress(activity, self._done, total, simulations, real_s)
+        return SuiteProgress(
+            activity,
+            self._done,
+            total=self._done + len(left),
+            simulations_left=sum(not run.real for run in left),
+            real_seconds_left=seconds_left(self._expected_rounds, self._waiting),
+            pending={self._case(run).id for run in left if not self._keys[run].control},
+            running=self._running_cases(),
+            simulation_s=self._simulation_s,
+        )
+
+    def _running_cases(self) -> list[tuple[str, Progress]]:
+        runs = (run for run in self._measurements if run in self._running)
+        return [(self._case(run).id, self._running[run]) for run in runs]
+
+
+def _has_cpu_share(case: Case) -> bool:
+    return case.scenario is not None and case.scenario.plan.cpu_share < 1
 
 
 def _pairs(cases: Sequence[Case]) -> list[list[Case]]:
@@ -229,7 +313,7 @@ def _pairs(cases: Sequence[Case]) -> list[list[Case]]:
     limited = {
         case.id: case
         for case in cases
-        if case.scenario and case.scenario.plan.cpu_share < 1 and not case.scenario.plan.faults
+        if case.scenario and _has_cpu_share(case) and not case.scenario.plan.faults
     }
     return [
         [limited.pop(case.relative_to), limited.pop(case.id)]
@@ -238,14 +322,14 @@ def _pairs(cases: Sequence[Case]) -> list[list[Case]]:
     ]
 
 
-def _sharing_control(case: Case, cases: Sequence[Case]) -> list[Case]:
-    """Return the cases of the same experiment that differ from ``case`` only in their faults."""
-
-    def without_faults(other: Case) -> tuple[object, Plan] | None:
-        if other.control is None:
-            return None
-        plan = other.control.plan
-        identity = other.id.partition(".")[0], other.family, plan.control_windows(other.family)
-        return identity, replace(plan, name="", title="", scenario={}, omitted_faults=())
-
-    return [other for other in cases if without_faults(other) == without_faults(case)]
+def _group_by_control(cases: Sequence[Case]) -> dict[str, list[Case]]:
+    """Return, for each case with a control run, the cases that differ only in their faults."""
+    controls = []
+    for case in cases:
+        if case.control is not None:
+            plan = case.control.plan
+            bare = replace(plan, name="", title="", scenario={}, omitted_faults=())
+            # A control run gets the same kind of disks as the run with the faults.
+            disks = [fault.disk for fault in plan.omitted_faults or () if fault.disk]
+            controls.append((case, (case.family, plan.control_windows(case.family), disks, bare)))
+    return {case.id: [c for c, other in controls if other == own] for case, own in controls}

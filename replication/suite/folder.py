@@ -24,6 +24,7 @@ from replication.suite.compose import compose, compose_markdown
 from replication.suite.results import RUNS, Results, write_results
 
 _REPORT_BYTES = 3_000_000  # reserved for the report while the runs fill the disk
+CLUSTERS = "clusters"  # the subfolder with the nodes' files of clusters that runs have shared
 _COMPRESSED_FILES = (FINDINGS, "*/history.jsonl", "*/events.jsonl", "*/*/*.jsonl", "*/*/*.log")
 # These list every single conflict, and would be half of results.db.
 _DETAIL_TABLES = ("conflicts_conflicts", "conflicts_pairs")
@@ -76,6 +77,13 @@ def delete_node_data(folder: Path) -> None:
     """Delete the largest files of a run's real nodes. Its analysis needs only the history."""
     for path in _own_files(folder, ("*/*/store.log", "*/*/progress.jsonl")):
         path.unlink()
+
+
+def delete_cluster_data(folder: Path) -> None:
+    """Delete the same files of the clusters that the suite in ``folder`` has reused."""
+    for name in ("store.log", "progress.jsonl"):
+        for path in folder.glob(f"{CLUSTERS}/*-????????/n[0-9]*/{name}"):
+            path.unlink()
 
 
 def _own_files(folder: Path, patterns: Sequence[str]) -> list[Path]:

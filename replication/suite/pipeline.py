@@ -39,6 +39,7 @@ def make_request(
     control: bool = False,
     keep_runs: bool = False,
     hosts: str = "",
+    serial: bool = False,
 ) -> Request:
     """Return the request for these options of ``command``, with its command line."""
     words = ["replication", command, *names]
@@ -50,6 +51,7 @@ def make_request(
     words += ["--section", section] if section else []
     words += ["--control"] if control else []
     words += ["--hosts", hosts] if hosts else []
+    words += ["--serial"] if serial else []
     return Request(
         shell_join(words),
         real=command != "simulate" and HAS_REAL_PROCESSES,
@@ -59,6 +61,7 @@ def make_request(
         sides=sides,
         keep_runs=keep_runs,
         hosts=hosts,
+        serial=serial,
         sources=[*names] or [DEFAULT_SUITE],
     )
 

@@ -8,13 +8,16 @@ import pytest
 from replication import api
 from replication.addons.engines import run_process
 from replication.backends.registry import load_backend
+from replication.batch.capacity import Resources
+from replication.batch.rounds import group_by_database, plan_rounds, seconds_left
 from replication.batch.runs import PlannedRun
+from replication.cluster.driver_messages import Job
+from replication.cluster.together import Assignment, DriverProcess, execute_together
 from replication.plan.guarantees import effective_guarantees
 from replication.protocol import Family
 from replication.suite.results import read_results
 from replication.suite.schema import StatementTable
 from replication.suite.text import true_statement
-from replication.suite.turns import group_turns
 from tests.support.harness.small_suite import invoke
 
 
@@ -28,15 +31,12 @@ def test_runs_share_a_cluster_unless_its_servers_differ():
     one = planned("leaderless", "cassandra", "w=1", "r=1", "fault[1].kind=pause")
     synced = planned("leaderless", "cassandra", "synced=batch")
     raft = planned("leader", "raft")
-    groups = [*group_turns([[run] for run in (killed, synced, one, raft)])]
-    assert [([run for [run] in group.turns], group.shares_cluster) for group in groups] == [
-        ([raft], False),
-        ([one, killed], True),
-        ([synced], True),
-    ]
-    shared, start_s = groups[1], load_backend("cassandra").engine.package.start_s
-    separately_s = shared.seconds_left([one]) + shared.seconds_left([killed])
-    assert shared.seconds_left([one, killed]) == pytest.approx(separately_s + start_s)
+    rounds = group_by_database(plan_rounds([killed, synced, one, raft], {}, Resources()), {})
+    assert [each.runs for each in rounds] == [[raft], [one], [killed], [synced]]
+    assert rounds[1].databases == rounds[2].databases != rounds[3].databases
+    start_s = load_backend("cassandra").engine.package.start_s
+    separately_s = sum(seconds_left([each], [one, killed]) for each in rounds)
+    assert seconds_left(rounds, [one, killed]) == pytest.approx(separately_s - start_s)
 
 
 @pytest.mark.parametrize(
@@ -71,17 +71,15 @@ def test_a_text_appears_only_for_the_system_and_the_variants_that_it_describes(f
 def test_a_signal_is_not_lost_if_the_subprocess_has_nothing_to_interrupt(
     exit_code, tmp_path, monkeypatch
 ):
-    script = f"import sys; sys.stdin.read(); sys.exit({exit_code})"
-    monkeypatch.setattr(run_process, "COMMAND", (sys.executable, "-c", script))
-    monkeypatch.setattr(run_process, "isolation_prefix", tuple)
+    script = f"import os, sys; os.read(0, 1); sys.exit({exit_code})"
+    monkeypatch.setattr(run_process, "driver_command", lambda: (sys.executable, "-c", script))
+    job = Job(None, Family.LEADER, tmp_path, {}, frozenset(), [], False, None)
 
     async def interrupt():
         asyncio.current_task().cancel()
-        await run_process.execute_with_databases(plan, [Family.LEADER], tmp_path, None)
+        return await execute_together([Assignment(DriverProcess(for_database=True), job, print)])
 
-    plan = planned("leader", "etcd").scenario.plan
-    with pytest.raises(KeyboardInterrupt):
-        asyncio.run(interrupt())
+    assert asyncio.run(interrupt()) == ([None], True)
 
 
 @pytest.mark.needs("namespaces", "etcd")
@@ -104,5 +102,6 @@ variant = [
     assert [fault.effective for fault in first.faults] == [True]
     # A value left by the first run would be one that no client of the second has written.
     assert second.findings["linearizability"].verdict == "valid"
+    assert (first.machine.earlier_runs, second.machine.earlier_runs) == (0, 1)
     [cluster] = (runs / "latest/clusters").iterdir()
     assert {path.suffix for path in cluster.glob("*/*")} == {".log"}

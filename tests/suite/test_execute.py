@@ -1,18 +1,17 @@
 """Running a suite on real processes: labels, a busy machine, other platforms and Ctrl-C.
 
-``run_on_processes`` is replaced by a simulation whose findings are marked as measured.
+The real clusters are replaced by simulations whose histories are marked as measured.
 """
 
 import re
+from itertools import chain
 
 import pytest
 
-from replication import api
-from replication.batch import execute
-from replication.batch.workers import open_workers
 from replication.suite import pipeline
 from replication.suite.execute import BUSY_WARNING
 from replication.suite.results import read_results
+from tests.support.harness.imitated_drivers import imitate_drivers
 from tests.support.harness.small_suite import invoke
 
 PAIR = """
@@ -21,7 +20,7 @@ seeds = 1
 [[experiment]]
 name = "size"
 scenario = "crash.toml"
-set = ["fault=[]", "cluster.cpu_share=0.5"]
+set = ["fault=[]", "cluster.cpu_share=0.1"]
 variant = [
   { name = "three", side = "leader" },
   { name = "five", side = "leader", relative_to = "three", set = ["cluster.nodes=5"] },
@@ -30,42 +29,34 @@ variant = [
 
 
 def compare(suite_file, monkeypatch, change=lambda side: None):
-    """Return the command's result, and the systems that were started as real processes."""
-    started = []
-
-    def run(planned, runs, on_progress, running_cluster=None):
-        command = planned.reproduce_command
-        findings = api.simulate(planned.scenario, planned.seed, runs, command, planned.families)
-        [side] = findings.sides.values()
-        side.simulated = False
-        change(side)
-        started.append(side.title)
-        return findings
-
-    monkeypatch.setattr(execute, "run_on_processes", run)
+    """Return the command's result, and the systems of each round."""
+    started = imitate_drivers(monkeypatch, change)
     monkeypatch.setattr("replication.batch.workers.cpu_count", lambda: 1)
     suite_file.write_text(suite_file.read_text().replace("seeds = 2", "seeds = 1"))
     return invoke("compare", suite_file, "--out", suite_file.parent / "runs"), started
 
 
 @pytest.mark.long
-def test_a_measured_value_is_labelled_and_has_the_simulated_one_next_to_it(suite_file, monkeypatch):
+def test_a_measured_value_is_labelled_and_not_repeated_in_the_simulator(suite_file, monkeypatch):
     result, started = compare(suite_file, monkeypatch)
-    assert (result.exit_code, started) == (0, ["Raft", "Dynamo"] * 2), "with their control runs"
+    assert result.exit_code == 0
+    assert [*chain(*started)] == ["Raft", "Dynamo"] * 2, "with their control runs"
     assert "(measured)" in result.stdout
     page = (suite_file.parent / "runs/latest/report.html").read_text(encoding="utf-8")
     ranges = page.partition("Ranges and control runs")[2].partition("</table>")[0]
-    assert re.findall(r">(measured|simulated)<", ranges)[:2] == ["measured", "simulated"]
+    assert re.findall(r">(measured|simulated)<", ranges)[0] == "measured"
+    assert not read_results(suite_file.parent / "runs/latest").series["crash.leader"].simulated
     assert "s left: measuring crash on Raft" in result.stderr
 
 
 @pytest.mark.long
 def test_a_busy_machine_gives_simulated_results_and_one_line(suite_file, monkeypatch):
     def overload(side):
-        monkeypatch.setattr(type(side.machine), "too_busy", property(lambda m: m is side.machine))
+        side.machine.nodes_waited_share = 1.0
 
     result, started = compare(suite_file, monkeypatch, overload)
-    assert (result.exit_code, started) == (0, ["Raft"])
+    assert (result.exit_code, started[-1]) == (0, ["Raft"])
+    assert [len(systems) for systems in started].count(1) == 1
     assert " ".join(result.stdout.split()).count(BUSY_WARNING) == 1
     assert "(measured" not in result.stdout
 
@@ -80,12 +71,15 @@ def test_without_linux_everything_is_simulated(suite_file, monkeypatch):
 
 @pytest.mark.long
 def test_ctrl_c_keeps_the_finished_runs_in_a_report(suite_file, monkeypatch):
-    result, _ = compare(suite_file, monkeypatch, lambda side: setattr(side, "interrupted", True))
+    def interrupt(history):
+        history.interrupted = history.family == "leaderless"
+
+    result, _ = compare(suite_file, monkeypatch, interrupt)
     assert result.exit_code == 130
     folder = suite_file.parent / "runs" / "latest"
     assert "this report is incomplete" in (folder / "report.html").read_text()
-    series = read_results(folder).series["crash.leader"]
-    assert (len(series.simulated), series.measured) == (1, [])
+    series = read_results(folder).series
+    assert [case for case in series if series[case].measured] == ["crash.leader"]
 
 
 @pytest.mark.long
@@ -113,19 +107,13 @@ def test_a_pair_with_cpu_shares_is_simulated_only_if_it_cannot_be_measured(
     suite_file, monkeypatch, is_busy
 ):
     suite_file.write_text(PAIR)
-    at_once = []
-
-    def open_inline(workers, jobs, backends=(), isolated=False, reused=False):
-        at_once.extend([workers] * isolated)
-        return open_workers(1, 1)
 
     def load(side):
         side.machine.nodes_waited_share = float(is_busy)
 
-    monkeypatch.setattr("replication.suite.execute.open_workers", open_inline)
-    monkeypatch.setattr(execute, "open_workers", open_inline)
-    assert compare(suite_file, monkeypatch, load)[0].exit_code == 0
+    result, started = compare(suite_file, monkeypatch, load)
+    assert result.exit_code == 0
     series = read_results(suite_file.parent / "runs/latest").series["size.five"]
-    assert at_once == [2]
+    assert [*map(len, started)] == ([2, 1] if is_busy else [2])
     assert (len(series.measured), len(series.simulated)) == ((0, 1) if is_busy else (1, 0))
     assert series.figure("ratio.throughput").median.value > 0

@@ -1,54 +1,28 @@
 """A database cluster that serves several runs of a suite, because it is slow to start."""
 
-from collections.abc import Hashable
-from dataclasses import asdict, replace
-from random import Random
+from dataclasses import replace
+from pathlib import Path
 
 from replication.addons.engines.system import PREFIX, DatabaseCluster
-from replication.backends.registry import load_backend
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.timers import TimerfdClock
-from replication.history import History
-from replication.plan.model import BackendChoice
 from replication.plan.plan import Plan
+from replication.plan.workload import named_rng
 from replication.protocol import Family
 from replication.system import SystemObservations
 
 
-def cluster_identity(plan: Plan, family: Family) -> Hashable:
-    """Return a value that is equal for runs that can share a cluster; None if this one cannot.
-
-    Attached clusters are not ours to keep, and simulated disks and transactions need their own
-    setup.
-    """
-    choice = plan.backends[family]
-    engine = load_backend(choice.path).engine
-    if engine is None or engine.site is not None:
-        return None
-    if plan.has_disk_faults(family) or family in plan.transacting:
-        return None
-    settings = asdict(choice.settings)
-    on_servers = {key: settings[key] for key in settings if key not in engine.client_settings}
-    return choice.path, tuple(plan.nodes), repr(on_servers)
-
-
-def left_cluster_healthy(history: History) -> bool:
-    """Return whether a run ended normally, with every node serving and all replicas equal."""
-    if history.problems or history.interrupted or not history.samples:
-        return False
-    return not history.samples[-1].differing and not history.samples[-1].unreachable
-
-
 class ReusedCluster(DatabaseCluster):
-    """A cluster whose nodes outlive ``stop``, until ``shut_down``. Each run has its own keys."""
+    """A database cluster as a ``replication.cluster.reuse.ReusableSystem``."""
 
-    _runs = 1
+    def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
+        rng = named_rng(plan.seed, "wires", family.value)
+        super().__init__(plan.nodes, plan.backends[family], folder, rng)
 
-    def begin_run(self, choice: BackendChoice, rng: Random) -> None:
-        """Forget what was observed in the previous run. ``choice`` has the same identity."""
-        self._choice, self._rng = choice, rng
-        self._runs += 1
-        self._prefix = f"{PREFIX.rstrip('/')}-{self._runs}/"
+    def begin_run(self, plan: Plan, family: Family, number: int) -> None:
+        self._choice = plan.backends[family]
+        self._rng = named_rng(plan.seed, "wires", family.value)
+        self._prefix = f"{PREFIX.rstrip('/')}-{number}/"
         self.clock.close()
         self.clock = TimerfdClock()
         self._events = []

@@ -4,32 +4,16 @@ import secrets
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 from replication.addons.hosts.remote import RemoteMachine, open_connections
 from replication.cluster.cpu_contention import CpuContentionMonitor
-from replication.cluster.execute import execute_and_save
 from replication.cluster.ports import ClientAccess
 from replication.cluster.processes import ProcessSystem, planned_spec
-from replication.history import History
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
-from replication.runner.execute import ProgressCallback
 from replication.system import NodeFailed, SystemObservations
 from replication.tasks import gather_to_completion
-
-
-async def execute_on_hosts(
-    workers: Sequence[str],
-    plan: Plan,
-    families: Sequence[Family],
-    folder: Path,
-    on_progress: ProgressCallback | None,
-) -> Mapping[Family, History]:
-    """Execute a plan with its nodes on the Dask ``workers`` that ``discovery`` has prepared."""
-    create = partial(HostsSystem, workers)
-    return await execute_and_save(plan, families, folder, on_progress, create)
 
 
 class HostsSystem(ProcessSystem):

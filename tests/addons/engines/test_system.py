@@ -10,10 +10,10 @@ import pytest
 
 from replication import api
 from replication.addons.engines.host import Host
-from replication.addons.engines.run_process import create_system
 from replication.addons.engines.sandbox import namespaces, processes
 from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.analysis.findings import RunFindings
+from replication.cluster.execute import create_system
 from replication.cluster.process import process_state
 from replication.protocol import Family
 

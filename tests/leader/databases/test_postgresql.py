@@ -17,11 +17,11 @@ from leader.databases.postgresql_monitor import (
 from replication import api
 from replication.addons.engines.host import CommandFailed, Host
 from replication.addons.engines.install import packages
-from replication.addons.engines.run_process import create_system
 from replication.addons.engines.sandbox.partition_proxy import PartitionProxy
 from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.addons.engines.system import DatabaseCluster
 from replication.addons.engines.transaction import Transaction
+from replication.cluster.execute import create_system
 from replication.errors import NotLeader, Unreachable
 from replication.protocol import Family
 from tests.support.harness.host_cluster import eventually

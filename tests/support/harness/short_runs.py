@@ -13,7 +13,6 @@ from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.runner.execute import ProgressCallback, SideRun
 from replication.runner.execute import execute as execute_on
-from replication.runner.execute import execute_both as execute_sides
 
 
 def short_plan(
@@ -63,12 +62,15 @@ async def execute_both(
     plan: Plan, folder: Path, on_progress: ProgressCallback | None = None
 ) -> dict[Family, History]:
     """Run both sides on processes, each in its part of ``folder``."""
-    return await execute_sides(
-        plan,
-        lambda family: PlannedProcessSystem(plan, family, folder / family.value),
-        lambda history: write_history(history, folder / history.family),
-        on_progress,
-    )
+    histories, earlier = {}, {}
+    for family in Family:
+        system = PlannedProcessSystem(plan, family, folder / family.value)
+        side = await execute_on(plan, family, system, earlier, on_progress)
+        histories[family], earlier = side.history, side.resolved_faults
+        write_history(side.history, folder / family.value)
+        if side.history.interrupted or side.history.problems:
+            break
+    return histories
 
 
 def pids(folder: Path, nodes: str = "n*") -> list[int]:

@@ -1,0 +1,92 @@
+"""How much of this machine a real cluster needs, and how much there is."""
+
+import os
+import re
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from math import inf
+from pathlib import Path
+
+from replication.backends.registry import load_backend
+from replication.plan.plan import Plan
+from replication.protocol import SECOND_NS, Family
+
+# With more, processes wait for a core so often that the machine counts as too busy.
+UTILISATION_MAX = 0.68
+# Rounded from the CPU time of Raft and Dynamo with 3 and 5 nodes, at up to 300 requests a second.
+# On a slower machine a round turns out too busy, and is repeated with fewer clusters.
+IDLE_NODE_CORES = 0.025
+REQUEST_S = 0.0015  # in the load driver and the node that it contacts
+REQUEST_PER_NODE_S = 0.0004
+LIMITED_DRIVER_CORES = 0.2  # for nodes with a CPU share, whose requests come in large batches
+# Generous, because the time that a database's threads wait for a core is not measured.
+DATABASE_NODE_CORES = 0.5
+PROCESS_MB = 60
+
+
+@dataclass(frozen=True, slots=True)
+class Resources:
+    """An amount of CPU and memory."""
+
+    cores: float = 0
+    memory_mb: float = 0
+
+    def __add__(self, other: "Resources") -> "Resources":
+        return Resources(self.cores + other.cores, self.memory_mb + other.memory_mb)
+
+    def covers(self, needed: "Resources") -> bool:
+        return needed.cores <= self.cores and needed.memory_mb <= self.memory_mb
+
+
+def estimate_demand(plan: Plan, family: Family) -> Resources:
+    """Return what one side needs during its workload. A saturating one needs infinite cores."""
+    nodes = len(plan.nodes) + len(plan.spares)
+    engine = load_backend(plan.backends[family].path).engine
+    memory_mb = PROCESS_MB + nodes * (engine.package.memory_mb if engine else PROCESS_MB)
+    if plan.cpu_share < 1 and not engine:
+        return Resources(nodes * plan.cpu_share + LIMITED_DRIVER_CORES, memory_mb)
+    if plan.closed_loop and not all(client.think_ns for client in plan.clients):
+        return Resources(inf, memory_mb)
+    rate_per_s = plan.estimated_operations * SECOND_NS / plan.timing.duration_ns
+    base = nodes * (DATABASE_NODE_CORES if engine else IDLE_NODE_CORES)
+    return Resources(base + rate_per_s * (REQUEST_S + nodes * REQUEST_PER_NODE_S), memory_mb)
+
+
+def machine_capacity(root: Path = Path("/")) -> Resources:
+    """Return what clusters that run together may use, within this process's affinity and cgroups.
+
+    ``root`` is the folder that contains proc and sys.
+    """
+    cores: float = len(os.sched_getaffinity(0)) if sys.platform == "linux" else 1
+    for folder in _cgroup_folders(root, "cpu"):
+        # Version 2, then version 1. Without a quota they have "max" and -1.
+        words = _read(folder / "cpu.max").split() or [
+            _read(folder / f"cpu.cfs_{name}_us") for name in ("quota", "period")
+        ]
+        if all(word.isdigit() for word in words):
+            cores = min(cores, int(words[0]) / int(words[1]))
+    free = re.search(r"MemAvailable: +(\d+) kB", _read(root / "proc/meminfo"))
+    memory_mb = int(free[1]) / 1024 if free else inf
+    for folder in _cgroup_folders(root, "memory"):
+        limit = _read(folder / "memory.max") or _read(folder / "memory.limit_in_bytes")
+        if limit.isdigit():
+            memory_mb = min(memory_mb, int(limit) / 2**20)
+    return Resources(cores * UTILISATION_MAX, memory_mb)
+
+
+def _cgroup_folders(root: Path, controller: str) -> Iterator[Path]:
+    """Yield the cgroup of this process and its ancestors. A container sees its own as the top."""
+    for line in _read(root / "proc/self/cgroup").splitlines():
+        _, controllers, path = line.split(":", 2)
+        if not controllers or controller in controllers.split(","):
+            mount = root / "sys/fs/cgroup" / (controller if controllers else "")
+            group = Path(path.lstrip("/"))
+            yield from (mount / each for each in (group, *group.parents))
+
+
+def _read(path: Path) -> str:
+    with suppress(OSError):
+        return path.read_text(encoding="utf-8", errors="replace").strip()
+    return ""

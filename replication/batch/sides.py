@@ -1,0 +1,110 @@
+"""One side of a run on real processes: where it can run, and whose cluster it can reuse."""
+
+import pickle
+from collections.abc import Hashable
+from dataclasses import asdict, dataclass
+from functools import cached_property
+from math import inf
+
+from replication.backends.registry import backend_path, load_backend
+from replication.batch.capacity import Resources, estimate_demand
+from replication.batch.runs import PlannedRun
+from replication.plan.faults import parse_target
+from replication.plan.model import FaultKind, PlannedFault
+from replication.plan.plan import Plan
+from replication.plan.redundancy import redundancy
+from replication.protocol import Backend, Family
+
+# All their nodes are alike, so a recovered cluster is like a new one. Other protocols keep a
+# configured primary or a placement of shards, or have state that is unknown to us.
+_REUSABLE_PROTOCOLS = ("raft", "dynamo", "epaxos")
+_RESTARTING = FaultKind.KILL, FaultKind.STOP, FaultKind.RESTART
+_TRANSIENT = *_RESTARTING, FaultKind.PAUSE, FaultKind.STUTTER, FaultKind.TRANSFER
+_NAME_BYTES_MAX = 200  # of keys and clients, so that a run's suffix fits
+
+
+@dataclass(frozen=True, eq=False)
+class Side:
+    """The cluster of one family in a run."""
+
+    run: PlannedRun
+    family: Family
+
+    @property
+    def plan(self) -> Plan:
+        return self.run.scenario.plan
+
+    @cached_property
+    def backend(self) -> Backend:
+        return load_backend(self.plan.backends[self.family].path)
+
+    @property
+    def faults(self) -> list[PlannedFault]:
+        return [fault for fault in self.plan.faults if self.family in fault.targets]
+
+    @property
+    def restarts_nodes(self) -> bool:
+        return any(fault.kind in _RESTARTING for fault in self.faults)
+
+    @property
+    def starts_database(self) -> bool:
+        return self.backend.engine is not None and self.backend.engine.site is None
+
+    @cached_property
+    def needs_this_process(self) -> bool:
+        """Whether it cannot run in a driver process, and so runs alone.
+
+        That applies to nodes that we don't start here, and to classes of a script or notebook.
+        """
+        if self.starts_database:
+            return False
+        if self.run.hosts or self.backend.engine or self.backend.system:
+            return True
+        try:
+            return b"__main__" in pickle.dumps(self.plan)
+        except (pickle.PicklingError, AttributeError, TypeError):
+            return True
+
+    @cached_property
+    def demand(self) -> Resources:
+        if self.needs_this_process:
+            return Resources(inf)
+        return estimate_demand(self.plan, self.family)
+
+    @cached_property
+    def cluster_identity(self) -> Hashable:
+        """A value that is equal for sides that can share a cluster; None if this one cannot."""
+        plan, family, choice = self.plan, self.family, self.plan.backends[self.family]
+        # Simulated disks and transactions need their own setup. A control run gets the same disks.
+        has_disk_faults = any(fault.disk for fault in (*self.faults, *(plan.omitted_faults or ())))
+        if self.needs_this_process or has_disk_faults or family in plan.transacting:
+            return None
+        settings = asdict(choice.settings)
+        if engine := self.backend.engine:
+            servers = {key: settings[key] for key in settings if key not in engine.client_settings}
+            return choice.path, plan.nodes, repr(servers)
+        if not self._is_independent_of_other_runs():
+            return None
+        # The nodes' timers depend on the seed, and repetitions must be independent.
+        seed = plan.seed if self.run.seed is None else self.run.seed
+        return choice.path, plan.nodes, repr(settings), plan.sync, seed
+
+    def _is_independent_of_other_runs(self) -> bool:
+        """Return whether a run of built-in nodes neither leaves nor notices traces of another."""
+        plan = self.plan
+        if plan.backends[self.family].path not in map(backend_path, _REUSABLE_PROTOCOLS):
+            return False
+        # These depend on the amount of stored data, or on where the leader is.
+        if plan.preload or plan.regions or plan.cpu_share < 1 or self.demand.cores == inf:
+            return False
+        # A run's keys get a suffix, which moves them on the ring.
+        return (
+            redundancy(plan, self.family).copies == len(plan.nodes)
+            and all(parse_target(fault.targets[self.family]).key is None for fault in self.faults)
+            and all(fault.kind in _TRANSIENT or fault.kind.affects_links for fault in self.faults)
+            and all(len(name.encode()) <= _NAME_BYTES_MAX for name in (*plan.keys(), *plan.homes))
+        )
+
+
+def sides_of(run: PlannedRun) -> list[Side]:
+    return [Side(run, family) for family in run.scenario.plan.sides(run.families)]

@@ -1,0 +1,159 @@
+"""Runs clusters at the same time, each with a ``driver`` process of its own.
+
+This process only coordinates. It starts all workloads at one moment, and passes the nodes that a
+fault hits in one cluster on to the clusters that follow it.
+"""
+
+import asyncio
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Hashable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from multiprocessing.connection import Connection
+
+from replication.backends.registry import load_addon
+from replication.cluster.driver_messages import Job, SideResult, watch_connection
+from replication.cluster.process import child_environment
+from replication.errors import ReplicationError
+from replication.runner.execute import Progress, ProgressCallback
+from replication.runner.lockstep import FaultTarget, Ready, Start
+
+# Not ``multiprocessing``, which would execute the user's script again.
+COMMAND = sys.executable, "-m", "replication.cluster.driver"
+LEAD_IN_NS = 60_000_000  # for all drivers to prepare their clients
+
+SideOutcome = SideResult | ReplicationError | OSError
+
+
+class DriverProcess:
+    """The parent's end of a driver process."""
+
+    def __init__(self, *, for_database: bool) -> None:
+        self.for_database = for_database
+        self.cluster: Hashable = None  # the identity of the cluster that it was asked to keep
+        command = load_addon("engines.run_process:driver_command")() if for_database else COMMAND
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            self._process = subprocess.Popen(
+                command,
+                stdin=theirs.fileno(),
+                stdout=subprocess.DEVNULL,
+                env=child_environment(),
+                # Ctrl-C reaches only this process, which then stops the driver.
+                start_new_session=True,
+            )
+            self.connection = Connection(ours.detach())
+
+    @property
+    def is_alive(self) -> bool:
+        return self._process.poll() is None
+
+    def send(self, message: Job | Start | FaultTarget | None) -> None:
+        with suppress(OSError):  # its exit shows when the connection is read
+            self.connection.send(message)
+
+    def stop(self) -> None:
+        """Ask the process to interrupt its run, stop its nodes and exit."""
+        self.send(None)
+
+    def close(self) -> int:
+        """Stop the process, and return its exit code."""
+        self.stop()
+        self.connection.close()
+        self.cluster = None
+        return self._process.wait()
+
+
+@dataclass(eq=False, slots=True)
+class Assignment:
+    """A job, and the process that executes it."""
+
+    driver: DriverProcess
+    job: Job
+    on_progress: ProgressCallback
+    source: "Assignment | None" = None  # chooses the nodes of ``job.followed_faults``
+
+
+async def execute_together(
+    assignments: Sequence[Assignment],
+) -> tuple[list[SideOutcome | None], bool]:
+    """Return the outcome of each job, and whether a cancellation (Ctrl-C) has ended them early.
+
+    A job that fails leaves the others running. One that was interrupted before it began has None.
+    """
+    inbox: asyncio.Queue[tuple[Assignment, object]] = asyncio.Queue()
+
+    def deliver(sender: Assignment, message: object) -> None:
+        inbox.put_nowait((sender, message))
+
+    for each in assignments:
+        watch_connection(each.driver.connection, partial(deliver, each))
+        each.driver.send(each.job)
+    coordinator = _Coordinator(assignments)
+    try:
+        while len(coordinator.outcomes) < len(assignments):
+            try:
+                coordinator.receive(*await inbox.get())
+            except asyncio.CancelledError:
+                task = asyncio.current_task()
+                assert task is not None, "coroutines run in tasks"
+                task.uncancel()
+                coordinator.interrupt()
+    finally:
+        for each in assignments:
+            if not each.driver.connection.closed:
+                asyncio.get_running_loop().remove_reader(each.driver.connection.fileno())
+    return [coordinator.outcomes[each] for each in assignments], coordinator.is_interrupted
+
+
+class _Coordinator:
+    def __init__(self, assignments: Sequence[Assignment]) -> None:
+        self.outcomes: dict[Assignment, SideOutcome | None] = {}
+        self.is_interrupted = False
+        self._assignments = assignments
+        self._starting = set(assignments)
+
+    def interrupt(self) -> None:
+        self.is_interrupted = True
+        for each in self._assignments:
+            each.driver.stop()
+
+    def receive(self, sender: Assignment, message: object) -> None:
+        match message:
+            case Progress():
+                try:
+                    sender.on_progress(message)
+                except KeyboardInterrupt:
+                    self.interrupt()
+            case Ready():
+                self._stop_waiting_for(sender)
+            case FaultTarget():
+                for follower in self._followers(sender):
+                    follower.driver.send(message)
+            case SideResult() | ReplicationError() | OSError():
+                self._finish(sender, message)
+            case None if sender not in self.outcomes:
+                code, side = sender.driver.close(), sender.job.family.value
+                problem = f"the load driver of the {side} side exited with code {code}"
+                self._finish(sender, None if self.is_interrupted else ReplicationError(problem))
+
+    def _followers(self, source: Assignment) -> list[Assignment]:
+        return [each for each in self._assignments if each.source is source]
+
+    def _stop_waiting_for(self, assignment: Assignment) -> None:
+        if self._starting == {assignment}:
+            start = Start(time.monotonic_ns() + LEAD_IN_NS)
+            for each in self._assignments:
+                each.driver.send(start)
+        self._starting.discard(assignment)
+
+    def _finish(self, assignment: Assignment, outcome: SideOutcome | None) -> None:
+        self.outcomes[assignment] = outcome
+        self._stop_waiting_for(assignment)
+        for follower in self._followers(assignment):
+            for number in follower.job.followed_faults:
+                follower.driver.send(FaultTarget(number, None))

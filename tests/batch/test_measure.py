@@ -1,0 +1,66 @@
+"""What follows a round on a busy machine. Simulations take the place of the real clusters."""
+
+import pytest
+
+from replication.batch.execute import Batch
+from replication.batch.runs import PlannedRun, load_scenario
+from replication.report.sharing import describe_sharing
+from tests.support.harness.imitated_drivers import imitate_drivers
+
+SHORT = ["expect=[]", "run.duration=200ms", "run.warmup=0s", "fault=[]", "workload.keys.count=2"]
+
+
+def scenario():
+    return load_scenario("single-fault:leader-crash", SHORT)
+
+
+def compare(runs, **options):
+    return Batch(runs, **options).execute_one(PlannedRun(scenario(), real=True))
+
+
+@pytest.mark.parametrize("share", ["nodes_waited_share", "disk_stalled_share"])
+def test_a_busy_round_is_replaced_by_smaller_ones(share, tmp_path, monkeypatch):
+    def overload(history):
+        setattr(history.machine, share, 0.5 * len(history.machine.concurrent_with))
+
+    rounds = imitate_drivers(monkeypatch, overload)
+    findings = compare(tmp_path)
+    assert rounds == [["Raft", "Dynamo"], ["Raft"], ["Dynamo"]]
+    assert findings.verdict == "valid"
+    assert [str(path) for path in tmp_path.glob("2*")] == [findings.folder]
+
+
+@pytest.mark.parametrize(("share", "count"), [("nodes_waited_share", 3), ("disk_stalled_share", 5)])
+def test_a_machine_that_stays_busy_blames_no_system(share, count, tmp_path, monkeypatch):
+    rounds = imitate_drivers(monkeypatch, lambda history: setattr(history.machine, share, 0.5))
+    assert (compare(tmp_path).verdict, len(rounds)) == ("unknown", count)
+
+
+def test_a_violation_in_a_busy_round_is_kept(tmp_path, monkeypatch):
+    def lose_data(history):
+        history.machine.nodes_waited_share = 0.5
+        for operation in history.operations:
+            operation.seen = []
+
+    rounds = imitate_drivers(monkeypatch, lose_data)
+    assert (compare(tmp_path).verdict, len(rounds)) == ("violated", 1)
+
+
+@pytest.mark.long
+def test_later_rounds_shrink_only_after_a_second_busy_one(tmp_path, monkeypatch):
+    def overload(history):
+        history.machine.nodes_waited_share = 0.5 * len(history.machine.concurrent_with)
+
+    rounds = imitate_drivers(monkeypatch, overload)
+    runs = [PlannedRun(scenario(), 1, ["leader"], real=True, turn=n // 2) for n in range(6)]
+    assert [run for run, _ in Batch(tmp_path).execute(runs)] == runs
+    assert [*map(len, rounds)] == [2, 1, 1, 2, 1, 1, 1, 1]
+
+
+@pytest.mark.parametrize("serial", [False, True])
+def test_the_report_says_what_ran_together(serial, tmp_path, monkeypatch):
+    rounds = imitate_drivers(monkeypatch)
+    text = describe_sharing(compare(tmp_path, serial=serial).sides.values())
+    assert len(rounds) == 1 + serial
+    assert text.startswith("Raft and Dynamo ran at the same time") is not serial
+    assert text in (tmp_path / "latest/report.html").read_text()

@@ -82,7 +82,7 @@ class Drivers:
         for side, (plan, folder) in sides.items():
             process, source = self._assign(side), source_of(side, [*sides], self._sources)
             followed = followed_faults(side, source) if source else []
-            keeps = bool(wanted) and wanted[side.cluster_identity] > 0
+            keeps = wanted[side.cluster_identity] > 0
             job = Job(
                 None if side.starts_database else plan,  # an adapter's settings may not pickle
                 side.family,
@@ -106,7 +106,15 @@ class Drivers:
             # The end of its namespaces removes whatever a database has left.
             if each.driver.for_database and each.driver.cluster is None:
                 each.driver.close()
+        if self._clusters and not self.is_interrupted:
+            self._start_ahead(upcoming)
         return {side: outcome for side, outcome in zip(sides, outcomes, strict=True) if outcome}
+
+    def _start_ahead(self, upcoming: Sequence[Side]) -> None:
+        """Let further drivers import their modules while this process analyses the round."""
+        needed = sum(not (side.starts_database or side.needs_this_process) for side in upcoming)
+        running = sum(process.is_alive and not process.for_database for process in self._processes)
+        self._processes += (DriverProcess(for_database=False) for _ in range(needed - running))
 
     def _assign(self, side: Side) -> DriverProcess:
         if side not in self._assigned:

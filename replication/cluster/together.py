@@ -92,8 +92,8 @@ async def execute_together(
 
     for each in assignments:
         watch_connection(each.driver.connection, partial(deliver, each))
-        each.driver.send(each.job)
     coordinator = _Coordinator(assignments)
+    coordinator.send_jobs()
     try:
         while len(coordinator.outcomes) < len(assignments):
             try:
@@ -116,9 +116,18 @@ class _Coordinator:
         self.is_interrupted = False
         self._assignments = assignments
         self._starting = set(assignments)
+        self._unsent = [*assignments]
+
+    def send_jobs(self) -> None:
+        """Start the new clusters first, or the runs on the others would count idle traffic."""
+        awaits_new_cluster = any(not each.job.reuses_cluster for each in self._starting)
+        for each in [*self._unsent]:
+            if not (each.job.reuses_cluster and awaits_new_cluster):
+                self._unsent.remove(each)
+                each.driver.send(each.job)
 
     def interrupt(self) -> None:
-        self.is_interrupted = True
+        self.is_interrupted, self._unsent = True, []
         for each in self._assignments:
             each.driver.stop()
 
@@ -145,15 +154,23 @@ class _Coordinator:
         return [each for each in self._assignments if each.source is source]
 
     def _stop_waiting_for(self, assignment: Assignment) -> None:
-        if self._starting == {assignment}:
+        was_last = self._starting == {assignment}
+        self._starting.discard(assignment)
+        self.send_jobs()
+        if was_last:
             start = Start(time.monotonic_ns() + LEAD_IN_NS)
             for each in self._assignments:
                 each.driver.send(start)
-        self._starting.discard(assignment)
+        if not self._starting:
+            self._release_followers()
+
+    def _release_followers(self) -> None:
+        """Let the clusters whose source has ended choose the nodes of their faults themselves."""
+        for each in self._assignments:
+            if each.source in self.outcomes and each not in self.outcomes:
+                for number in each.job.followed_faults:
+                    each.driver.send(FaultTarget(number, None))
 
     def _finish(self, assignment: Assignment, outcome: SideOutcome | None) -> None:
         self.outcomes[assignment] = outcome
         self._stop_waiting_for(assignment)
-        for follower in self._followers(assignment):
-            for number in follower.job.followed_faults:
-                follower.driver.send(FaultTarget(number, None))

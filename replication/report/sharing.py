@@ -15,6 +15,8 @@ def describe_sharing(sides: Iterable[SideFindings]) -> str:
         if len(rounds) == 1 and len(together) == len(measured):
             titles = [together[0].title, *together[0].machine.concurrent_with]
             subject = f"{join_names(titles, None)} ran at the same time"
+        elif len(together) == len(measured):
+            subject = f"Up to {max(map(len, rounds))} clusters ran at the same time"
         else:
             subject = (
                 f"In {len(together)} of {len(measured)} measured runs, up to "

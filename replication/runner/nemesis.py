@@ -184,10 +184,7 @@ class Nemesis:
     async def inject(self, fault: PlannedFault) -> None:
         """Resolve a fault's targets and inject it; return once it is in effect."""
         record = self._add_record(fault)
-        earlier = self._first_side_faults.get(fault.number)
-        if self._lockstep is not None:
-            earlier = earlier or await self._lockstep.followed_fault(fault.number)
-        resolution = await self._resolve(fault, record, earlier)
+        resolution = await self._resolve(fault, record)
         if self._lockstep is not None:
             self._lockstep.announce(fault.number, resolution[0] if resolution else None)
         if resolution is not None:
@@ -311,7 +308,7 @@ class Nemesis:
     # Targets.
 
     async def _resolve(
-        self, fault: PlannedFault, record: FaultRecord, earlier: ResolvedFault | None
+        self, fault: PlannedFault, record: FaultRecord
     ) -> tuple[ResolvedFault, NodeId | None] | None:
         """Resolve a fault's target to nodes, and return the resolved fault and the current leader.
 
@@ -324,10 +321,12 @@ class Nemesis:
             half_ns = (fault.at_ns + fault.until_ns) // 2
             give_up_ns = max(give_up_ns, self._load_start_ns + half_ns)
             give_up_ns = min(give_up_ns, self._load_start_ns + fault.until_ns)
-        rng = self._plan.fault_rng(fault)
+        rng, earlier = self._plan.fault_rng(fault), self._first_side_faults.get(fault.number)
         timeout_s = STATUS_TIMEOUT_S
         while True:
             view = await self._cluster_view(fault, timeout_s)
+            if self._lockstep is not None:  # the other cluster has taken its view meanwhile
+                earlier = earlier or await self._lockstep.followed_fault(fault.number)
             # On a busy machine the leader may need longer to say that it leads.
             timeout_s = min(2 * timeout_s, VIEW_TIMEOUT_S_MAX)
             try:

@@ -89,7 +89,8 @@ class _TrialRunner:
         self, folder: Path, on_progress: Callable[[str], None], pool: Workers | None, seed: int
     ) -> None:
         self._folder, self._on_progress, self._is_real = folder, on_progress, pool is None
-        self._batch = Batch(folder, pool, save=self._postpone_saving)
+        # Latencies are compared with absolute limits, so no other cluster may raise them.
+        self._batch = Batch(folder, pool, save=self._postpone_saving, serial=True)
         self._first_seed = seed
         self._trials: dict[str, list[Trial]] = {}  # by the text of the scenario file
         self._file_stems: Counter[str] = Counter()

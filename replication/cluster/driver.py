@@ -24,6 +24,7 @@ import uvloop
 from replication.backends.registry import load_addon, load_backend
 from replication.cluster.driver_messages import Job, SideResult, watch_connection
 from replication.cluster.execute import create_system, execute_side
+from replication.cluster.fork_servers import keeping_fork_servers
 from replication.cluster.reuse import ReusableSystem, ReusedProcessSystem, has_recovered
 from replication.errors import ReplicationError
 from replication.plan.plan import Plan
@@ -130,7 +131,8 @@ def main() -> NoReturn:
     gc.freeze()
 
     async def serve() -> None:
-        await _Driver(parent).serve()
+        with keeping_fork_servers():
+            await _Driver(parent).serve()
 
     uvloop.run(serve())
     # Everything has ended. Finalising the interpreter would only cost time.

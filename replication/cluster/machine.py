@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from replication.cluster.cores import choose_cores, cores_kept_awake
+from replication.cluster.fork_servers import open_fork_server
 from replication.cluster.ports import ClientAccess, ReservedPorts
 from replication.cluster.process import ForkServerProcess, NodeProcess
 from replication.host.config import (
@@ -127,8 +128,8 @@ class LocalMachine:
     async def open(self, on_failure: Callable[[NodeFailed], None]) -> dict[NodeId, NodeAddresses]:
         self._on_failure = on_failure
         # Start the zygote early: its imports take as long as the rest of the startup.
-        self._zygote = ForkServerProcess(self._backend, self._folder, self._is_temporary)
-        self._resources.callback(self._zygote.close)  # kills the nodes that are left
+        zygote = open_fork_server(self._backend, self._folder, self._is_temporary)
+        self._zygote = self._resources.enter_context(zygote)
         if self._cpu_share < 1:
             cores = choose_cores(len(self.nodes) * self._cpu_share)
             self._resources.enter_context(cores_kept_awake(cores))

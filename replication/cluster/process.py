@@ -86,7 +86,7 @@ class ForkServerProcess:
         fork server deletes a temporary folder when it is closed, or when this process is killed.
         """
         self._backend = backend
-        self._folder = folder
+        self.folder = folder
         self._loop = asyncio.get_running_loop()
         self._pending_forks: deque[_ForkRequest] = deque()
         self._children: dict[int, ForkedProcess] = {}
@@ -111,6 +111,11 @@ class ForkServerProcess:
     def pid(self) -> int:
         return self._process.pid
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether the fork server is running and has no node."""
+        return self._process.poll() is None and not (self._children or self._pending_forks)
+
     async def fork(self, node: str, log: Path) -> ForkedProcess:
         """Start a node, with its standard error appended to ``log``, or raise ForkFailed."""
         with contextlib.ExitStack() as theirs, contextlib.ExitStack() as ours:
@@ -123,8 +128,9 @@ class ForkServerProcess:
             (stdin, own_stdin), (own_stdout, stdout) = streams
             os.set_blocking(own_stdout, False)
             stderr = theirs.enter_context(log.open("ab")).fileno()
+            path = os.fsencode(self.folder.resolve() / node)
             try:
-                socket.send_fds(self._socket, [node.encode()], [stdin, stdout, stderr])
+                socket.send_fds(self._socket, [path], [stdin, stdout, stderr])
             except OSError as error:
                 raise ForkFailed(f"the fork server has exited: {error}") from None
             request = _ForkRequest(self._loop.create_future(), own_stdin, own_stdout)

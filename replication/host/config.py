@@ -105,7 +105,7 @@ STORE_MARKER_FILE = "store.made"  # marker next to the store: records that a sto
 EVENTS_FILE = "events.jsonl"
 PROGRESS_FILE = "progress.jsonl"
 
-FORK_MESSAGE_BYTES_MAX = 256  # bytes of one message between a launcher and the fork server
+FORK_MESSAGE_BYTES_MAX = 4096  # of one message between a launcher and the fork server: a path
 TEMPORARY = "--temporary"  # the fork server's option to delete the nodes' folder at its end
 
 SYNC_ALWAYS = "always"  # a write is synced to disk before any dependent effect is performed

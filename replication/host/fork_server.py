@@ -8,7 +8,7 @@ none is created before the fork.
 
 DESCRIPTOR is one end of a Unix socket pair (SOCK_SEQPACKET). Its messages are:
 
-    NODE, and three descriptors    start the node of FOLDER/NODE/config.json, with these as its
+    PATH, and three descriptors    start the node of PATH/config.json, with these as its
                                    standard input, output and error (``replication.host.config``)
     forked PID, and a pidfd        the reply; one per request, in request order
     refused REASON                 the reply when the operating system is out of resources
@@ -43,7 +43,7 @@ from replication.portability import die_with_launcher
 _PR_SET_NAME = 15
 
 
-def main(descriptor: int, backend: str, folder: Path) -> None:
+def main(descriptor: int, backend: str) -> None:
     """Fork a node for each request on the socket ``descriptor``, until it is closed."""
     launcher = socket.socket(fileno=descriptor)
     _preload_modules(backend)
@@ -56,11 +56,11 @@ def main(descriptor: int, backend: str, folder: Path) -> None:
                 events.unregister(ready)
                 _send_to_launcher(launcher, b"ended %d %d" % _reap_node(nodes, ready))
                 continue
-            node, streams = _receive_request(launcher)
-            if not node:
+            folder, streams = _receive_request(launcher)
+            if not folder:
                 _kill_nodes(nodes)
                 return
-            if pidfd := _fork_node(launcher, nodes, folder / node / CONFIG_FILE, streams):
+            if pidfd := _fork_node(launcher, nodes, Path(folder, CONFIG_FILE), streams):
                 events.register(pidfd, select.POLLIN)
 
 
@@ -118,12 +118,12 @@ def _run_node_in_child(
 
 
 def _receive_request(launcher: socket.socket) -> tuple[str, list[int]]:
-    """Return a node's name and its stdio descriptors, or no name if the socket is closed."""
+    """Return a node's folder and its stdio descriptors, or no folder if the socket is closed."""
     try:
         request, streams, _, _ = socket.recv_fds(launcher, FORK_MESSAGE_BYTES_MAX, 3)
     except OSError:
         return "", []
-    return request.decode(), streams
+    return os.fsdecode(request), streams
 
 
 def _send_to_launcher(launcher: socket.socket, message: bytes, *descriptors: int) -> None:
@@ -151,7 +151,7 @@ if __name__ == "__main__":
     is_temporary = TEMPORARY in sys.argv[4:]
     if not is_temporary:
         die_with_launcher()
-    main(int(sys.argv[1]), sys.argv[2], Path(sys.argv[3]))
+    main(int(sys.argv[1]), sys.argv[2])
     if is_temporary:
         shutil.rmtree(sys.argv[3], ignore_errors=True)
     # Everything has ended. Finalising the interpreter would only cost time.

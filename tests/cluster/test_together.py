@@ -132,6 +132,20 @@ def test_the_sides_of_a_run_overlap_and_have_the_fault_on_the_same_node(tmp_path
     assert None not in [each.machine.disk_stalled_share for each in both]
 
 
+def test_a_new_cluster_has_new_nodes_from_the_same_fork_server(tmp_path, room):
+    runs, parents = [row(w, "fault=[]", "run.duration=300ms", f"w={w}")[1] for w in (2, 3)], {}
+
+    def note_parents(run, progress):
+        if progress.stage is Stage.LOADING:
+            parents.update({p: stat[1] for p in pids(tmp_path) if (stat := process_stat(p))})
+
+    batch = Batch(tmp_path, clusters=tmp_path / "clusters", on_run_progress=note_parents)
+    assert [findings.verdict for _, findings in batch.execute(runs)] == ["valid"] * 2
+    [fork_server] = set(parents.values())
+    assert len(parents) == 6
+    assert not process_stat(int(fork_server))
+
+
 @pytest.mark.parametrize("victim", ["node", "driver"])
 def test_a_death_on_one_side_spares_the_other_and_the_next_run(victim, tmp_path, room):
     runs, killed = [*row(1), *row(2, "fault=[]", "run.duration=300ms")], []

@@ -7,8 +7,7 @@ brackets or quotes is part of a value.
 """
 
 import sys
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from collections.abc import Sequence
 from math import prod
 from pathlib import Path
 from typing import Any, NoReturn
@@ -41,11 +40,11 @@ from replication.cli.options import (
     side_option,
 )
 from replication.cli.overrides import warn_of_unused_settings, warn_of_unused_systems
+from replication.cli.progress import scenario_progress
 from replication.cli.suggestions import corrected_command
 from replication.errors import ConfigError
 from replication.portability import require_linux, require_open_files, sigterm_interrupts
 from replication.protocol import Family
-from replication.runner.execute import Progress, ProgressCallback, Stage
 
 run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
     click.argument("scenarios", nargs=-1, metavar="[SYSTEM...] [SUITE | SCENARIO...]"),
@@ -291,46 +290,11 @@ def run_and_report(planned: Sequence[PlannedRun], options: dict[str, Any]) -> No
 
     warn_of_unused_systems(options, {side for run in planned for side in run.families})
     warn_of_unused_settings([run.scenario for run in planned])
-    with sigterm_interrupts(), _progress_line(planned, options["quiet"]) as (on_progress, advance):
+    progress = scenario_progress(planned, options["quiet"])
+    with sigterm_interrupts(), progress as (on_progress, advance):
         batch = Batch(options["runs"], options.get("workers"), on_progress)
         batch.serial = options.get("serial", False)
         runs, interrupted = batch.execute_sweep(planned, advance)
     page = write_comparison(options["runs"], runs) if len(runs) > 1 else None
     open_if_requested(page or Path(runs[0].folder or "", PAGE))
     print_findings(runs, options["output"], options["full"], page, interrupted, options["quiet"])
-
-
-@contextmanager
-def _progress_line(
-    planned: Sequence[PlannedRun], quiet: bool
-) -> Iterator[tuple[ProgressCallback, Callable[[], None]]]:
-    """Yield the callbacks for a real run's progress and for a finished run.
-
-    They update one line of standard error if that is a terminal. The line is erased at the end.
-    """
-    from rich import progress as bars
-
-    console = Console(stderr=True)
-    line = bars.Progress(
-        bars.SpinnerColumn("line"),
-        bars.TimeElapsedColumn(),
-        *([bars.TextColumn("{task.completed} of {task.total} runs,")] if len(planned) > 1 else []),
-        bars.TextColumn("{task.description}", markup=False),
-        console=console,
-        transient=True,
-    )
-    task = line.add_task("starting" if planned[0].real else "simulating", total=len(planned))
-    with line if console.is_interactive and not quiet else nullcontext():
-        yield (
-            lambda progress: line.update(task, description=format_progress(progress)),
-            lambda: line.advance(task),
-        )
-
-
-def format_progress(progress: Progress) -> str:
-    text = f"{progress.family.value}: {progress.stage.value}"
-    if progress.stage is Stage.LOADING:
-        text += f" {progress.elapsed_ns / 1e9:.1f} of {progress.total_ns / 1e9:g} s"
-    if progress.ok or progress.fail or progress.unknown:
-        text += f", {progress.ok:,} ok, {progress.fail:,} failed, {progress.unknown:,} unknown"
-    return f"{text}; {progress.fault}" if progress.fault else text

@@ -2,9 +2,7 @@
 
 import json
 import sys
-import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -12,7 +10,6 @@ from typing import Any, NoReturn
 
 import click
 from rich.console import Console
-from rich.progress import BarColumn, Progress, TextColumn
 
 from replication.backends.registry import load_addon
 from replication.batch.dask_cluster import dask_client
@@ -20,20 +17,20 @@ from replication.batch.runs import split_values
 from replication.cli.arguments import refuse_databases, require_installed
 from replication.cli.browser import open_if_requested
 from replication.cli.exit_codes import exit_code
-from replication.cli.options import CSV, JSON, MARKDOWN
+from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.overrides import warn_of_unused_settings, warn_of_unused_systems
+from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.protocol import Family
 from replication.report import run_directory
 from replication.report.spreadsheet import rows_as_csv
 from replication.suite.cases import Case, Request, plan_cases
 from replication.suite.compose import compose, compose_markdown
-from replication.suite.execute import SuiteProgress
 from replication.suite.inputs import changed_inputs, digest_inputs
 from replication.suite.pipeline import execute_suite, make_request, metric_rows, start_suite
 from replication.suite.results import Results, read_results, start_results
 from replication.suite.schema import SEEDS_MAX, Suite
-from replication.suite.terminal import print_answer
+from replication.suite.terminal import AnswerPrinter
 from replication.wording.phrases import join_names
 
 NODES = "cluster.nodes="
@@ -49,17 +46,19 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
     for override in results.request.overrides:
         if override.startswith(NODES):
             results.warnings.append(f"This run sets {override}; the text may give other sizes.")
+    output, full = options["output"], options["full"]
+    display = SuiteDisplay(results, prints_rows=output == TEXT and not full, quiet=options["quiet"])
     errors, interrupted = execute_suite(
         command,
         folder,
         results,
         cases,
-        _progress_bar(options["quiet"]),
+        display,
         partial(click.echo, err=True),
         workers=options.get("workers"),
         resume=bool(options["resume"]),
     )
-    print_results(results, folder, options["output"], errors, interrupted, full=options["full"])
+    print_results(results, folder, output, errors, interrupted, full=full, printer=display.printer)
 
 
 def _start(request: Request, options: dict[str, Any]) -> tuple[Path, Results, list[Case]]:
@@ -201,32 +200,6 @@ def _request(command: str, families: Sequence[Family], options: dict[str, Any]) 
     return make_request(command, names, families, systems, overrides, hosts=hosts, **choices)
 
 
-@contextmanager
-def _progress_bar(quiet: bool) -> Iterator[Callable[[SuiteProgress], None]]:
-    """Yield a callback that shows the remaining time: as a bar, or in a log at every third."""
-    console = Console(stderr=True, quiet=quiet)
-    columns = BarColumn(20), TextColumn("{task.description}", markup=False)
-    bar = Progress(*columns, console=console, transient=True, disable=not console.is_terminal)
-    task = bar.add_task("starting")
-    started, lines = time.monotonic(), 0
-
-    def on_progress(progress: SuiteProgress) -> None:
-        nonlocal lines
-        elapsed_s = time.monotonic() - started
-        left_s = progress.seconds_left()
-        text = (
-            f"{progress.done} of {progress.total} runs, about {5 * round(left_s / 5) or 5} s left: "
-            f"{progress.activity}"
-        )
-        bar.update(task, description=text, completed=elapsed_s, total=elapsed_s + left_s)
-        if not console.is_terminal and lines < 3 and progress.done >= lines * progress.total / 3:
-            console.print(text, markup=False, highlight=False, soft_wrap=True)
-            lines += 1
-
-    with bar:
-        yield on_progress
-
-
 def print_results(
     results: Results,
     folder: Path,
@@ -235,6 +208,7 @@ def print_results(
     interrupted: bool = False,
     *,
     full: bool = False,
+    printer: AnswerPrinter | None = None,
 ) -> NoReturn:
     """Print a suite's results in one of the output formats, and exit with their code."""
     if output == JSON:
@@ -244,7 +218,8 @@ def print_results(
     elif output == MARKDOWN:
         sys.stdout.write(compose_markdown(compose(results), full=full))
     else:
-        print_answer(results, folder / run_directory.PAGE, Console(), full=full)
+        printer = printer or AnswerPrinter(results, Console())
+        printer.print_answer(folder / run_directory.PAGE, full=full)
     for error in errors:
         click.echo(f"the run failed: {error}", err=True)
     raise SystemExit(int(exit_code(results.verdict, errors, interrupted)))

@@ -14,6 +14,7 @@
     compose     the report: conclusion, overview table and one section for each topic
     folder      writes the report, and decides which files of the runs are kept
     pipeline    all these steps in order, for the command line and for Python
+    text_grid   a table with fixed columns, whose rows can be printed one by one
     terminal    the same results as text, printed as they finish
 
 ``docs/suites.md`` describes the file format.

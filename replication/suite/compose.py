@@ -7,6 +7,7 @@ that the numbers link to, so the page needs no other file.
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from replication.portability import shell_join
 from replication.report.caveats import queueing_warning, self_reported_power_loss_warning
 from replication.report.documents.conflicts import conflict_blocks, key_history_blocks
 from replication.report.documents.failover import MAIN_METRIC, failover_blocks
@@ -36,6 +37,7 @@ from replication.report.hosts import host_blocks
 from replication.report.sharing import describe_sharing
 from replication.suite.charts import draw_chart, metrics_shown
 from replication.suite.claims import claims_about_the_systems
+from replication.suite.load import DEFAULT_SUITE
 from replication.suite.results import Results
 from replication.suite.schema import ResultTable, SectionTable, StatementTable
 from replication.suite.sections import cases_named_by
@@ -43,6 +45,7 @@ from replication.suite.text import conclusion_lines, true_statement
 from replication.suite.verdicts import claims_table, count_verdicts, evidence_lines, judge_claims
 
 RUNS_ANCHOR = "runs"  # of the list of all runs
+REPRODUCE, SEE_ALSO = "Reproduce", "See also"
 _REPORT_METRICS = {
     "failover": (MAIN_METRIC, "write-outage", "lost-writes"),
     "conflicts": ("lost-elements", "lost-increments", "updates-completed", "update-p99"),
@@ -82,8 +85,18 @@ def compose(results: Results) -> Document:
     machines = "the machines listed above" if results.request.hosts else "one machine"
     runs = [Paragraph(_SOURCES.format(machines=machines)), *_runs(results)]
     blocks.append(Details("Every run and its command", runs, RUNS_ANCHOR))
-    blocks += (Command(command, "See also") for command in suite.see_also)
-    return Document(suite.title, [*blocks, Command(results.command, "Reproduce")])
+    blocks += see_also_commands(results)
+    return Document(suite.title, [*blocks, Command(results.command, REPRODUCE)])
+
+
+def see_also_commands(results: Results) -> Iterator[Block]:
+    """Yield the commands that run the suites of ``see_also`` with the same systems."""
+    request = results.request
+    verb = "compare" if request.real else "simulate"
+    for name in results.suite.see_also:
+        names = [] if name == DEFAULT_SUITE else [name]
+        words = ["replication", verb, *names, *request.systems.values()]
+        yield Command(shell_join(words), SEE_ALSO)
 
 
 def without_details(document: Document) -> Document:

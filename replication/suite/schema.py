@@ -220,7 +220,7 @@ class Suite(Section):
     diagram: bool = False  # the report shows the two designs next to its conclusions
     summary: ChartTable | None = None  # it is measured first; by default the included figure
     figure: ChartTable | None = None
-    see_also: list[str] = Field(default_factory=list)  # commands, printed at the end
+    see_also: list[str] = Field(default_factory=list)  # suites or scenarios to run next
     seeds: int = Field(default=3, ge=1, le=SEEDS_MAX)
     stretch: bool = False  # the times in ``set`` do not turn a scenario's ``run.stretch`` off
     experiment: list[ExperimentTable] = Field(default_factory=list)

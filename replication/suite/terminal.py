@@ -1,7 +1,6 @@
 """The short answer of a suite, for a terminal or a notebook."""
 
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
+from collections.abc import Iterable, Iterator, Sequence, Set
 from pathlib import Path
 
 from rich.console import Console
@@ -13,75 +12,127 @@ from replication.report.documents.model import (
     Command,
     Details,
     Heading,
+    Line,
     Paragraph,
     Span,
     Table,
 )
-from replication.report.documents.terminal import blocks_to_text, print_blocks
+from replication.report.documents.terminal import WIDTH_MAX, print_blocks, print_lines
 from replication.report.hosts import describe_hosts
+from replication.suite.charts import draw_chart
 from replication.suite.claims import Outcome
 from replication.suite.compose import (
+    REPRODUCE,
     RUNS_ANCHOR,
+    SEE_ALSO,
     compose,
-    main_figure,
     section_blocks,
+    see_also_commands,
+    skipped_sections,
     warning_blocks,
 )
 from replication.suite.results import Results
+from replication.suite.schema import ChartTable
 from replication.suite.text import conclusion_lines
+from replication.suite.text_grid import TextGrid, control_notes, text_grid
 from replication.suite.verdicts import count_verdicts, judge_claims, verdict_reason
 
-LINES_MAX = 37  # leaves room for three lines of progress in a log
 _WARNINGS_MAX = 2
 
 
-def print_answer(results: Results, page: Path, console: Console, *, full: bool = False) -> None:
-    """Print as much of the answer as fits in ``LINES_MAX`` lines; with ``full``, every table."""
-    if full:
-        *blocks, _ = compose(results).blocks
-        blocks = [b for b in blocks if not (isinstance(b, Details) and b.anchor == RUNS_ANCHOR)]
-        print_blocks([*blocks, *_footer(results, page)], console)
-        return
-    parts, footer = [*_answer_parts(results)], _footer(results, page)
-    omitted = Paragraph([Span("The report has more; --full prints it.", "note")])
-    blocks = [*chain(*parts), *footer]
-    while len(parts) > 1 and blocks_to_text(blocks, console.width).count("\n") > LINES_MAX:
-        parts.pop()
-        blocks = [*chain(*parts), omitted, *footer]
-    print_blocks(blocks, console)
+class AnswerPrinter:
+    """Prints the answer of a suite, and before that the final rows of its main tables."""
+
+    def __init__(self, results: Results, console: Console) -> None:
+        self.console = console
+        self._results = results
+        self._width = min(console.width, WIDTH_MAX)
+        self._charts = [chart for chart in results.suite.main_charts if chart.kind == "grid"]
+        self._printed: list[Sequence[Line]] = [[] for _ in self._charts]
+
+    def grids(self, pending: Set[str] = frozenset()) -> list[TextGrid]:
+        """Return the main tables. ``pending`` has the cases that still wait for a run."""
+        return [text_grid(chart, self._results, self._width, pending) for chart in self._charts]
+
+    def print_final_lines(self, position: int, grid: TextGrid) -> None:
+        """Print the new final lines of the table at ``position`` of ``grids``.
+
+        A printed row changes if simulations replace measurements. The table is then printed again
+        when it is complete.
+        """
+        printed, final = self._printed[position], grid.lines[: grid.final_count]
+        if final[: len(printed)] == printed:
+            new = final[len(printed) :]
+        else:
+            new = [[], *final] if grid.is_complete else []
+        if new:
+            print_lines([*new, []] if grid.is_complete else new, self.console)
+            self._printed[position] = final
+
+    def print_answer(self, page: Path, *, full: bool = False) -> None:
+        """Print all that has not been printed yet; with ``full``, every table of the report."""
+        results, console = self._results, self.console
+        if full:
+            blocks = [b for b in compose(results).blocks if not _is_left_out_of_full(b)]
+            print_blocks([*blocks, *_footer(results, page)], console)
+            return
+        grids = self.grids()
+        # In a terminal the main figure follows the text, so that it stays on a small screen.
+        ends_with_grid = console.is_terminal and grids and not self._printed[-1]
+        for position, grid in enumerate(grids[:-1] if ends_with_grid else grids):
+            self.print_final_lines(position, grid)
+        others = [chart for chart in results.suite.main_charts if chart.kind != "grid"]
+        print_blocks(_findings(results, others), console)
+        if ends_with_grid:
+            print_lines([[], *grids[-1].lines], console)
+        controls = " ".join(n for chart in self._charts[-1:] for n in control_notes(chart, results))
+        notes = [Paragraph(controls, "warning")] if controls else []
+        print_blocks([*notes, *_caveats(results), *_footer(results, page)], console)
 
 
 def answer_blocks(results: Results) -> list[Block]:
-    """Return the warnings, the conclusions, the main figure and the claims that did not hold."""
-    return [*chain(*_answer_parts(results))]
+    """Return the warnings, the conclusions, the main tables and the claims that did not hold."""
+    return [*_caveats(results), *_findings(results, results.suite.main_charts)]
 
 
-def _answer_parts(results: Results) -> Iterator[Sequence[Block]]:
-    """Yield the parts of the answer, the most important first."""
+def _is_left_out_of_full(block: Block) -> bool:
+    is_footer = isinstance(block, Command) and block.label in (REPRODUCE, SEE_ALSO)
+    return is_footer or (isinstance(block, Details) and block.anchor == RUNS_ANCHOR)
+
+
+def _caveats(results: Results) -> Iterator[Block]:
+    """Yield the warnings, the machines, and the sections that could not run."""
     warnings = [*warning_blocks(results)]
     if len(warnings) > _WARNINGS_MAX + 1:
         more = f"The report has {len(warnings) - _WARNINGS_MAX} more warnings."
         warnings[_WARNINGS_MAX:] = [Paragraph(more, "warning")]
-    yield warnings
+    yield from warnings
     if place := describe_hosts(results.measured_sides()):
-        yield [Paragraph([Span(place, "note")])]
-    yield from ([Paragraph(line, "conclusion")] for line in conclusion_lines(results))
-    if figure := main_figure(results):
-        yield _summary([figure])
+        yield Paragraph([Span(place, "note")])
+    if skipped := skipped_sections(results):
+        yield Paragraph(f"Not run (see the report): {'; '.join(s.title for s in skipped)}")
+
+
+def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]:
+    """Yield the conclusions, ``charts`` and the claims; without a figure, also each section."""
+    yield from (Paragraph(line, "conclusion") for line in conclusion_lines(results))
+    yield from _summary(filter(None, (draw_chart(chart, results) for chart in charts)))
+    has_figure = results.suite.figure is not None
     if judged := judge_claims(results.suite.section, results):
-        yield [Heading(count_verdicts(judged))]
-        for each in judged:
-            reason = verdict_reason(each, results)
-            if each.verdict.outcome is Outcome.DID_NOT_HOLD:
-                yield [Bullets([[Span("✘ ", "failed"), Span(f"{each.claim.text} "), *reason]])]
-            elif each.verdict.outcome is Outcome.ONLY_IF and not figure:
-                lead = Span(f"{each.claim.text} Only if ")
-                yield [Bullets([[Span("○ ", "unclear"), lead, *reason, Span(".")]])]
-    for section in () if figure else results.suite.section:
-        yield _summary(section_blocks(section, results))
-    held = [each for each in judged if each.verdict.outcome is Outcome.HELD]
-    if held and not figure:
-        yield [Bullets([[Span("✔ ", "held"), Span(each.claim.text)] for each in held])]
+        yield Heading(count_verdicts(judged))
+    for each in judged:
+        reason, outcome = verdict_reason(each, results), each.verdict.outcome
+        if outcome is Outcome.DID_NOT_HOLD:
+            yield Bullets([[Span("✘ ", "failed"), Span(f"{each.claim.text} "), *reason]])
+        elif outcome is Outcome.ONLY_IF and not has_figure:
+            lead = Span(f"{each.claim.text} Only if ")
+            yield Bullets([[Span("○ ", "unclear"), lead, *reason, Span(".")]])
+        elif outcome is Outcome.HELD and not has_figure:
+            yield Bullets([[Span("✔ ", "held"), Span(each.claim.text)]])
+    skipped = skipped_sections(results)
+    for section in () if has_figure else results.suite.section:
+        if section not in skipped:
+            yield from _summary(section_blocks(section, results))
 
 
 def _summary(blocks: Iterable[Block]) -> list[Block]:
@@ -95,5 +146,7 @@ def _summary(blocks: Iterable[Block]) -> list[Block]:
     ]
 
 
-def _footer(results: Results, page: Path) -> list[Block]:
-    return [Command(str(page), "Report"), Command(results.command, "Reproduce")]
+def _footer(results: Results, page: Path) -> Iterator[Block]:
+    yield Command(str(page), "Report")
+    yield Command(results.command, REPRODUCE)
+    yield from see_also_commands(results)

@@ -166,7 +166,7 @@ def test_a_measured_run_is_not_compared_with_a_simulated_one(results):
 
 
 def test_no_outage_never_stands_alone(results):
-    figure = results.series["pause.leader"].figure("write-outage")
+    figure = results.series["crash.paused"].figure("write-outage")
     writes = figure.median.run.side.availability["writes"]
     writes.unserved = 7
     assert figure.number().text == f"no outage, 7 of {writes.due} writes failed or timed out"

@@ -160,7 +160,9 @@ def _covering_cell(column: Column, runs: Sequence[Run]) -> GridCell:
         verdicts = [run.side.findings[column.metric].verdict for run in checked]
         worst = worst_verdict(verdicts)
         run = checked[verdicts.index(worst)]
-        return GridCell(replace(_VERDICTS[worst], href=run.href, tooltip=run.command))
+        verdict = replace(_VERDICTS[worst], href=run.href, tooltip=run.command)
+        is_guaranteed = run.side.findings[column.metric].promised
+        return GridCell(verdict if is_guaranteed else replace(verdict, style="strong"))
     return GridCell(Span("does not apply" if runs else "not run", "note"))
 
 

@@ -19,6 +19,7 @@ from replication.report.documents.model import (
     Command,
     Details,
     Heading,
+    Line,
     Paragraph,
     Span,
     Table,
@@ -52,10 +53,37 @@ def print_blocks(blocks: Iterable[Block], console: Console | None = None) -> Non
         if line.strip() or not was_empty:
             text += line.rstrip(" ") + "\n"
         was_empty = not line.strip()
-    if "utf" not in console.encoding.lower():
-        text = text.translate(_ASCII).encode(console.encoding, "replace").decode(console.encoding)
-    console.file.write(text)
+    _write(text, console)
+
+
+def print_lines(lines: Iterable[Line], console: Console) -> None:
+    """Print lines that are already laid out, without wrapping them."""
+    with console.capture() as capture:
+        for line in lines:
+            console.print(render_lines([line], console), overflow="ignore", crop=False)
+    _write(capture.get(), console)
+
+
+def render_lines(lines: Iterable[Line], console: Console) -> rich.text.Text:
+    """Return lines for ``console``, which crops them at its edge."""
+    text = rich.text.Text(no_wrap=True, overflow="crop")
+    for number, line in enumerate(lines):
+        text.append("\n" if number else "")
+        for span in line:
+            printable = _encodable(escape_unprintable(span.text), console)
+            text.append(printable, _STYLES.get(span.style, ""))
+    return text
+
+
+def _write(text: str, console: Console) -> None:
+    console.file.write(_encodable(text, console))
     console.file.flush()
+
+
+def _encodable(text: str, console: Console) -> str:
+    if "utf" in console.encoding.lower():
+        return text
+    return text.translate(_ASCII).encode(console.encoding, "replace").decode(console.encoding)
 
 
 def blocks_to_text(blocks: Iterable[Block], width: int = WIDTH_MAX) -> str:

@@ -1,0 +1,157 @@
+"""A grid as lines of text, which can be printed while its results arrive.
+
+The widths of the columns follow from their headings and metrics, and not from the values. So a row
+that is printed early is aligned with the later ones.
+"""
+
+import textwrap
+from collections.abc import Iterator, Sequence, Set
+from dataclasses import dataclass, replace
+from itertools import groupby
+
+from replication.analysis.metrics.lookup import NO_OUTAGE
+from replication.plan.metrics import Unit, metric_unit
+from replication.report.documents.grid import Column, Row, comparable_rows, value_cells
+from replication.report.documents.model import Line, Span, Style
+from replication.report.documents.tables import source_note
+from replication.report.formats import NO_BREAK_SPACE, join_units
+from replication.suite.charts import grid_columns, grid_rows, plain_label
+from replication.suite.results import Results
+from replication.suite.schema import ChartTable
+
+PENDING, NO_VALUE = "...", "n/a"
+_GAP = 2
+_NARROW_VALUE, _WIDE_VALUE = len("100 %"), len(NO_OUTAGE)
+_LABEL_WIDTH_MIN = 16
+
+
+@dataclass(frozen=True, slots=True)
+class TextGrid:
+    """The title, headings, rows and caption of a grid."""
+
+    lines: Sequence[Line]
+    final_count: int  # of the first lines, which wait for no further result
+    caption_start: int  # the number of lines before the caption
+
+    @property
+    def is_complete(self) -> bool:
+        return self.final_count == len(self.lines)
+
+
+def text_grid(
+    chart: ChartTable, results: Results, width: int, pending: Set[str] = frozenset()
+) -> TextGrid:
+    """Return a grid for ``width`` columns. ``pending`` has the cases that still wait for a run."""
+    columns, listed = grid_columns(chart, results), grid_rows(chart, results)
+    rows = comparable_rows([row for _, row in listed])
+    widths = _widths(chart, results, width)
+    lines = _wrapped(plain_label(chart.title, results), width, "strong")
+    lines += _heading_lines(columns, widths)
+    is_waiting = not pending.isdisjoint(results.suite.case_ids(chart.selectors))
+    final_count, is_final, group, lacks_value = 0, True, "", False
+    for (written, _), row in zip(listed, rows, strict=True):
+        case_ids = written.case_ids(len(columns))
+        waits = [is_waiting if row.covers_column else each in pending for each in case_ids]
+        values = [
+            Span(PENDING, "note") if is_pending else _short(cell.value)
+            for is_pending, cell in zip(waits, value_cells(columns, row, rows), strict=True)
+        ]
+        if row.group != group:
+            lines += _wrapped(group := row.group, width, "note")
+        lines += _row_lines(row, values, widths)
+        lacks_value |= any(value.text == NO_VALUE for value in values)
+        if is_final := is_final and not any(waits):
+            final_count = len(lines)
+    caption_start = len(lines)
+    if is_final:
+        ran = [series for row in rows for series in row.series if series and series.runs]
+        notes = [source_note(ran), plain_label(chart.caption, results)]
+        notes += [f"{NO_VALUE}: no result; the report says why."] if lacks_value else []
+        lines += _wrapped(" ".join(filter(None, notes)), width, "note")
+        final_count = len(lines)
+    return TextGrid(lines, final_count, caption_start)
+
+
+def control_notes(chart: ChartTable, results: Results) -> Iterator[str]:
+    """Yield a sentence for each cell whose value would mislead without that of its control run."""
+    columns = grid_columns(chart, results)
+    rows = comparable_rows([row for _, row in grid_rows(chart, results)])
+    for row in rows:
+        for column, cell in zip(columns, value_cells(columns, row, rows), strict=True):
+            if cell.control:
+                yield f"{_label(row.label, row.note)} ({column.title}): {cell.control}."
+
+
+def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
+    """Return the width of the labels, then that of each column with the gap before it.
+
+    Spare room goes to the labels first, and then to headings that would be wrapped.
+    """
+    columns, rows = grid_columns(chart, results), chart.rows(results.suite)
+    widths = []
+    for column in columns:
+        units = {metric_unit(row.metric or column.metric) for row in rows}
+        is_narrow = column.draw == "guarantee" or units <= {Unit.SHARE, Unit.COUNT}
+        is_narrow &= not any(row.covers_column for row in rows)
+        value = _NARROW_VALUE if is_narrow else _WIDE_VALUE
+        widths.append(_GAP + max([value, *map(len, column.title.split())]))
+    labels = (
+        _label(plain_label(row.label, results), row.note)
+        if row.label
+        else _label(results.select(row.of)[0].name, row.note)
+        for row in rows
+    )
+    label_width = max(min(max(map(len, labels)), width - sum(widths)), _LABEL_WIDTH_MIN)
+    for _ in range(width - label_width - sum(widths)):
+        wrapped = [i for i, column in enumerate(columns) if widths[i] < _GAP + len(column.title)]
+        if wrapped:
+            widths[min(wrapped, key=lambda i: widths[i] / len(columns[i].title))] += 1
+    return [label_width, *widths]
+
+
+def _heading_lines(columns: Sequence[Column], widths: Sequence[int]) -> Iterator[Line]:
+    label_width, *column_widths = widths
+    sized = [*zip(columns, column_widths, strict=True)]
+    groups = []
+    for name, members in groupby(sized, key=lambda each: each[0].group):
+        room = sum(width for _, width in members) - _GAP
+        rule = ["-" * room] if name else []
+        groups.append(([*(text.center(room) for text in _wrap(name, room)), *rule], room + _GAP))
+    titles = [(_wrap(column.title, width - _GAP), width) for column, width in sized]
+    for cells in (groups, titles):
+        # Headings of different heights end on the same line.
+        for depth in range(max(len(texts) for texts, _ in cells), 0, -1):
+            parts = ((texts[-depth] if depth <= len(texts) else "").rjust(w) for texts, w in cells)
+            yield [Span(" " * label_width + "".join(parts).rstrip(), "strong")]
+
+
+def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Iterator[Line]:
+    label_width, *column_widths = widths
+    labels = [_label(row.label, row.note)]
+    if len(labels[0]) > label_width:
+        labels = _wrap(row.label, label_width)
+        labels += (f"  {text}" for text in _wrap(row.note, label_width - 2))
+    cells = zip(values, column_widths, strict=True)
+    padded = (replace(value, text=f" {value.text}".rjust(width)) for value, width in cells)
+    yield [Span(labels[0].ljust(label_width)), *padded]
+    yield from ([Span(text)] for text in labels[1:])
+
+
+def _label(label: str, note: str) -> str:
+    return ", ".join(filter(None, [label, note]))
+
+
+def _short(value: Span) -> Span:
+    """Return a value without the explanation that the report gives in its cell."""
+    if value.style == "note":
+        return Span(NO_VALUE, "note")
+    return Span(NO_OUTAGE if value.text.startswith(NO_OUTAGE) else value.text, value.style)
+
+
+def _wrap(text: str, width: int) -> list[str]:
+    lines = textwrap.wrap(join_units(text), width, break_on_hyphens=False)
+    return [line.replace(NO_BREAK_SPACE, " ") for line in lines]
+
+
+def _wrapped(text: str, width: int, style: Style) -> list[Line]:
+    return [[Span(line, style)] for line in _wrap(text, width)]

@@ -1,8 +1,18 @@
 """Control of Python's garbage collector."""
 
+import atexit
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+_ALLOCATIONS_PER_COLLECTION = 1_000_000
+
+
+def collect_rarely() -> None:
+    """Tune the collector for a command whose modules and results mostly live until it exits."""
+    gc.set_threshold(_ALLOCATIONS_PER_COLLECTION)
+    # The interpreter would otherwise traverse all objects several times while it shuts down.
+    atexit.register(gc.freeze)
 
 
 @contextmanager

@@ -235,7 +235,11 @@ def analyse_run(
     ``histories`` maps "leader", "leaderless" or both to the history of that system, in any order.
     """
     order = sorted(histories, key=("leader", "leaderless").index)
-    sides = {side: analyse(histories[side], clock) for side in order}
+    return combine_sides(header, {side: analyse(histories[side], clock) for side in order})
+
+
+def combine_sides(header: RunHeader, sides: dict[str, SideFindings]) -> RunFindings:
+    """Return the findings of a run from those of its sides, with the scenario's expectations."""
     for name, side in sides.items():
         side.has_data_expectations = any(
             expectation.side.value == name and _is_data_correctness_expectation(expectation)

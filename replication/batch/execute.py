@@ -8,8 +8,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NoReturn
 
-from replication.analysis.analyse import RunHeader
+from replication.analysis.analyse import RunHeader, combine_sides
 from replication.analysis.findings import RunFindings, SideFindings
+from replication.batch.forked_sides import can_fork_sides, simulate_forked
 from replication.batch.runs import FaultTargets, PlannedRun, pin_fault_targets, target_sources
 from replication.batch.saving import (
     Outcome,
@@ -229,6 +230,8 @@ class Batch:
         if uses_external_program(plan, plan.sides(run.families)):
             return pool.executor.submit(_run_external_programs, run, plan, header, self.runs)
         saves = self.runs is not None
+        if saves and self.workers is None and pool.count() == 1 and _has_two_full_sides(run, plan):
+            return pool.executor.submit(_simulate_on_two_cores, run, plan, header)
         return pool.executor.submit(_simulate, run, plan, header, saves, self.saves_all_histories)
 
     def _collect(self, future: "Future[Simulation | RunFindings]") -> Outcome:
@@ -283,6 +286,19 @@ def _simulate(
     simulation = Simulation(plan, header, histories, findings)
     needs_histories = saves and (saves_all or simulation.has_failed)
     return simulation if needs_histories else replace(simulation, histories={})
+
+
+def _has_two_full_sides(run: PlannedRun, plan: Plan) -> bool:
+    return run.detailed and not run.load_only and plan.sides(run.families) == tuple(Family)
+
+
+def _simulate_on_two_cores(run: PlannedRun, plan: Plan, header: RunHeader) -> Simulation:
+    sides = can_fork_sides(plan) and simulate_forked(plan, run_directory.load_report_writers)
+    if not sides:
+        return _simulate(run, plan, header, saves=True, saves_all=True)
+    histories = {family: history for family, (history, _) in sides.items()}
+    findings = combine_sides(header, {family.value: side for family, (_, side) in sides.items()})
+    return Simulation(plan, header, histories, findings)
 
 
 def _raise(error: Exception) -> NoReturn:

@@ -15,6 +15,7 @@ from click.shell_completion import CompletionItem
 from replication.cli.commands import ARGUMENTS, COMMANDS, GROUPS, LISTED_COMMANDS, MAIN_COMMANDS
 from replication.cli.exit_codes import ErrorHandlingCommand, ExitCode, enable_ascii_fallback
 from replication.errors import ConfigError
+from replication.memory import collect_rarely
 from replication.portability import (
     is_linux,
     require_linux,
@@ -196,6 +197,8 @@ def run() -> None:
         restart_interpreter({**os.environ, "PYTHONHASHSEED": HASH_SEED})
     from replication.cli.closed_pipe import ignore_closed_pipes
 
+    if command in (["compare"], ["simulate"]):
+        collect_rarely()
     ignore_closed_pipes()
     use_utf8_for_redirected_output()
     enable_ascii_fallback()

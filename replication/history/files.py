@@ -45,11 +45,12 @@ def write_history(history: History, folder: Path) -> None:
 
 
 def _write_lines(path: Path, records: Iterable[object]) -> None:
+    # ``to_builtins`` converts dataclasses at any depth.
+    encoder = json.JSONEncoder(
+        default=msgspec.to_builtins, separators=(",", ":"), ensure_ascii=False
+    )
     with path.open("w", encoding="utf-8", newline="\n") as stream:
-        for record in records:
-            plain = msgspec.to_builtins  # converts dataclasses at any depth
-            text = json.dumps(record, default=plain, separators=(",", ":"), ensure_ascii=False)
-            stream.write(text + "\n")
+        stream.writelines(encoder.encode(record) + "\n" for record in records)
 
 
 def _history_records(history: History) -> Iterator[dict[str, Any]]:
@@ -63,9 +64,12 @@ def _history_records(history: History) -> Iterator[dict[str, Any]]:
         yield {"type": "fault", **msgspec.to_builtins(fault)}
 
 
+_OPERATION_FIELDS = fields(Operation)
+
+
 def _without_defaults(operation: Operation) -> dict[str, Any]:
     record = {}
-    for field in fields(operation):
+    for field in _OPERATION_FIELDS:
         value = getattr(operation, field.name)
         if value is not None and value != [] and value != field.default:
             record[field.name] = value

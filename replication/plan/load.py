@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, lru_cache
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -99,14 +99,15 @@ def _parse_override(override: str, keys: Sequence[str]) -> tuple[list[str | int]
             path.append(int(match[2]) - 1)
     if len(path) > DEPTH_MAX:
         raise NestingError
-    return path, _parse_value(value.strip())
+    return path, deepcopy(_parse_value(value.strip()))
 
 
 def _expand_path(path: str, keys: Sequence[str]) -> str:
     """Expand a path such as "w" to the only one of ``keys`` that matches, or raise ValueError."""
     if not keys or path in keys:
         return path
-    if _PATH_SEPARATOR.split(path)[0] in {_PATH_SEPARATOR.split(key)[0] for key in keys}:
+    table = _PATH_SEPARATOR.split(path)[0]
+    if any(key.startswith(table) and _PATH_SEPARATOR.split(key)[0] == table for key in keys):
         section, _, name = path.partition(".")
         deeper = find_key_path(name, [key for key in keys if key.startswith(f"{section}.")])
         if deeper is not None:
@@ -135,7 +136,9 @@ def _candidate_paths(path: str, keys: Sequence[str]) -> Iterator[str]:
             yield f"{above[1:]}.{path}"
 
 
+@lru_cache(maxsize=1024)
 def _parse_value(text: str) -> Any:
+    """Return the value of an override. A suite repeats them often, so the result is shared."""
     if text in ("True", "False"):  # Python's spelling
         return text == "True"
     try:

@@ -88,7 +88,10 @@ class Section(BaseModel):
     Validation is strict: values are not converted between types, and unknown keys are rejected.
     """
 
-    model_config = ConfigDict(strict=True, extra="forbid", frozen=True, validate_by_alias=True)
+    # Most tables are validated only as part of a file, and never need a validator of their own.
+    model_config = ConfigDict(
+        strict=True, extra="forbid", frozen=True, validate_by_alias=True, defer_build=True
+    )
 
 
 def schema_field(default: Any, description: str, example: Any = None, **limits: Any) -> Any:

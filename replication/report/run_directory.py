@@ -12,6 +12,7 @@ import zlib
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from importlib import import_module
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Any
@@ -275,6 +276,15 @@ def write_reports(folder: Path, run: RunFindings) -> Path:
     """
     write_findings(folder, run)
     return write_pages(folder, run)
+
+
+def load_report_writers() -> None:
+    """Load the modules and the template of ``write_reports``, for a caller with time to spare."""
+    from replication.report.documents.html import template_environment
+
+    for name in ("results_db", "junit", "documents.single_run", "outputs"):
+        import_module(f"replication.report.{name}")
+    template_environment().get_template("document.html")
 
 
 def write_findings(folder: Path, run: RunFindings, without_tables: Collection[str] = ()) -> None:

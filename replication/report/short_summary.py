@@ -6,6 +6,7 @@ Further metrics and notes are added, the most important first, while the summary
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cache
 from itertools import zip_longest
 from typing import Any
 
@@ -79,6 +80,7 @@ def short_summary(
             *ending,
         ]
 
+    @cache
     def line_count(chosen: _Selection) -> int:
         return blocks_to_text(blocks(chosen)).count("\n")
 

@@ -1,6 +1,6 @@
 """Runs a plan on a simulated cluster, in virtual time."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +14,7 @@ from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.promises import WipeTolerance
 from replication.protocol import Family, NodeId
-from replication.runner.execute import ProgressCallback, execute
+from replication.runner.execute import ProgressCallback, SideRun
 from replication.runner.substitutes import implementation
 from replication.simulation.cluster import VirtualCluster
 from replication.simulation.invariants import TrafficObserver, find_invariants
@@ -65,6 +65,7 @@ def simulate(
     load_only: bool = False,
     closely: bool = False,
     tell: ProgressCallback | None = None,
+    on_resolved: Callable[[Mapping[int, ResolvedFault]], None] | None = None,
 ) -> SimulationResult:
     """Run ``plan`` on one simulated cluster in virtual time, and return the result.
 
@@ -75,7 +76,8 @@ def simulate(
 
     ``watcher`` replaces the invariant checks, and ``traffic`` sees every message. A ``recorder``
     also sees every step, and disables the invariant checks. With ``load_only`` the run ends with
-    the workload, without final reads. ``tell`` receives progress reports.
+    the workload, without final reads. ``tell`` receives progress reports. ``on_resolved`` is called
+    once with the result's ``resolved``, as soon as that is complete.
 
     With ``closely`` the run also compares the replicas during the workload, measures replication
     lag and probes one-way message delays (``History.delays``). That is meant for reports, not for
@@ -94,12 +96,25 @@ def simulate(
     world.progress = [] if closely else None
     probed = closely and world.promises.partial_quorums
     cluster = VirtualCluster(world, LatencyProbes(world) if probed else None)
-    run = execute(
-        plan, family, cluster, resolved, tell, compare_during_load=closely, load_only=load_only
-    )
+    side = SideRun(plan, family, cluster, resolved or {}, tell)
+    fault_count = sum(family in fault.targets for fault in plan.faults)
+
+    async def run_side() -> SideRun:
+        await side.run(closely, load_only)
+        return side
+
+    def report_resolved() -> None:
+        nonlocal on_resolved
+        if on_resolved is not None and len(side.resolved_faults) == fault_count:
+            report, on_resolved = on_resolved, None
+            report(side.resolved_faults)
+
+    run = run_side()
     if world.settings.checks.liveness is not Liveness.OFF and not load_only:
         run = then_check_liveness(run, plan, cluster)
-    execution = VirtualLoop(world.timeline).run(run, cluster.fail, world.end)
+    execution = VirtualLoop(world.timeline).run(run, cluster.fail, world.end, report_resolved)
+    if on_resolved is not None:
+        on_resolved(side.resolved_faults)
     if recorder is not None:
         recorder.core_failed = cluster.core_failure is not None
     broken = None

@@ -84,12 +84,13 @@ class VirtualLoop:
         main: Coroutine[Any, Any, T],
         failed: Callable[[Exception], None],
         interrupted: Callable[[], None],
+        after_slice: Callable[[], None] = lambda: None,
     ) -> T:
         """Perform the actions of the timeline until ``main`` returns; return its result.
 
         ``failed`` is called with any exception from an action outside ``main``. ``interrupted`` is
         called on KeyboardInterrupt, after which ``main`` is cancelled. Both must ensure that
-        ``main`` ends.
+        ``main`` ends. ``after_slice`` can observe the run without adding to the timeline.
         """
         with self.as_running_loop(), hang_watchdog(lambda: self._timeline.now_ns):
             task: asyncio.Task[T] = self.create_task(main)
@@ -98,6 +99,7 @@ class VirtualLoop:
                 assert self._timeline.heap, "deadlock: a task waits, but no action is scheduled"
                 try:
                     self._timeline.run(self._timeline.now_ns + RUN_SLICE_NS)
+                    after_slice()
                 except _StopLoop:
                     pass
                 except KeyboardInterrupt:

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from multiprocessing.connection import Connection
 
 AnalysedSide = tuple[History, SideFindings]
+_INTERRUPTS = signal.SIGINT, signal.SIGTERM
 
 
 def can_fork_sides(plan: Plan) -> bool:
@@ -60,11 +61,15 @@ def simulate_forked(
     receiver, sender = context.Pipe(duplex=False)
     child = context.Process(target=_simulate_leader_side, args=(plan, sender))
     with receiver:
+        # Signals wait until the child has installed its handlers.
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, _INTERRUPTS)
         try:
             with sender:
                 child.start()
         except OSError:
             return None
+        finally:
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         try:
             return _collect_sides(plan, receiver, while_waiting, child.terminate)
         except EOFError:
@@ -115,9 +120,10 @@ def _simulate_leader_side(plan: Plan, sender: "Connection") -> None:
     Only the parent interrupts this process, with SIGTERM, and only while it simulates.
     """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    signal.signal(signal.SIGTERM, lambda *_: None)  # SIG_IGN would discard a waiting signal
     die_with_launcher()
     with suppress(Exception, KeyboardInterrupt):
         with sigterm_interrupts():
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, _INTERRUPTS)
             history = simulate(plan, Family.LEADER, closely=True, on_resolved=sender.send).history
         sender.send((history, analyse(history, time.perf_counter)))

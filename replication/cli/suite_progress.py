@@ -50,7 +50,7 @@ class SuiteDisplay:
         elif has_news or self._area.is_due:
             cases = self._results.cases
             clusters = [(cases[case_id].system, each) for case_id, each in progress.running]
-            self._area.show([*self._table, *cluster_lines(clusters), [Span(status, "note")]])
+            self._area.show([*self._table, [Span(status, "note")], *cluster_lines(clusters)])
 
     def _update_tables(self, pending: Set[str]) -> None:
         """Print what is final, and keep the first unfinished table, or the last, for redrawing."""
@@ -63,7 +63,7 @@ class SuiteDisplay:
                 self.printer.print_final_lines(position, grid)
                 self._is_within_table = 0 < grid.final_count < len(grid.lines)
             if is_current:
-                self._table = [*grid.lines[: grid.caption_start], []]
+                self._table = [*grid.lines[: grid.caption_start]]
                 break
 
     def _log(self, status: str, progress: SuiteProgress) -> None:

@@ -133,7 +133,10 @@ def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Itera
         labels += (f"  {text}" for text in _wrap(row.note, label_width - 2))
     cells = zip(values, column_widths, strict=True)
     padded = (replace(value, text=f" {value.text}".rjust(width)) for value, width in cells)
-    yield [Span(labels[0].ljust(label_width)), *padded]
+    line = [Span(labels[0].ljust(label_width)), *padded]
+    while line and line[-1].text.isspace():
+        line.pop()
+    yield line
     yield from ([Span(text)] for text in labels[1:])
 
 

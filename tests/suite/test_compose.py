@@ -28,7 +28,7 @@ from replication.suite.charts import plan_grid
 from replication.suite.compose import compose
 from replication.suite.results import read_results
 from replication.suite.schema import ChartTable
-from replication.suite.terminal import print_answer
+from replication.suite.terminal import AnswerPrinter
 from replication.suite.text import conclusion_lines, fill_text, true_statement
 from replication.suite.verdicts import judge_claims
 from tests.support.harness.small_suite import invoke
@@ -152,14 +152,12 @@ def test_the_markdown_has_no_links_or_markup_and_aligns_its_numbers(finished):
     assert (len(rows), len({*map(len, rows)})) == (4, 1)
 
 
-def test_the_terminal_has_at_most_40_lines_unless_all_are_requested(finished, capsys):
+def test_the_terminal_has_the_table_of_every_section_if_there_is_no_figure(finished, capsys):
     results = read_results(finished[1])
     results.suite = results.suite.model_copy(update={"section": results.suite.section * 9})
-    counts = []
-    for full in (False, True):
-        print_answer(results, finished[1], Console(width=80), full=full)
-        counts.append(capsys.readouterr().out.count("\n"))
-    assert counts[0] + finished[0].stderr.count("\n") <= 40 < counts[1]
+    AnswerPrinter(results, Console(width=80)).print_answer(finished[1])
+    value = results.series["crash.leader"].figure("fault-failed-or-slow").text
+    assert capsys.readouterr().out.count(value) == 9
 
 
 def test_a_conclusion_is_printed_only_if_it_held_in_every_run(finished):
@@ -222,7 +220,7 @@ def test_a_run_with_a_failover_has_its_own_failover_report(finished):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("name", ["failover", "conflicts"])
+@pytest.mark.parametrize("name", ["quick", "failover", "conflicts"])
 def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_path):
     result = invoke("simulate", name, "--seed", 41, "--out", tmp_path, "--workers", 1)
     assert result.exit_code == 0, result.output

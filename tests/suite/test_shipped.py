@@ -6,7 +6,7 @@ from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.cli import suites
 from replication.plan.redundancy import redundancy
-from replication.suite.cases import Request
+from replication.suite.cases import Request, plan_cases
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
 from replication.suite.references import parse_condition
 from replication.suite.results import start_results
@@ -41,7 +41,18 @@ OTHER_VERDICT = {
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["comparison", "failover", "conflicts"])
+@pytest.mark.needs("linux")
+@pytest.mark.parametrize("name", ["quick", "comparison", "failover", "conflicts"])
+def test_compare_measures_the_main_tables_and_simulates_no_measured_variant(name):
+    suite = shipped_suite(name)
+    cases = plan_cases(suite, Request("", True, {}))
+    shown = {case_id for chart in suite.main_charts for case_id in chart.selectors}
+    assert shown <= {case.id for case in cases if case.measure}
+    assert [case.id for case in cases if case.is_simulated_baseline] == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["quick", "comparison", "failover", "conflicts"])
 def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_clients(name):
     suite = shipped_suite(name)
     cases = {case.id: case for case in plan_suite(suite)}

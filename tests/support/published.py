@@ -2,9 +2,10 @@
 
     uv run python -m tests.support.published runs/latest [--check]
 
-After `replication compare` it rewrites the README's table, and after `replication simulate` the
+After `replication compare` it rewrites the README's tables, and after `replication simulate` the
 verdicts in ``docs/figures.md``, the README's answer and its figure. With ``--check`` it fails if
-those differ from the published ones, whatever they are.
+those differ from the published ones, whatever they are. After `replication compare quick` it
+rewrites only the first table.
 """
 
 import argparse
@@ -21,6 +22,7 @@ from replication.suite.claims import Outcome, judge_claim
 from replication.suite.compose import compose, without_details
 from replication.suite.results import read_results
 from replication.suite.text import conclusion_lines, fill_text
+from replication.suite.text_grid import text_grid
 from tests.support.manual import table
 from tests.support.paths import ROOT
 from tests.support.pictures import FIGURE, figure_svg
@@ -79,14 +81,20 @@ ROWS = (
 
 
 def readme_rows(results):
-    """Yield the README's table, in which ° marks the simulated rows."""
+    """Yield the README's table of results. A cell that was not measured says so."""
 
     def row(topic, *texts):
         cells = [plain_text(fill_text(text, results)) for text in texts]
-        mark = " °" if any("simulated" in cell for cell in cells) else ""
-        return [topic + mark, *(re.sub(r" \((measured|simulated)\)$", "", cell) for cell in cells)]
+        return [topic, *(cell.removesuffix(" (measured)") for cell in cells)]
 
     return table(("", "Leader-based: Raft", "Leaderless: Dynamo"), (row(*each) for each in ROWS))
+
+
+def quick_lines(results):
+    """Yield the table of the suite "quick" as a terminal shows it."""
+    yield "```"
+    yield from map(plain_text, text_grid(results.suite.main_charts[0], results, 80).lines)
+    yield "```"
 
 
 def verdict_text(claim, results):
@@ -151,7 +159,9 @@ def main():
     if any(series.measured for series in results.series.values()):
         if options.check:
             raise SystemExit("--check needs the results of `replication simulate`")
-        README.write_text(with_part(README, "table", readme_rows(results)), encoding="utf-8")
+        README.write_text(with_part(README, "quick", quick_lines(results)), encoding="utf-8")
+        if results.suite.section:
+            README.write_text(with_part(README, "table", readme_rows(results)), encoding="utf-8")
         return
     current = {
         FIGURES: with_part(FIGURES, "verdicts", verdict_rows(results)),

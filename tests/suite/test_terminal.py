@@ -1,0 +1,133 @@
+"""The terminal always has the numbers, and gets each row as soon as it is final."""
+
+import io
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+from rich.console import Console
+
+from replication.checker.findings import Verdict
+from replication.cli.suite_progress import SuiteDisplay
+from replication.protocol import Family
+from replication.report.documents.model import plain_text
+from replication.runner.execute import Progress, Stage
+from replication.suite.cases import Request
+from replication.suite.charts import plan_grid
+from replication.suite.results import Results, StoredCase, read_results
+from replication.suite.schema import ChartTable, SectionTable
+from replication.suite.terminal import AnswerPrinter
+from replication.suite.text_grid import NO_VALUE, PENDING, text_grid
+from tests.support.harness.suites import shipped_suite
+
+BOTH = ["crash.leader", "crash.w2"]
+FIGURE = ChartTable(
+    kind="grid",
+    title="Figure",
+    column=[{"title": "{leader}"}, {"title": "{leaderless}"}],
+    row=[
+        {"label": "Elected", "metric": "elected", "of": ["crash.leader", ""]},
+        {"label": "Outage", "metric": "write-outage", "of": BOTH},
+        {"label": "Writes", "metric": "acknowledged-writes", "draw": "total"},
+        {"label": "Durable", "metric": "durability", "draw": "check"},
+    ],
+)
+
+
+@pytest.fixture
+def results(finished):
+    results = read_results(finished[1])
+    results.suite = results.suite.model_copy(update={"figure": FIGURE})
+    return results
+
+
+def answer(results, **options):
+    console = Console(file=io.StringIO(), width=80, color_system=None, **options)
+    AnswerPrinter(results, console).print_answer("report.html")
+    return console.file.getvalue()
+
+
+def progress(pending, running=()):
+    counts = {"done": 0, "total": 6, "activity": "", "seconds_left": lambda elapsed_s: 1}
+    return SimpleNamespace(pending={*pending}, running=running, **counts)
+
+
+def test_a_pipe_gets_each_row_once_as_soon_as_it_is_final(results, capsys, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    display, parts = SuiteDisplay(results, prints_rows=True, quiet=True), []
+    with display as update:
+        for pending in (BOTH, ["crash.w2"], []):
+            update(progress(pending))
+            parts.append(capsys.readouterr().out)
+    display.printer.print_answer("report.html")
+    assert parts[0] == ""
+    assert parts[1].splitlines()[-1].startswith("Elected")
+    assert parts[2].startswith("Outage")
+    assert "".join(parts) + capsys.readouterr().out == answer(results)
+
+
+def test_a_table_is_printed_again_if_a_printed_row_has_changed(results, capsys):
+    display = SuiteDisplay(results, prints_rows=True, quiet=True)
+    with display as update:
+        update(progress(["crash.w2"]))
+        del results.series["crash.leader"].simulated[0]
+        update(progress([]))
+    first, second = (row for row in capsys.readouterr().out.splitlines() if "Elected" in row)
+    assert first != second
+    assert second.endswith(results.series["crash.leader"].figure("elected").text)
+
+
+@pytest.mark.parametrize("prints_rows", [True, False])
+def test_a_terminal_shows_the_unfinished_table_the_requests_and_the_fault(
+    results, prints_rows, capsys, monkeypatch
+):
+    monkeypatch.setenv("TTY_COMPATIBLE", "1")
+    monkeypatch.setenv("TERM", "xterm")
+    running = Progress(Family.LEADERLESS, Stage.LOADING, 0, 1, ok=123, fault="kill n2")
+    with SuiteDisplay(results, prints_rows=prints_rows, quiet=False) as update:
+        update(progress(["crash.w2"], [("crash.w2", running)]))
+    out, err = capsys.readouterr()
+    outage = results.series["crash.leader"].figure("write-outage").text
+    assert out == ""
+    assert all(text in err for text in (outage, PENDING, "123 ok", "kill n2"))
+
+
+def test_the_table_is_on_the_last_screen_however_long_the_text_is(results):
+    results.suite = results.suite.model_copy(update={"conclusion": results.suite.conclusion * 30})
+    assert "Figure" in answer(results, force_terminal=True).splitlines()[-23:]
+
+
+def test_a_total_counts_each_run_once_and_a_check_gives_the_worst_verdict(results):
+    results.series["crash.w2"].runs[1].side.findings["durability"].verdict = Verdict.UNKNOWN
+    *_, (_, totals), (_, verdicts) = plan_grid(FIGURE, results).rows
+    samples = results.series["crash.leader"].figure("acknowledged-writes").samples
+    assert int(totals[0].value.text) == sum(sample.value for sample in samples)
+    assert [cell.value.text for cell in verdicts] == ["passed", "unknown"]
+
+
+def test_a_run_without_the_settings_of_its_row_gives_no_value(results):
+    results.cases["crash.w2"].generic = True
+    [row] = (line for line in answer(results).splitlines() if line.startswith("Outage"))
+    assert row.endswith(NO_VALUE)
+
+
+def test_sections_without_runs_are_one_line_before_the_path(results):
+    results.series["crash.w2"] = replace(results.series["crash.w2"], simulated=[])
+    sections = [SectionTable(title=t, report="failover", of=["crash.w2"]) for t in ("Aa", "Bb")]
+    results.suite = results.suite.model_copy(update={"section": sections, "figure": None})
+    text = answer(results)
+    assert text.splitlines()[-3].endswith("Aa; Bb")
+    assert text.count("Aa") == 1
+
+
+@pytest.mark.parametrize("name", ["quick", "comparison", "failover", "conflicts"])
+def test_a_built_in_table_fits_80_by_24_with_three_clusters(name):
+    suite, titles = shipped_suite(name), {"leader": "Raft", "leaderless": "Dynamo"}
+    cases = {
+        f"{experiment.name}.{v.name}": StoredCase(v.side, titles[v.side], v.label, False, "")
+        for experiment in suite.experiment
+        for v in experiment.variants
+    }
+    grid = text_grid(suite.figure, Results(suite, Request("", True, {}), cases), 80, {*cases})
+    assert max(len(plain_text(line)) for line in grid.lines) <= 80
+    assert len(grid.lines) + 3 + 1 < 24

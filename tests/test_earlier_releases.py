@@ -388,7 +388,9 @@ def test_fresh_keeps_the_form_of_the_markdown_that_a_release_wrote(
         assert stored == (complete if is_complete else short)
 
 
-@pytest.mark.parametrize("sample", [FITTED / "suite/interrupted.json", EARLIER / "suite-3.json"])
+@pytest.mark.parametrize(
+    "sample", [FITTED / "suite/interrupted.json", *sorted(EARLIER.glob("suite-*.json"))]
+)
 def test_interrupted_suite_of_another_version_gets_a_report_but_is_not_resumed(
     sample: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

@@ -136,7 +136,7 @@ def _check_experiments(own: Suite, suite: Suite, problems: Problems) -> None:
         problems.add("experiment", problem)
         return
     checked: set[str] = set()
-    merged = {experiment.name: experiment for experiment in suite.experiment if own.include}
+    merged = {each.name: each for each in reversed(suite.experiment) if own.include}
     for index, written in enumerate(own.experiment):
         here, experiment = problems.at("experiment", index), merged.get(written.name, written)
         _check_name(written.name, [other.name for other in own.experiment[:index]], here)

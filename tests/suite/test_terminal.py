@@ -2,7 +2,6 @@
 
 import io
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 from rich.console import Console
@@ -14,6 +13,7 @@ from replication.report.documents.model import plain_text
 from replication.runner.execute import Progress, Stage
 from replication.suite.cases import Request
 from replication.suite.charts import plan_grid
+from replication.suite.execute import SuiteProgress
 from replication.suite.results import Results, StoredCase, read_results
 from replication.suite.schema import ChartTable, SectionTable
 from replication.suite.terminal import AnswerPrinter
@@ -48,8 +48,7 @@ def answer(results, **options):
 
 
 def progress(pending, running=()):
-    counts = {"done": 0, "total": 6, "activity": "", "seconds_left": lambda elapsed_s: 1}
-    return SimpleNamespace(pending={*pending}, running=running, **counts)
+    return SuiteProgress("measuring", 0, 6, 0, 1, {*pending}, running)
 
 
 def test_a_pipe_gets_each_row_once_as_soon_as_it_is_final(results, capsys, monkeypatch):

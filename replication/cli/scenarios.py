@@ -26,7 +26,7 @@ set_option = click.option(
 
 # The built-in suites, and the question that each one's report answers.
 SUITE_QUESTIONS = {
-    "quick": "What do clients see in each design? One table, in under a minute.",
+    "quick": "What do clients see in each design, in one table?",
     "comparison": "How do leader-based and leaderless replication differ?",
     "failover": "How much downtime and data loss does each fault cause?",
     "conflicts": "What happens to concurrent writes to the same key?",

@@ -1,7 +1,6 @@
 """The terminal always has the numbers, and gets each row as soon as it is final."""
 
 import io
-from dataclasses import replace
 
 import pytest
 from rich.console import Console
@@ -111,7 +110,8 @@ def test_a_run_without_the_settings_of_its_row_gives_no_value(results):
 
 
 def test_sections_without_runs_are_one_line_before_the_path(results):
-    results.series["crash.w2"] = replace(results.series["crash.w2"], simulated=[])
+    results.series["crash.w2"].simulated.clear()
+    del results.cases["crash.w2"].runs["simulated"]
     sections = [SectionTable(title=t, report="failover", of=["crash.w2"]) for t in ("Aa", "Bb")]
     results.suite = results.suite.model_copy(update={"section": sections, "figure": None})
     text = answer(results)

@@ -356,6 +356,8 @@ class Backend:
     program: str = ""
     hosted: bool = False  # its cores are ``HostedCore``
     fixed_members: bool = False  # no node joins, leaves or is replaced
+    # If true, suites skip the variants that need compare-and-set.
+    lacks_compare_and_set: bool = field(default=False, kw_only=True)
     model: "Model | None" = None  # the system that it imitates, whose settings are the defaults
     # Phrases for column headings, such as "async", given the settings and the number of members.
     # Quorums, the election timeout and the read level are taken from ``promises``.

@@ -43,6 +43,7 @@ backend = Backend(
     consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,
     hosted=True,
+    lacks_compare_and_set=True,
 )
 
 

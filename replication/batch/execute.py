@@ -75,6 +75,8 @@ class Batch:
     finished: Mapping[Hashable, RunFindings] = field(default_factory=dict)  # skipped, by their key
     # If false, ``save`` gets histories only if the run has failed: a worker is slow to send them.
     saves_all_histories: bool = True
+    # If false, a measured run gets pages only if it has failed: the next round waits for them.
+    writes_all_pages: bool = True
     serial: bool = False  # real clusters run one at a time, and none is reused
     clusters: Path | None = None  # the folder for clusters that runs share; None: they share none
     on_run_progress: Callable[[PlannedRun, Progress], None] | None = None  # like ``on_progress``
@@ -171,6 +173,7 @@ class Batch:
             self._fault_targets,
             self._report_progress,
             self.is_wanted,
+            self.writes_all_pages,
         ).attempt(planned)
 
     def _report_progress(self, run: PlannedRun, progress: Progress) -> None:

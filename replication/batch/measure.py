@@ -61,6 +61,7 @@ class Measurement:
     fault_targets: Mapping[Hashable, FaultTargets] = field(default_factory=dict)
     on_progress: Callable[[PlannedRun, Progress], None] = lambda run, progress: None
     is_wanted: Callable[[PlannedRun], bool] = lambda run: True
+    writes_all_pages: bool = True
     _busy_rounds: int = field(default=0, init=False)
     _repeated_alone: set[PlannedRun] = field(default_factory=set, init=False)
 
@@ -131,7 +132,7 @@ class Measurement:
                     repeats.append(run)
                     continue
                 if findings is not None:
-                    write_reports(attempt.folder, findings)
+                    write_reports(attempt.folder, findings, pages=self.writes_all_pages)
             except (ReplicationError, OSError) as error:
                 drivers.discard_clusters(run)
                 attempt.error = attempt.error or error

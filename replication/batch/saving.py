@@ -28,10 +28,14 @@ def has_failed(findings: RunFindings) -> bool:
     return any(side.problems or side.verdict is Verdict.VIOLATED for side in sides)
 
 
-def write_reports(folder: Path, findings: RunFindings) -> RunFindings:
+def write_reports(folder: Path, findings: RunFindings, *, pages: bool = True) -> RunFindings:
+    """Store the findings. Without ``pages``, only a run that has failed also gets its pages."""
     findings.folder = folder.as_posix()
     with writing_reports(folder):
-        run_directory.write_reports(folder, findings)
+        if pages or has_failed(findings):
+            run_directory.write_reports(folder, findings)
+        else:
+            run_directory.write_findings(folder, findings)
     return findings
 
 

@@ -16,7 +16,7 @@ from replication.plan.scenario import Scenario
 from replication.promises import Promises
 from replication.protocol import Backend, Family
 from replication.simulation.execute import require_simulatable
-from replication.suite.needs import overrides_for, unmet_reason, unobservable_reason
+from replication.suite.needs import overrides_for, skip_reason, unmet_reason
 from replication.suite.references import parse_condition
 from replication.suite.schema import Design, ExperimentTable, NeedsTable, Suite, VariantTable
 
@@ -239,7 +239,7 @@ def _plan_case(
     chosen = [f"cluster.{family}={request.systems[family]}"] if family in request.systems else []
     source = variant.scenario or experiment.scenario
     if not case.fixed_system:
-        chosen += _database_overrides(experiment, request, family)
+        chosen += _third_party_overrides(experiment, request, family)
     common = [*experiment.set, *experiment.choices[:1], *chosen, *request.overrides]
     specific = f"{family}.{variant.requires}."
     portable = [entry for entry in variant.set if not entry.startswith(specific)]
@@ -247,7 +247,7 @@ def _plan_case(
     backend = load_backend(scenario.plan.backends[family].path)
     case = replace(case, system=backend.title)
     needs = _needs_with_chosen_copies(experiment, variant, backend, request)
-    if reason := unobservable_reason(needs, backend):
+    if reason := skip_reason(needs, backend):
         return replace(case, unavailable=reason)
     settings, members = scenario.plan.backends[family].settings, len(scenario.plan.nodes)
     reason = unmet_reason(needs, backend, backend.promises(settings, members))
@@ -290,8 +290,10 @@ def _needs_with_chosen_copies(
     return variant.needs.model_copy(update={"n": None} if is_chosen and not is_compared else {})
 
 
-def _database_overrides(experiment: ExperimentTable, request: Request, family: Family) -> list[str]:
-    """Return what changes for the side ``family`` because the user chose real databases."""
+def _third_party_overrides(
+    experiment: ExperimentTable, request: Request, family: Family
+) -> list[str]:
+    """Return what changes for the side ``family`` because the user chose databases or libraries."""
     overrides: list[str] = []
     for side, name in request.systems.items():
         # An unknown name is reported when the scenario is loaded.
@@ -299,6 +301,8 @@ def _database_overrides(experiment: ExperimentTable, request: Request, family: F
             backend = load_backend(name)
             if backend.engine is not None:
                 overrides += experiment.set_for_databases
+            elif backend.hosted:
+                overrides += experiment.set_for_libraries
             # An attached cluster keeps its own settings.
             if backend.engine is not None and backend.engine.site is None and side == family:
                 own = engine_interface(backend.engine).suite_settings

@@ -123,6 +123,7 @@ class Execution:
         batch = Batch(self._folder / RUNS, workers, finished=self._finished)
         if not (is_small or self._results.request.keep_runs):
             batch.save, batch.saves_all_histories = save_findings, False
+            batch.writes_all_pages = False
 
         batch.serial, batch.clusters = self._results.request.serial, self._folder / CLUSTERS
         batch.is_wanted = self._waiting.__contains__

@@ -18,7 +18,7 @@ def merge_suites(included: Suite, suite: Suite) -> Suite:
 
 
 def _merge_by_name(included: list[_Table], own: list[_Table]) -> list[_Table]:
-    merged: list[_Table] = [*included]
+    merged = included.copy()
     positions = {table.name: position for position, table in enumerate(included)}
     for table in own:
         # A name that is used twice stays in the list twice, so that validation reports it.

@@ -11,8 +11,10 @@ _VERSIONS = {"siblings": "dvv", "last-write-wins": "lww"}
 _UPDATES = {"compare-and-set": "compare-and-set", "crdt": "type"}
 
 
-def unobservable_reason(needs: NeedsTable, backend: Backend) -> str:
-    """Return why the variant's metric cannot be observed on this system; "" if it can."""
+def skip_reason(needs: NeedsTable, backend: Backend) -> str:
+    """Return why the variant is useless on this system even with its defaults; else ""."""
+    if needs.update == "compare-and-set" and backend.lacks_compare_and_set:
+        return f"{backend.title} has no compare-and-set"
     metric = find_metric(needs.metric) if needs.metric else None
     if metric and metric.builtin_only and backend.create is None:
         return (

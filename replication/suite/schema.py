@@ -50,6 +50,7 @@ class ExperimentTable(Section):
     set: list[str] = Field(default_factory=list)  # applied before the user's ``--set``
     # Applied after ``set``, to both sides, if one of the chosen systems is a real database.
     set_for_databases: list[str] = Field(default_factory=list)
+    set_for_libraries: list[str] = Field(default_factory=list)  # likewise, for one such as raftos
     real: bool = True  # if false, ``compare`` simulates it, provided that the system allows that
     simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
     seeds: int | None = Field(default=None, ge=1, le=SEEDS_MAX)  # replaces the suite's ``seeds``

@@ -125,3 +125,13 @@ scenario = "write-throughput:3-nodes"
     suite_file.write_text(suite_file.read_text().replace("[[conclusion]]", closed, 1))
     cases = cases_of(suite_file, overrides=["rate=50/s"])
     assert [case.id for case in cases.values() if not case.simulate] == ["crash.closed"]
+
+
+def test_both_sides_get_the_rate_that_a_library_can_serve():
+    cases = plan_suite(part_of_suite("quick", ["steady"]), leader="raftos")
+    assert [case.scenario.plan.workload.arrival.rate_per_s for case in cases] == [20, 20]
+
+
+def test_a_system_without_compare_and_set_skips_that_variant():
+    cases = plan_suite(part_of_suite("quick", ["writers.cas", "writers.put"]), leader="raftos")
+    assert [case.scenario is not None for case in cases] == [False, True]

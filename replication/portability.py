@@ -271,6 +271,22 @@ def sigterm_interrupts() -> Iterator[None]:
         signal.signal(signal.SIGTERM, previous)
 
 
+def defer_interrupts(deferred: bool) -> None:
+    """Make SIGINT and SIGTERM wait, also in a forked child, or deliver them. Not on Windows."""
+    if sys.platform != "win32":
+        how = signal.SIG_BLOCK if deferred else signal.SIG_UNBLOCK
+        signal.pthread_sigmask(how, {signal.SIGINT, signal.SIGTERM})
+
+
+def can_fork_to_another_core() -> bool:
+    """Return whether there is a second core, and this process is safe to fork.
+
+    Threads and gRPC do not survive a fork, and neither do the system libraries of macOS.
+    """
+    is_safe = is_linux() and threading.active_count() == 1 and "grpc" not in sys.modules
+    return sys.platform == "linux" and is_safe and len(os.sched_getaffinity(0)) > 1
+
+
 def leave_process_group() -> None:
     """Stop receiving the terminal's Ctrl-C. Not on Windows."""
     if sys.platform != "win32":

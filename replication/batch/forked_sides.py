@@ -5,10 +5,8 @@ leader side, and this process starts the other one as soon as the last fault has
 child is forked, because a new interpreter would spend most of the gain on imports.
 """
 
-import os
 import signal
 import sys
-import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -21,7 +19,12 @@ from replication.batch.source_files import PROJECT_PACKAGES
 from replication.history import History
 from replication.memory import gc_paused
 from replication.plan.plan import Plan
-from replication.portability import die_with_launcher, sigterm_interrupts
+from replication.portability import (
+    can_fork_to_another_core,
+    defer_interrupts,
+    die_with_launcher,
+    sigterm_interrupts,
+)
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 
@@ -29,23 +32,15 @@ if TYPE_CHECKING:
     from multiprocessing.connection import Connection
 
 AnalysedSide = tuple[History, SideFindings]
-_INTERRUPTS = signal.SIGINT, signal.SIGTERM
 
 
 def can_fork_sides(plan: Plan) -> bool:
-    """Return whether there is a second core, and forking is safe.
+    """Return whether ``simulate_forked`` can run the plan.
 
-    Threads and gRPC do not survive a fork. A user's protocol stays in this process, where its
-    output is in order and a debugger works.
+    A user's protocol stays in this process, where its output is in order and a debugger works.
     """
     packages = {choice.path.partition(".")[0] for choice in plan.backends.values()}
-    return (
-        sys.platform == "linux"
-        and len(os.sched_getaffinity(0)) > 1
-        and threading.active_count() == 1
-        and "grpc" not in sys.modules
-        and packages <= {*PROJECT_PACKAGES}
-    )
+    return packages <= {*PROJECT_PACKAGES} and can_fork_to_another_core()
 
 
 @gc_paused()
@@ -57,19 +52,20 @@ def simulate_forked(
     Return None if the child gave no result. The caller then simulates in its own process, which
     also raises any error there. ``while_waiting`` is called before the leaderless side can start.
     """
+    assert sys.platform == "linux"
     context = get_context("fork")
     receiver, sender = context.Pipe(duplex=False)
     child = context.Process(target=_simulate_leader_side, args=(plan, sender))
     with receiver:
         # Signals wait until the child has installed its handlers.
-        mask = signal.pthread_sigmask(signal.SIG_BLOCK, _INTERRUPTS)
+        defer_interrupts(True)
         try:
             with sender:
                 child.start()
         except OSError:
             return None
         finally:
-            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+            defer_interrupts(False)
         try:
             return _collect_sides(plan, receiver, while_waiting, child.terminate)
         except EOFError:
@@ -124,6 +120,6 @@ def _simulate_leader_side(plan: Plan, sender: "Connection") -> None:
     die_with_launcher()
     with suppress(Exception, KeyboardInterrupt):
         with sigterm_interrupts():
-            signal.pthread_sigmask(signal.SIG_UNBLOCK, _INTERRUPTS)
+            defer_interrupts(False)
             history = simulate(plan, Family.LEADER, closely=True, on_resolved=sender.send).history
         sender.send((history, analyse(history, time.perf_counter)))

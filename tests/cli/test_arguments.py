@@ -221,7 +221,7 @@ def test_help_fits_one_screen_and_starts_with_compare() -> None:
     lines = invoke("help").stdout.splitlines()
     assert lines == invoke("--help").stdout.splitlines()
     assert len(lines) <= 24
-    assert lines[lines.index("Start here:") + 1].startswith("  replication compare  ")
+    assert lines[lines.index("Start here:") + 1].startswith("  replication compare quick  ")
     assert set(MAIN_COMMANDS) <= {line.split()[0] for line in lines if line}
     assert invoke("help --all").stdout == invoke("--help --all").stdout != invoke("help").stdout
     assert invoke("help lab start").stdout == invoke("lab start --help").stdout

@@ -284,7 +284,12 @@ def can_fork_to_another_core() -> bool:
     Threads and gRPC do not survive a fork, and neither do the system libraries of macOS.
     """
     is_safe = is_linux() and threading.active_count() == 1 and "grpc" not in sys.modules
-    return sys.platform == "linux" and is_safe and len(os.sched_getaffinity(0)) > 1
+    return is_safe and usable_cores() > 1
+
+
+def usable_cores() -> int:
+    """Return the number of cores that this process may run on."""
+    return len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
 
 
 def leave_process_group() -> None:

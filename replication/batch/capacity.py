@@ -1,8 +1,6 @@
 """How much of this machine a real cluster needs, and how much there is."""
 
-import os
 import re
-import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -11,6 +9,7 @@ from pathlib import Path
 
 from replication.backends.registry import load_backend
 from replication.plan.plan import Plan
+from replication.portability import usable_cores
 from replication.protocol import SECOND_NS, Family
 
 # With more, processes wait for a core so often that the machine counts as too busy.
@@ -59,7 +58,7 @@ def machine_capacity(root: Path = Path("/")) -> Resources:
 
     ``root`` is the folder that contains proc and sys.
     """
-    cores: float = len(os.sched_getaffinity(0)) if sys.platform == "linux" else 1
+    cores: float = usable_cores()
     for folder in _cgroup_folders(root, "cpu"):
         # Version 2, then version 1. Without a quota they have "max" and -1.
         words = _read(folder / "cpu.max").split() or [

@@ -45,7 +45,8 @@ def test_throughput_has_no_cpu_shares_if_every_cluster_of_the_experiment_fits(
     machines, overrides, share
 ):
     suite = shipped_suite("comparison")
-    suite = suite.model_copy(update={"experiment": suite.experiment[:1]})
+    scaling = [each for each in suite.experiment if each.name == "scaling"]
+    suite = suite.model_copy(update={"experiment": scaling})
     request = Request("", True, {}, overrides, hosts=UNUSED, workers=["worker"] * machines)
     cases = plan_cases(suite, request)
     assert {case.experiment for case in cases} == {"scaling"}

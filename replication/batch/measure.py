@@ -15,7 +15,7 @@ from replication.batch.saving import (
     Outcome,
     analyse_histories,
     as_outcome,
-    has_failed,
+    is_evidence,
     write_reports,
 )
 from replication.batch.sides import Side
@@ -124,7 +124,7 @@ class Measurement:
             try:
                 findings = self._analyse(run, attempt)
                 # A violation or a crash may never happen again, so it is kept in any case.
-                is_kept = findings is None or has_failed(findings)
+                is_kept = findings is None or is_evidence(findings)
                 if is_kept:
                     drivers.discard_clusters(run)
                 if is_repeated and not is_kept:

@@ -28,6 +28,19 @@ def has_failed(findings: RunFindings) -> bool:
     return any(side.problems or side.verdict is Verdict.VIOLATED for side in sides)
 
 
+def is_evidence(findings: RunFindings) -> bool:
+    """Return whether a run has a failure that counts even if the machine was too busy.
+
+    A lack of convergence does not, because that check has a time limit.
+    """
+    sides = findings.sides.values()
+    return any(side.problems for side in sides) or any(
+        finding.promised and finding.verdict is Verdict.VIOLATED and name != "convergence"
+        for side in sides
+        for name, finding in side.findings.items()
+    )
+
+
 def write_reports(folder: Path, findings: RunFindings, *, pages: bool = True) -> RunFindings:
     """Store the findings. Without ``pages``, only a run that has failed also gets its pages."""
     findings.folder = folder.as_posix()

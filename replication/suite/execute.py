@@ -26,7 +26,7 @@ from replication.batch.runs import (
     place_on_hosts,
     target_sources,
 )
-from replication.batch.saving import Outcome, has_failed
+from replication.batch.saving import Outcome, is_evidence
 from replication.batch.workers import WorkerSpec
 from replication.checker.findings import Verdict
 from replication.protocol import Family
@@ -242,7 +242,7 @@ class Execution:
             return
         elif side.problems:
             self._fail(case, f"{side.problems[0]} ({outcome.again})")
-        elif run.real and case.simulate and side.machine.too_busy and not has_failed(outcome):
+        elif run.real and case.simulate and side.machine.too_busy and not is_evidence(outcome):
             results.warnings.append(BUSY_WARNING)
             self._skip([r for r in self._waiting if r.real and self._case(r).simulate])
         else:
@@ -277,13 +277,16 @@ class Execution:
         for run in runs:
             self._waiting.pop(run, None)
 
+    def _runs_left(self) -> list[PlannedRun]:
+        needs_fallbacks = BUSY_WARNING in self._results.warnings
+        return [run for run in self._waiting if needs_fallbacks or run not in self._fallbacks]
+
     def _store(self) -> None:
-        self._results.missing = len(self._waiting) + len(self.errors)
+        self._results.missing = len(self._runs_left()) + len(self.errors)
         write_results(self._folder, self._results)
 
     def _progress(self) -> SuiteProgress:
-        needs_fallbacks = BUSY_WARNING in self._results.warnings
-        left = [run for run in self._waiting if needs_fallbacks or run not in self._fallbacks]
+        left = self._runs_left()
         activity = "writing the report"
         for run in left[:1]:
             case = self._case(run)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from replication.analysis.analyse import analyse
 from replication.batch.execute import Batch
 from replication.batch.runs import PlannedRun, load_scenario
 from replication.report.sharing import describe_sharing
@@ -44,6 +45,18 @@ def test_a_violation_in_a_busy_round_is_kept(tmp_path, monkeypatch):
 
     rounds = imitate_drivers(monkeypatch, lose_data)
     assert (compare(tmp_path).verdict, len(rounds)) == ("violated", 1)
+
+
+def test_replicas_that_converge_too_slowly_in_a_busy_round_get_another_run(tmp_path, monkeypatch):
+    def lag(history):
+        if history.machine.concurrent_with:
+            history.machine.nodes_waited_share = 0.5
+            for sample in history.samples:
+                sample.differing = [history.contents[0].key]
+            assert analyse(history).findings["convergence"].verdict == "violated"
+
+    rounds = imitate_drivers(monkeypatch, lag)
+    assert (compare(tmp_path).verdict, len(rounds)) == ("valid", 3)
 
 
 @pytest.mark.long

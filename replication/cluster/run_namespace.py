@@ -10,7 +10,7 @@ from copy import copy
 from dataclasses import dataclass, replace
 from typing import Any
 
-from replication.client.session import Attempt, AttemptSink
+from replication.client.attempts import Attempt, AttemptSink
 from replication.cluster.links import AttemptTransport
 from replication.errors import OperationError
 from replication.history import NodeEvent

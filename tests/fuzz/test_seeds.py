@@ -370,7 +370,10 @@ def test_regression_seeds_with_node_replacement_pass(family: Family, seed: int) 
     ],
 )
 def test_regression_variations_of_storm_pass(family: Family, seed: str) -> None:
-    storm = {**load_scenario("storm", [AS_FOUND]).plan.scenario, "swarm": {**STORM_REPLACING, "replay": 0.3}}
+    storm = {
+        **load_scenario("storm", [AS_FOUND]).plan.scenario,
+        "swarm": {**STORM_REPLACING, "replay": 0.3},
+    }
     assert run_seed(storm, "storm", seed, family).failure is None
 
 

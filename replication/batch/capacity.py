@@ -42,11 +42,15 @@ class Resources:
 def estimate_demand(plan: Plan, family: Family) -> Resources:
     """Return what one side needs during its workload. A saturating one needs infinite cores."""
     nodes = len(plan.nodes) + len(plan.spares)
-    engine = load_backend(plan.backends[family].path).engine
+    backend = load_backend(plan.backends[family].path)
+    engine = backend.engine
     memory_mb = PROCESS_MB + nodes * (engine.package.memory_mb if engine else PROCESS_MB)
     if plan.cpu_share < 1 and not engine:
         return Resources(nodes * plan.cpu_share + LIMITED_DRIVER_CORES, memory_mb)
     if plan.closed_loop and not all(client.think_ns for client in plan.clients):
+        return Resources(inf, memory_mb)
+    # The cost of a third-party library is unknown. With delayed messages, raftos saturates itself.
+    if backend.hosted:
         return Resources(inf, memory_mb)
     rate_per_s = plan.estimated_operations * SECOND_NS / plan.timing.duration_ns
     base = nodes * (DATABASE_NODE_CORES if engine else IDLE_NODE_CORES)

@@ -1,7 +1,10 @@
 """Which variants of a suite run with which systems, and why the others don't."""
 
+from math import inf
+
 import pytest
 
+from replication.batch.capacity import estimate_demand
 from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.load import find_suite
@@ -130,6 +133,7 @@ scenario = "write-throughput:3-nodes"
 def test_both_sides_get_the_rate_that_a_library_can_serve():
     cases = plan_suite(part_of_suite("quick", ["steady"]), leader="raftos")
     assert [case.scenario.plan.workload.arrival.rate_per_s for case in cases] == [20, 20]
+    assert estimate_demand(cases[0].scenario.plan, cases[0].family).cores == inf, "it runs alone"
 
 
 def test_a_system_without_compare_and_set_skips_that_variant():

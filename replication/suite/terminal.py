@@ -85,9 +85,8 @@ class AnswerPrinter:
         print_blocks(_findings(results, others), console)
         if ends_with_grid:
             print_lines([[], *grids[-1].lines], console)
-        controls = " ".join(n for chart in self._charts[-1:] for n in control_notes(chart, results))
-        notes = [Paragraph(controls, "warning")] if controls else []
-        print_blocks([*notes, *_caveats(results), *_footer(results, page)], console)
+        controls = [note for chart in self._charts[-1:] for note in control_notes(chart, results)]
+        print_blocks([*_caveats(results, controls), *_footer(results, page)], console)
 
 
 def answer_blocks(results: Results) -> list[Block]:
@@ -100,9 +99,10 @@ def _is_left_out_of_full(block: Block) -> bool:
     return is_footer or (isinstance(block, Details) and block.anchor == RUNS_ANCHOR)
 
 
-def _caveats(results: Results) -> Iterator[Block]:
+def _caveats(results: Results, further_warnings: Sequence[str] = ()) -> Iterator[Block]:
     """Yield the warnings, the machines, and the sections that could not run."""
     warnings = [*warning_blocks(results)]
+    warnings += (Paragraph(text, "warning") for text in further_warnings)
     if len(warnings) > _WARNINGS_MAX + 1:
         more = f"The report has {len(warnings) - _WARNINGS_MAX} more warnings."
         warnings[_WARNINGS_MAX:] = [Paragraph(more, "warning")]

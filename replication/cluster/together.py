@@ -1,6 +1,6 @@
 """Runs clusters at the same time, each with a ``driver`` process of its own.
 
-This process only coordinates. It starts all workloads at one moment, and passes the nodes that a
+This process only coordinates. It starts all workloads together, and passes the nodes that a
 fault hits in one cluster on to the clusters that follow it.
 """
 
@@ -25,6 +25,9 @@ from replication.runner.lockstep import FaultTarget, Ready, Start
 # Not ``multiprocessing``, which would execute the user's script again.
 COMMAND = sys.executable, "-m", "replication.cluster.driver"
 LEAD_IN_NS = 60_000_000  # for all drivers to prepare their clients
+# Equal seeds give equal arrival times. Without an offset, every request would compete for the
+# cores with its counterparts in the other clusters.
+START_SPREAD_NS = 20_000_000
 
 SideOutcome = SideResult | ReplicationError | OSError
 
@@ -158,9 +161,10 @@ class _Coordinator:
         self._starting.discard(assignment)
         self.send_jobs()
         if was_last:
-            start = Start(time.monotonic_ns() + LEAD_IN_NS)
-            for each in self._assignments:
-                each.driver.send(start)
+            start_ns = time.monotonic_ns() + LEAD_IN_NS
+            for position, each in enumerate(self._assignments):
+                offset_ns = START_SPREAD_NS * position // len(self._assignments)
+                each.driver.send(Start(start_ns + offset_ns))
         if not self._starting:
             self._release_followers()
 

@@ -16,7 +16,7 @@ class Ready:
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """All clusters are ready, and their workloads begin at this time of the machine."""
+    """All clusters are ready, and this workload begins at this time of the machine."""
 
     monotonic_ns: int
 

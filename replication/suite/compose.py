@@ -174,7 +174,7 @@ def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
     content = [*_content(section, results)]
     first = next((i for i, b in enumerate(content) if isinstance(b, Chart | Table)), len(content))
     yield from content[: first + 1]
-    yield from _queueing_blocks(own)
+    yield from _queueing_blocks(_series_of(section, results))
     judged = judge_claims([section], results)
     details = [
         *_paragraphs(section.note, results),

@@ -18,7 +18,7 @@ RETRIED: dict[str, Any] = {
     "run": {"duration": "4s", "warmup": "0s", "settle": "1s", "operation_timeout": "3s"},
     "cluster": {"nodes": 3},
     "workload": {
-        "clients": 12,
+        "clients": 24,
         "keys": {"count": 1},
         "mix": {"get": 0.7, "put": 0.3},
         "arrival": {"kind": "closed", "think": "10ms"},
@@ -27,7 +27,7 @@ RETRIED: dict[str, Any] = {
     "fault": [
         {
             "kind": "loss",
-            "target": [f"c{number}" for number in range(1, 9)],
+            "target": [f"c{number}" for number in range(1, 21)],
             "at": "200ms",
             "for": "3600ms",
             "loss": 0.2,

@@ -57,6 +57,7 @@ def test_a_round_robin_client_continues_through_a_pause_and_a_crash(tmp_path):
                 node = status["leader"] or "n1"
                 shell.output(f"fault pause {node}")
                 print(file=running.stdin, flush=True)
-                assert running.stdout.readline() == "2\n", backend
+                # The client may also avoid a follower that has failed during the election.
+                assert running.stdout.readline() in ("1\n", "2\n"), backend
                 shell.output(f"fault kill {node}")
-                assert running.communicate("\n")[0] == "2\n", backend
+                assert running.communicate("\n")[0] in ("1\n", "2\n"), backend

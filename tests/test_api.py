@@ -132,7 +132,7 @@ def interrupt(progress):
 
 await asyncio.sleep(0)
 result = compare("crash.toml", runs=Path("runs").resolve(), tell=interrupt)
-assert result.sides["leader"].interrupted and list(result.sides) == ["leader"]
+assert result.sides["leader"].interrupted and all(s.interrupted for s in result.sides.values())
 assert len(nodes) >= 3 and not any(node.exists() for node in nodes), nodes
 result
 """,

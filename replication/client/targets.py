@@ -16,7 +16,7 @@ _PORT_MAX = 65_535
 
 
 class RunningCluster(Protocol):
-    """The part of ``replication.testing.Cluster`` that a client needs."""
+    """The part of a test's ``Cluster`` that a client needs."""
 
     @property
     def nodes(self) -> Sequence[str]: ...

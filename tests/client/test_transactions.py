@@ -248,8 +248,8 @@ def test_transactional_read_refreshes_the_context_of_the_next_write() -> None:
 
 # Long fork: each of two readers saw only one of two posts.
 FORK = (
-    r"c\d+ found (c\d+:\d+ in k0001) and not (c\d+:\d+ in k0002) at \S+ s; "
-    r"c\d+ found \2 and not \1 at \S+ s\."
+    r"c[\d.]+ found (c[\d.]+:\d+ in k0001) and not (c[\d.]+:\d+ in k0002) at \S+ s; "
+    r"c[\d.]+ found \2 and not \1 at \S+ s\."
 )
 
 

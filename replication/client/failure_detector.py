@@ -47,6 +47,9 @@ class FailureDetector:
     def record_success(self, now_ns: int, latency_ns: int) -> None:
         """Record a response. Errors are no samples of the latency, as in Karn's algorithm."""
         self.record_answer(now_ns)
+        # Nearly all responses are too fast to affect the timeout.
+        if self.timeout_ns == self._timeout_ns_min > PEAK_FACTOR * latency_ns:
+            return
         self._peak_ns = max(latency_ns, self._peak_ns - self._peak_ns // PEAK_DECAY)
         self.timeout_ns = max(self._timeout_ns_min, PEAK_FACTOR * self._peak_ns)
 

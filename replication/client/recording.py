@@ -41,14 +41,17 @@ class Recorder:
         self, planned: PlannedOperation, index: int, phase: Phase, now_ns: int, intended_ns: int
     ) -> tuple[Operation, StorageRequest | OperationError]:
         """Return the record of a new operation, and its request or the reason not to send it."""
-        times = now_ns, intended_ns
-        operation, planned, problem = self._build_operation(planned, index, phase, *times)
+        operation, planned, problem = self._build_operation(
+            planned, index, phase, now_ns, intended_ns
+        )
         if not (planned.also or planned.stays_open):
             context = self._sent_context.context
             return operation, problem or build_request(planned, self._family, context)
         parts, self._other_operations = [planned], []
         for part_index, part in enumerate(planned.also, index + 1):
-            other, part, refusal = self._build_operation(part, part_index, phase, *times)
+            other, part, refusal = self._build_operation(
+                part, part_index, phase, now_ns, intended_ns
+            )
             parts.append(part)
             if not part.is_precondition:
                 self._other_operations.append(other)

@@ -86,7 +86,8 @@ def build_request(planned: PlannedOperation, family: Family, context: bytes) -> 
     )
 
 
-_WITH_CONTEXT = storage_pb2.PutResponse | storage_pb2.DeleteResponse
+_WITH_DOT = storage_pb2.PutResponse, storage_pb2.DeleteResponse
+_WITH_CONTEXT = storage_pb2.GetResponse, storage_pb2.PutResponse, storage_pb2.DeleteResponse
 
 
 def record_response(operation: Operation, response: StorageResponse, contacted_node: str) -> None:
@@ -95,13 +96,14 @@ def record_response(operation: Operation, response: StorageResponse, contacted_n
     operation.node = served.node or contacted_node
     operation.term = served.term or None
     operation.log_index = served.log_index or None
-    for replica in served.replicas:
+    # Iterating over a repeated field ends with an exception, which costs more than a slice.
+    for replica in served.replicas[:]:
         operation.replicas.append(replica.node)
         if replica.fallback:
             operation.fallbacks.append(replica.node)
     if isinstance(response, storage_pb2.GetResponse):
-        operation.seen = [to_seen_version(version) for version in response.versions]
-    elif isinstance(response, _WITH_CONTEXT) and response.HasField("dot"):
+        operation.seen = [to_seen_version(version) for version in response.versions[:]]
+    elif isinstance(response, _WITH_DOT) and response.HasField("dot"):
         operation.dot = format_dot(response.dot)
 
 
@@ -118,7 +120,7 @@ def context_after_response(
 
     Returns None if this type of ``response`` has no context; the client then keeps its old one.
     """
-    if not isinstance(response, storage_pb2.GetResponse | _WITH_CONTEXT):
+    if not isinstance(response, _WITH_CONTEXT):
         return None
     if not response.context:
         return EMPTY_CONTEXT
@@ -142,8 +144,8 @@ class KnownKeyState:
 def known_key_state_after_operation(operation: Operation) -> KnownKeyState:
     """Return the values and write ids that the client knows after a successful operation."""
     if operation.kind is OperationKind.GET:
-        live = (version.value or "" for version in operation.seen if not version.tombstone)
-        return KnownKeyState(tuple(live), tuple(version.write_id for version in operation.seen))
+        live = [version.value or "" for version in operation.seen if not version.tombstone]
+        return KnownKeyState(tuple(live), tuple([version.write_id for version in operation.seen]))
     assert operation.write_id is not None, "a write has an id"
     values = () if operation.kind is OperationKind.DELETE else (operation.value or "",)
     return KnownKeyState(values, (operation.write_id,))
@@ -167,7 +169,7 @@ def superseded_write_ids(
         swaps = planned.kind is OperationKind.COMPARE_AND_SET and known.values == expected
         if updates or swaps:
             write_ids = (*write_ids, *known.write_ids)
-    return list(dict.fromkeys(write_ids))
+    return list(dict.fromkeys(write_ids) if len(write_ids) > 1 else write_ids)
 
 
 def to_seen_version(version: storage_pb2.Version) -> SeenVersion:
@@ -210,8 +212,9 @@ def complete_operation_from_reads(
             return planned, NothingRead()
         value = apply_update(planned.update, values, planned.value or "", other_key_values or ())
         planned = replace(planned, value=value, expects_last=True)
-    swaps = planned.kind is OperationKind.COMPARE_AND_SET
-    if planned.expects_last and (swaps or planned.is_precondition):
+    if planned.expects_last and (
+        planned.kind is OperationKind.COMPARE_AND_SET or planned.is_precondition
+    ):
         if values is not None and len(values) > 1:
             return planned, NothingRead("the preceding read returned siblings")
         if values is not None:

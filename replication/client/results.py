@@ -18,7 +18,7 @@ class ReadResult:
     @property
     def values(self) -> list[bytes]:
         """All values: none if the key is missing or deleted, and several if it has siblings."""
-        return [version.value for version in self.response.versions if not version.tombstone]
+        return [version.value for version in self.response.versions[:] if not version.tombstone]
 
     @property
     def value(self) -> bytes | None:

@@ -92,7 +92,7 @@ class Session:
         intended_ns = now_ns if intended_ns is None else intended_ns
         operation, request = self.recorder.begin(planned, index, phase, now_ns, intended_ns)
         deadline_ns = intended_ns + self._timeout_ns
-        if deadline_ns - now_ns < self._min_time_left_ns():
+        if intended_ns < now_ns and deadline_ns - now_ns < self._min_time_left_ns():
             request = Expired()
         if isinstance(request, OperationError):
             return self._fail(now_ns, operation, request, may_have_applied=False)

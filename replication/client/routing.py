@@ -32,6 +32,9 @@ from replication.v1 import storage_pb2
 # A slow node counts as having this many more requests in flight. Avoiding it altogether would
 # overload the others if it is slow because the whole cluster is busy.
 SLOW_NODE_PENALTY = 3
+# A client without a home keeps an idle node for this many operations. Choosing one for each would
+# cost a sequential caller several percent of its rate.
+OPERATIONS_PER_CHOICE = 32
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +90,7 @@ class Router:
         *,
         prefers_home: bool = True,
     ) -> None:
-        """Without ``prefers_home``, the home node is no nearer than the other nodes."""
+        """Without ``prefers_home``, the node that was chosen last takes the home's place."""
         assert client.home in topology.nodes, f"{client.home} is not a node"
         self.topology = topology
         self._shared = shared = shared or SharedState(client)
@@ -102,6 +105,7 @@ class Router:
         self._rotates = client.route is Route.ROUND_ROBIN
         self._reads_at_home = client.route is Route.READS_AT_HOME
         self._prefers_home = prefers_home
+        self._operations_left = 0  # without a home: until it chooses a node again
         stays_local = self.is_leaderless and client.local_nodes
         self._members = client.local_nodes if stays_local else topology.nodes
         self._spares = () if stays_local else topology.spares
@@ -121,7 +125,11 @@ class Router:
         node = self._home if at_home else self.leaders.range_containing(key).node
         if node is None:
             node = self._home
-            if not self._prefers_home or self.slow_nodes.is_slow(now_ns, node):
+            if not self._prefers_home:
+                self._operations_left -= 1
+                if self._operations_left <= 0 or self.detectors[node].in_flight:
+                    return None
+            if self.slow_nodes.is_slow(now_ns, node):
                 return None
             if self.ring and node not in (self.ring.replicas(key) or (node,)):
                 return None
@@ -143,7 +151,10 @@ class Router:
             return node not in replicas, distance_ns, load, not is_home, shared.rng.random()
 
         start = self._number % max(len(others), 1)
-        return sorted([self._home, *others[start:], *others[:start]], key=rank)
+        nodes = sorted([self._home, *others[start:], *others[:start]], key=rank)
+        if not self._prefers_home:
+            self._home, self._operations_left = nodes[0], OPERATIONS_PER_CHOICE
+        return nodes
 
     def usable_leader(self, now_ns: int, key: str) -> NodeId | None:
         """Return the known leader of ``key``, unless it has just become silent."""

@@ -81,6 +81,12 @@ def test_clients_whose_session_is_on_one_node_each_fail_over_to_another(trait):
     assert served == [*NODES[1:]] * 2
 
 
+def test_a_client_without_a_home_spreads_sequential_and_concurrent_requests():
+    router = Router(CLIENT, Topology(Family.LEADERLESS, NODES), prefers_home=False)
+    assert {succeed(begin(router)) for _ in range(1000)} == {*NODES}
+    assert Counter(begin(router).node for _ in range(10)) == dict.fromkeys(NODES, 2)
+
+
 def test_a_silent_node_is_left_before_a_write_times_out():
     router = make_router()
     first = begin(router)

@@ -17,8 +17,8 @@ UTILISATION_MAX = 0.68
 # Rounded from the CPU time of Raft and Dynamo with 3 and 5 nodes, at up to 300 requests a second.
 # On a slower machine a round turns out too busy, and is repeated with fewer clusters.
 IDLE_NODE_CORES = 0.025
-REQUEST_S = 0.0015  # in the load driver and the node that it contacts
-REQUEST_PER_NODE_S = 0.0004
+REQUEST_S = 0.0009  # in the load driver and the node that it contacts
+REQUEST_PER_NODE_S = 0.0006
 LIMITED_DRIVER_CORES = 0.2  # for nodes with a CPU share, whose requests come in large batches
 # Generous, because the time that a database's threads wait for a core is not measured.
 DATABASE_NODE_CORES = 0.5

@@ -50,7 +50,8 @@ def test_runs_whose_latencies_are_compared_have_equally_many_neighbours():
         PlannedRun(load_scenario("leader-crash", [f"cluster.nodes={nodes}"]), real=True)
         for nodes in (5, 9)
     )
-    assert (sizes([small], 2), sizes([small, large], 2)) == ([2], [1] * 4)
+    assert (sizes([small], 3), sizes([small, large], 3)) == ([2], [1] * 4)
+    assert sizes([small], 2) == [1, 1]
 
 
 def test_a_run_that_would_learn_its_target_too_late_follows_in_a_later_round():

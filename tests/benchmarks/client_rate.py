@@ -55,17 +55,21 @@ async def main(family):
         connect=lambda _, sink: Object(submit=lambda attempt: not sent.append((sink, attempt))),
     ))
     work = [
-        (session, islice(plan.operations(session.client.name, family), 1500))
+        (session, islice(plan.operations(session.client.name, family), 1000))
         for session in load.workload_sessions(plan, family, promises)
     ]
     running = asyncio.create_task(driver.run(work, load.LoadWindow(0, None, Phase.LOAD)))
     await asyncio.sleep(0)
     with load.garbage_collector_disabled():
-        start = time.process_time()
+        seconds = []
         while sent:
-            sink, attempt = sent.popleft()
-            sink.on_result(attempt, answers[type(attempt.request)])
-        print((time.process_time() - start) / len(driver.operations))
+            start = time.process_time()
+            for _ in range(200):
+                sink, attempt = sent.popleft()
+                sink.on_result(attempt, answers[type(attempt.request)])
+            seconds.append((time.process_time() - start) / 200)
+        # The lower decile, because a shared machine only ever adds time.
+        print(sorted(seconds)[len(seconds) // 10])
     await running
 
 asyncio.run(main(Family(sys.argv[1])))

@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import grpc
+from grpc_health.v1 import health_pb2
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 
@@ -36,6 +37,11 @@ class HealthService:
         if response.status == HealthCheckResponse.SERVICE_UNKNOWN:
             await context.abort(grpc.StatusCode.NOT_FOUND, f'expected "" or "{self._service}"')
         return response
+
+    async def List(self, _request: Any, _context: Any) -> Any:
+        """Return the status of every service. Only later releases of grpcio have this call."""
+        statuses = {name: self._response(name) for name in ("", self._service)}
+        return health_pb2.HealthListResponse(statuses=statuses)
 
     async def Watch(
         self, request: HealthCheckRequest, _context: Any

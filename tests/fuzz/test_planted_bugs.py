@@ -149,7 +149,7 @@ PLANTED = [
         limits={"nodes": [3], "keys": [4, 8]},
     ),
     transfers("forgets_locks", 1, "restart", "A snapshot equals the log that it stands for"),
-    transfers("reads_past_locks", 10, "transfer", "money"),
+    transfers("reads_past_locks", 11, "transfer", "money"),
     transfers("loses_decisions", 8, "transfer", "Atomic commit"),
     PlantedBug(
         "tests.support.faulty.planted_dynamo:repair_overwrites",

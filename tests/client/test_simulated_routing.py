@@ -46,6 +46,15 @@ def test_the_survivors_of_a_crash_share_the_load(operations, system, nodes):
     assert max(loads.values()) <= 1.25 * min(loads.values())
 
 
+@pytest.mark.extended
+@pytest.mark.parametrize("route", ["follow", "token-aware"])
+def test_survivors_with_a_part_of_the_keys_share_the_load_of_many_keys(operations, route):
+    many = "workload.keys.count=2000", "workload.arrival.rate=2000/s", "workload.clients=30"
+    run = operations(Family.LEADERLESS, "cluster.nodes=5", f"workload.route={route}", CRASH, *many)
+    loads = Counter(each.node for each in run if each.node != "n2").values()
+    assert max(loads) <= 1.25 * min(loads)
+
+
 def test_token_aware_clients_do_not_notice_a_crash(operations):
     run = operations(Family.LEADERLESS, "cluster.nodes=5", "workload.route=token-aware", CRASH)
     # The first request is in flight at the crash.

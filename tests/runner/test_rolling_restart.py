@@ -38,10 +38,10 @@ def test_no_request_fails_in_the_simulator(system, size):
         assert_no_request_failed(simulate(make_plan(system, seed), FAMILIES[system]).history)
 
 
-@pytest.mark.long
+@pytest.mark.timing
 @pytest.mark.processes
-@pytest.mark.core_cases("dynamo")
 @pytest.mark.parametrize("system", FAMILIES)
 def test_no_request_fails_on_real_processes(system, tmp_path):
+    """Every request has one second, so a machine that is saturated fails some without any fault."""
     run = asyncio.run(execute(make_plan(system, 1), FAMILIES[system], tmp_path))
     assert_no_request_failed(run.history)

@@ -39,7 +39,7 @@ def _find_siblings(reads: Sequence[Operation]) -> LazyWitness | None:
     for read in reads:
         if len(read.live) > 1:
             values = tuple(version.value for version in read.live)
-            return lazy_witness(_as_call(read, values), ", which are several values at once")
+            return lazy_witness(_as_call(read, values), ", which are siblings")
     return None
 
 

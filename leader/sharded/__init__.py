@@ -7,7 +7,7 @@ YugabyteDB are built like this.
 Read in this order: ``settings``, ``ranges`` (the state machine of a range, and splits), ``store``
 (one store for all groups), ``group`` (a ``RaftCore`` whose clock can be paused), ``groups`` (key
 lookup and scheduling), ``outbox`` (batching of messages and writes), ``peers`` (failure detector),
-``members`` (membership and replica placement), ``maintenance`` (sleep, splits, leader balancing),
+``placement``, ``members`` (reconfiguration), ``maintenance`` (sleep, splits, leader balancing),
 ``core`` (the ``Core`` interface). Cross-range transactions are in ``coordinator``, ``participant``,
 ``locks``, ``queue`` and ``messaging``, and leadership transfer is in ``handover``. ``invariants``
 states what must hold at every step. The messages are in ``protos/leader/v1/sharded.proto``.

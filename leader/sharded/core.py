@@ -26,6 +26,7 @@ from leader.sharded.messaging import TransactionOutbox
 from leader.sharded.outbox import merge_effects
 from leader.sharded.participant import Participant
 from leader.sharded.peers import FailureDetector
+from leader.sharded.placement import Placement
 from leader.sharded.queue import LockWaitQueue
 from leader.sharded.settings import ShardedSettings
 from leader.v1 import sharded_pb2
@@ -52,6 +53,7 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 LEADER_MESSAGE_KINDS = ("append_entries", "install_snapshot")  # only a leader sends these
 FIRST_KEYS = b"first_keys"
+ROUND_ROBIN_REPLICAS = b"round_robin_replicas"
 COMMAND_TIMEOUT_NS = 5_000_000_000  # timeout of a node's internal commands to its groups
 
 
@@ -82,18 +84,16 @@ class ShardedCore:
         groups.now = now
         life = begin_lifetime(saved, now.wall_ns)
         self._boot_number = life.number
-        # The stored initial ranges take precedence: the setting may have changed since.
-        stored = saved.get(META, FIRST_KEYS)
-        first_keys = settings.first_keys if stored is None else stored.decode().split(",")
-        first_keys_record = Put(META, FIRST_KEYS, ",".join(first_keys).encode())
-        self._effects.append(Persist([life.record, first_keys_record]))
+        first_keys, initial, records = _initial_ranges(saved, settings)
+        self._effects.append(Persist([life.record, *records]))
+        placement = Placement(settings.replicas, initial.round_robin)
         others = [node for node in self._initial_members if node != self._node]
         self._peers = FailureDetector(others, settings.election_timeout_min_ns, now.monotonic_ns)
         self._handover = LeadershipHandover(
             groups, self._internal_ids, self._submit_internal_command, self._reply
         )
         self._members = MembershipManager(
-            groups, self._peers, settings.replicas, self._submit_internal_command
+            groups, self._peers, placement, self._submit_internal_command
         )
         self._maintenance = GroupMaintenance(
             groups, self._peers, settings, self._rng, self._submit_internal_command
@@ -104,7 +104,7 @@ class ShardedCore:
         self._coordinator = self.coordinator_type(
             groups, self._transaction_outbox, settings.heartbeat_ns, self._submit_to_group
         )
-        groups.start(saved, first_keys)
+        groups.start(saved, first_keys, initial)
         return []
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
@@ -428,3 +428,21 @@ class ShardedCore:
 
 def create(membership: Membership, settings: ShardedSettings, rng: Random) -> ShardedCore:
     return ShardedCore(membership, settings, rng)
+
+
+def _initial_ranges(
+    saved: Saved, settings: ShardedSettings
+) -> tuple[list[str], Placement, list[Put]]:
+    """Return the first keys and the placement that the cluster began with, and their records.
+
+    The logs of those ranges build on both, so stored values take precedence over the settings.
+    """
+    keys, replicas = saved.get(META, FIRST_KEYS), saved.get(META, ROUND_ROBIN_REPLICAS)
+    if keys is None:
+        keys = ",".join(settings.first_keys).encode()
+        replicas = str(settings.replicas).encode() if settings.round_robin else None
+    first_keys, records = keys.decode().split(","), [Put(META, FIRST_KEYS, keys)]
+    if replicas is None:
+        return first_keys, Placement(), records
+    records.append(Put(META, ROUND_ROBIN_REPLICAS, replicas))
+    return first_keys, Placement(int(replicas), first_keys), records

@@ -12,7 +12,9 @@ from typing import TypeAlias
 
 from leader.raft import log, snapshots
 from leader.raft.log import Term
+from leader.raft.membership import Configuration
 from leader.sharded.group import Group, GroupCore
+from leader.sharded.placement import Placement
 from leader.sharded.ranges import KeyRange, RangeMachine, SplitResult, initial_disk_state
 from leader.sharded.settings import ShardedSettings
 from leader.sharded.store import InMemoryState, load_group_states
@@ -119,23 +121,30 @@ class Groups:
             self.collect_effects(group, core.start(group.now(self.now), InMemoryState()))
         return group
 
-    def start(self, saved: Saved, first_keys: list[str]) -> None:
+    def start(self, saved: Saved, first_keys: list[str], placement: Placement) -> None:
+        """Start the initial ranges, which began with ``placement``, and all other stored ones."""
+        members = Configuration(self._membership.members)
         stored = load_group_states(saved)
         ranges = map(KeyRange, first_keys, [*first_keys[1:], None])
         initial = dict(zip(first_keys, ranges, strict=True))
         started = []
         for name in sorted({*initial, *stored}):
-            core = self._make_core(initial.get(name))
+            core = self._make_core(initial.get(name), placement.of(name, members).voters)
             group = self._add_group(name, core)
             state = stored.get(name, InMemoryState())
             started.append((group, core.start(group.now(self.now), state)))
         # Add all groups first, so that a replayed split finds the group that it created.
         for group, effects in started:
             self.collect_effects(group, effects)
+        # In a new cluster, the first replica of a range does not wait for its election timeout.
+        for name in placement.round_robin if members.voters and not stored else ():
+            if placement.preference_list(name, members.voters)[0] == self.node:
+                group = self._by_name[name]
+                self.collect_effects(group, group.core.start_election(group.now(self.now)))
 
-    def _make_core(self, keys: KeyRange | None) -> GroupCore:
+    def _make_core(self, keys: KeyRange | None, voters: tuple[NodeId, ...] = ()) -> GroupCore:
         """Create a group's Raft core; if ``keys`` is None, it has no key range or members yet."""
-        membership = self._membership if keys is not None else Membership(self.node, ())
+        membership = Membership(self.node, voters if keys is not None else ())
         members = raft_pb2.Configuration(voters=membership.members)
         make_machine = partial(self.machine_type, keys=keys, members=members)
         return GroupCore(membership, self._settings, self._rng, make_machine)

@@ -10,12 +10,12 @@ for a vote.
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from hashlib import blake2b
 
 from leader.raft.membership import Configuration
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
 from leader.sharded.peers import FailureDetector
+from leader.sharded.placement import Placement
 from leader.v1 import sharded_pb2
 from replication.protocol import NodeId, RequestId
 from replication.v1 import control_pb2
@@ -61,21 +61,6 @@ def next_membership_command(
     return command
 
 
-def target_placement(name: str, members: Configuration, replicas: int) -> Configuration:
-    """Return the target placement of a range; any node can compute it (rendezvous hashing).
-
-    When a node joins or leaves, only the ranges that it gains or held are moved. The first range is
-    on all nodes, so every node knows the cluster's members.
-    """
-    if not name or not 0 < replicas < len(members.voters):
-        return members
-
-    def weight(node: NodeId) -> bytes:
-        return blake2b(f"{node}/{name}".encode(), digest_size=8).digest()
-
-    return Configuration(tuple(sorted(members.voters, key=weight)[:replicas]))
-
-
 class MembershipManager:
     """This node's view of the membership, and the reconfiguration of the groups that it leads."""
 
@@ -83,18 +68,15 @@ class MembershipManager:
         self,
         groups: Groups,
         peers: FailureDetector,
-        replicas: int,
+        placement: Placement,
         command: Callable[[Group, control_pb2.CommandRequest], None],
     ) -> None:
-        """``command`` submits an internal command to a group that this node leads.
-
-        ``replicas`` is the number of replicas per range, or 0 for one on every node.
-        """
+        """``command`` submits an internal command to a group that this node leads."""
         # The newest committed configuration of the first range.
         self.latest_members = sharded_pb2.Members()
         self._groups = groups
         self._peers = peers
-        self._replicas = replicas
+        self._placement = placement
         self._submit_command = command
         self._check_due_ns = 0
 
@@ -107,7 +89,7 @@ class MembershipManager:
     def placement_of(self, group: Group) -> Configuration:
         """Return the nodes that should hold a replica of the group's range."""
         members = Configuration.from_message(self.latest_members.configuration)
-        return target_placement(group.name, members, self._replicas)
+        return self._placement.of(group.name, members)
 
     def on_members_message(self, members: sharded_pb2.Members) -> None:
         """Adopt a peer's configuration if it is newer, and note if it excludes this node."""
@@ -168,7 +150,7 @@ class MembershipManager:
                     group.is_removed = True
         for group in self._groups.led_groups:
             members = stable_configuration(group)
-            target = target_placement(group.name, cluster, self._replicas)
+            target = self._placement.of(group.name, cluster)
             if group is first or members == target:
                 continue
             command = None if members is None else next_membership_command(members, target)
@@ -220,7 +202,7 @@ class MembershipManager:
         }
         return any(
             ((group := self._groups.find_by_name(name)) is None or group.keys is None)
-            and self._groups.node in target_placement(name, cluster, self._replicas).members
+            and self._groups.node in self._placement.of(name, cluster).members
             for name in names
             if name is not None
         )

@@ -31,6 +31,9 @@ class ShardedSettings(RaftSettings):
     sleep_after_ns: int = setting(
         500_000_000, "idle time after which a range stops its heartbeats; 0: never"
     )
+    round_robin: bool = setting(
+        False, "the initial ranges and their leaders start evenly spread over the nodes"
+    )
 
     def problems(self, members: int) -> Iterable[str]:
         yield from RaftSettings.problems(self, members)

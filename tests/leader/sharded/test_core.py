@@ -11,8 +11,9 @@ import pytest
 from leader.raft import RaftCore, RaftSettings
 from leader.raft.membership import Configuration, MembershipChange, plan_change
 from leader.sharded import ShardedSettings
-from leader.sharded.members import next_membership_command, target_placement
+from leader.sharded.members import next_membership_command
 from leader.sharded.outbox import merge_effects
+from leader.sharded.placement import Placement
 from leader.sharded.store import InMemoryState, load_group_states, prefix_writes_with_group
 from leader.v1 import raft_pb2, sharded_pb2
 from replication.errors import Indefinite, NotLeader, Overloaded
@@ -536,20 +537,38 @@ def test_placement_is_balanced_and_stable_when_a_node_leaves() -> None:
     nodes = Configuration(tuple(f"n{number}" for number in range(1, 8)))
     fewer = Configuration(nodes.voters[:-1])
     names = [f"k{number:04d}" for number in range(200)]
-    replica_counts = Counter(
-        node for name in names for node in target_placement(name, nodes, 3).voters
-    )
+    replica_counts = Counter(node for name in names for node in Placement(3).of(name, nodes).voters)
     assert sum(replica_counts.values()) == 600
     assert min(replica_counts.values()) > 60
     for name in names:
         before, after = (
-            target_placement(name, nodes, 3).voters,
-            target_placement(name, fewer, 3).voters,
+            Placement(3).of(name, nodes).voters,
+            Placement(3).of(name, fewer).voters,
         )
         assert before == after or "n7" in before, "only the ranges of the node that left move"
-    assert target_placement("", nodes, 3) == nodes, (
+    assert Placement(3).of("", nodes) == nodes, (
         "each node has the first range: it lists the members"
     )
+
+
+def test_round_robin_ranges_start_evenly_spread_and_stay_there() -> None:
+    names = "bcdefghijk"
+    settings = ShardedSettings(replicas=3, split_at=",".join(names), round_robin=True)
+    cluster = ShardedCluster(settings, size=5)
+
+    def voters() -> list[tuple[str, ...]]:
+        return [cluster.group("n1", name).core.replica.configuration.voters for name in names]
+
+    initial = voters()
+    assert {*Counter(node for nodes in initial for node in nodes).values()} == {6}
+    cluster.run(3 * SECOND)
+    leaders = [node for name in names for node in cluster.leaders_of(name)]
+    assert sorted(leaders) == sorted([*cluster.cores] * 2)
+    assert {core.status().term for core in cluster.cores.values()} == {1}
+    # The logs build on the initial configurations, so other settings must not change those.
+    cluster.settings = replace(settings, replicas=1, round_robin=False)
+    cluster.start("n1")
+    assert voters() == initial
 
 
 def test_ranges_have_the_configured_number_of_replicas() -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from replication.backends.registry import load_backend
 from replication.plan.plan import Plan
+from replication.plan.workload import GeneratedWorkload
 from replication.portability import usable_cores
 from replication.protocol import SECOND_NS, Family
 
@@ -17,8 +18,10 @@ UTILISATION_MAX = 0.68
 # Rounded from the CPU time of Raft and Dynamo with 3 and 5 nodes, at up to 300 requests a second.
 # On a slower machine a round turns out too busy, and is repeated with fewer clusters.
 IDLE_NODE_CORES = 0.025
-REQUEST_S = 0.0009  # in the load driver and the node that it contacts
+IDLE_DRIVER_CORES = 0.08
+REQUEST_S = 0.0008  # in the load driver and the node that it contacts
 REQUEST_PER_NODE_S = 0.0006
+LEADERLESS_FACTOR = 1.35  # every node coordinates, so fewer requests share a message or a sync
 LIMITED_DRIVER_CORES = 0.2  # for nodes with a CPU share, whose requests come in large batches
 # Generous, because the time that a database's threads wait for a core is not measured.
 DATABASE_NODE_CORES = 0.5
@@ -53,8 +56,13 @@ def estimate_demand(plan: Plan, family: Family) -> Resources:
     if backend.hosted:
         return Resources(inf, memory_mb)
     rate_per_s = plan.estimated_operations * SECOND_NS / plan.timing.duration_ns
-    base = nodes * (DATABASE_NODE_CORES if engine else IDLE_NODE_CORES)
-    return Resources(base + rate_per_s * (REQUEST_S + nodes * REQUEST_PER_NODE_S), memory_mb)
+    if isinstance(plan.workload, GeneratedWorkload) and plan.reads_before_writes(family):
+        rate_per_s *= 1 + sum(share for kind, share in plan.workload.mix if kind.is_write)
+    base = IDLE_DRIVER_CORES + nodes * (DATABASE_NODE_CORES if engine else IDLE_NODE_CORES)
+    request_s = REQUEST_S + nodes * REQUEST_PER_NODE_S
+    if family is Family.LEADERLESS:
+        request_s *= LEADERLESS_FACTOR
+    return Resources(base + rate_per_s * request_s, memory_mb)
 
 
 def machine_capacity(root: Path = Path("/")) -> Resources:

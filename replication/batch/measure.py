@@ -32,7 +32,7 @@ from replication.report.run_contents import read_contents, record_node_files
 from replication.report.run_file import installed_versions, make_folder, make_header, write_header
 from replication.runner.execute import Progress
 
-# One busy round may be a passing disturbance. After this many, later rounds get smaller too.
+# After this many rounds had to be divided, later rounds get smaller too.
 BUSY_ROUNDS_MAX = 2
 BACKOFF = 0.75  # of the cores that a busy round was estimated to need
 
@@ -63,7 +63,9 @@ class Measurement:
     is_wanted: Callable[[PlannedRun], bool] = lambda run: True
     writes_all_pages: bool = True
     _busy_rounds: int = field(default=0, init=False)
-    _repeated_alone: set[PlannedRun] = field(default_factory=set, init=False)
+    _repeated_unchanged: set[PlannedRun] = field(default_factory=set, init=False)
+    _has_valid_round: bool = field(default=False, init=False)
+    _is_disturbed: bool = field(default=False, init=False)  # the last round is worth another try
 
     def attempt(
         self, planned: Sequence[PlannedRun]
@@ -92,9 +94,9 @@ class Measurement:
     def _plan_again(
         self, busy: Round, repeats: Sequence[PlannedRun], later: Sequence[Round]
     ) -> list[Round]:
-        if len(busy.steps[0]) == 1:
-            self._repeated_alone.update(repeats)
-            return [busy, *later]
+        if self._is_disturbed:
+            self._repeated_unchanged.update(repeats)
+            return [replace(busy, sides=[s for s in busy.sides if s.run in repeats]), *later]
         reduced = replace(self.capacity, cores=BACKOFF * total_demand(busy.sides).cores)
         self._busy_rounds += 1
         # The rest of its turn is compared with it, and so runs in the same way.
@@ -157,13 +159,17 @@ class Measurement:
 
     def _needs_repeat(self, current: Round, attempts: Mapping[PlannedRun, _Attempt]) -> bool:
         machines = [each.machine for one in attempts.values() for each in one.histories.values()]
-        if len(current.steps[0]) > 1:
-            return any(machine.too_busy for machine in machines)
-        # A disk stall usually passes, unlike a lack of cores. An attached cluster is spared.
-        may_repeat = not any(
-            side.needs_this_process or side.run in self._repeated_alone for side in current.sides
+        if not any(machine.too_busy for machine in machines):
+            self._has_valid_round |= len(current.steps[0]) > 1
+            return False
+        # A disk stall usually passes, and so does other load on a machine that had room before.
+        may_pass = self._has_valid_round or any(machine.has_disk_stalled for machine in machines)
+        # An attached cluster is spared.
+        self._is_disturbed = may_pass and not any(
+            side.needs_this_process or side.run in self._repeated_unchanged
+            for side in current.sides
         )
-        return may_repeat and any(machine.has_disk_stalled for machine in machines)
+        return self._is_disturbed or len(current.steps[0]) > 1
 
     def _analyse(self, run: PlannedRun, attempt: _Attempt) -> RunFindings | None:
         if attempt.error or not attempt.histories:

@@ -20,18 +20,21 @@ def run_until_signal(work: Callable[[], Awaitable[T]]) -> T:
     numbers = (signal.SIGTERM, signal.SIGHUP) if is_main else ()  # asyncio handles SIGINT
     handlers = {number: signal.getsignal(number) for number in numbers}
 
-    async def run() -> T:
+    # Not the task's result: restoring the SIGINT handler would format that, a whole history.
+    results: list[T] = []
+
+    async def run() -> None:
         task = asyncio.current_task()
         assert task is not None, "coroutines run in tasks"
         for number, handler in handlers.items():
             if handler is not signal.SIG_IGN:
                 asyncio.get_running_loop().add_signal_handler(number, task.cancel)
-        return await work()
+        results.append(await work())
 
     try:
-        result: T = uvloop.run(run())
+        uvloop.run(run())
     finally:
         for number, handler in handlers.items():
             # None means that Python did not install the handler.
             signal.signal(number, handler or signal.SIG_DFL)
-    return result
+    return results[0]

@@ -19,19 +19,19 @@ def compare(runs, **options):
     return Batch(runs, **options).execute_one(PlannedRun(scenario(), real=True))
 
 
-@pytest.mark.parametrize("share", ["nodes_waited_share", "disk_stalled_share"])
-def test_a_busy_round_is_replaced_by_smaller_ones(share, tmp_path, monkeypatch):
+@pytest.mark.parametrize(("share", "tries"), [("nodes_waited_share", 1), ("disk_stalled_share", 2)])
+def test_a_busy_round_is_replaced_by_smaller_ones(share, tries, tmp_path, monkeypatch):
     def overload(history):
         setattr(history.machine, share, 0.5 * len(history.machine.concurrent_with))
 
     rounds = imitate_drivers(monkeypatch, overload)
     findings = compare(tmp_path)
-    assert rounds == [["Raft", "Dynamo"], ["Raft"], ["Dynamo"]]
+    assert rounds == [["Raft", "Dynamo"]] * tries + [["Raft"], ["Dynamo"]]
     assert findings.verdict == "valid"
     assert [str(path) for path in tmp_path.glob("2*")] == [findings.folder]
 
 
-@pytest.mark.parametrize(("share", "count"), [("nodes_waited_share", 3), ("disk_stalled_share", 5)])
+@pytest.mark.parametrize(("share", "count"), [("nodes_waited_share", 3), ("disk_stalled_share", 4)])
 def test_a_machine_that_stays_busy_blames_no_system(share, count, tmp_path, monkeypatch):
     rounds = imitate_drivers(monkeypatch, lambda history: setattr(history.machine, share, 0.5))
     assert (compare(tmp_path).verdict, len(rounds)) == ("unknown", count)
@@ -57,6 +57,16 @@ def test_replicas_that_converge_too_slowly_in_a_busy_round_get_another_run(tmp_p
 
     rounds = imitate_drivers(monkeypatch, lag)
     assert (compare(tmp_path).verdict, len(rounds)) == ("valid", 3)
+
+
+def test_a_passing_disturbance_leaves_the_pairs_side_by_side(tmp_path, monkeypatch):
+    def disturb(history):
+        history.machine.nodes_waited_share = 0.5 if len(rounds) == 2 else 0
+
+    rounds = imitate_drivers(monkeypatch, disturb)
+    runs = [PlannedRun(scenario(), 1, ["leader"], real=True, turn=n // 2) for n in range(4)]
+    assert [run for run, _ in Batch(tmp_path, writes_all_pages=False).execute(runs)] == runs
+    assert [*map(len, rounds)] == [2, 2, 2]
 
 
 @pytest.mark.long

@@ -50,7 +50,7 @@ def test_runs_whose_latencies_are_compared_have_equally_many_neighbours():
         PlannedRun(load_scenario("leader-crash", [f"cluster.nodes={nodes}"]), real=True)
         for nodes in (5, 9)
     )
-    assert (sizes([small], 3), sizes([small, large], 3)) == ([2], [1] * 4)
+    assert (sizes([small], 4), sizes([small, large], 4)) == ([2], [1] * 4)
     assert sizes([small], 2) == [1, 1]
 
 

@@ -99,6 +99,8 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
     """
     view = View(history)
     findings = _run_checks(view, clock)
+    linearizability = findings.get("linearizability")
+    is_linearizable = linearizability is not None and linearizability.verdict is Verdict.VALID
     points, thinned = latency_points(view)
     load = Counter(op.outcome for op in view.operations if op.phase is Phase.LOAD)
     # Totals cover the whole run, and failed operations also cost the cluster something.
@@ -137,7 +139,9 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         member_changes=member_changes(view),
         consensus=measure_consensus(history),
         gossip=gossip_report(view),
-        conflicts=build_conflict_report(view) if has_write_ids else ConflictReport(),
+        conflicts=build_conflict_report(view, is_linearizable=is_linearizable)
+        if has_write_ids
+        else ConflictReport(),
         convergence=view.cached(convergence.convergence_report),
         faults=list(history.faults),
         roles=view.cached(role_periods),

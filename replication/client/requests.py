@@ -10,6 +10,7 @@ increments.
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from hashlib import blake2b
 
 from replication.errors import NothingRead
 from replication.history import Operation, OperationKind, SeenVersion
@@ -210,7 +211,8 @@ def complete_operation_from_reads(
     if planned.update is not None and not planned.applied:
         if values is None or (planned.beside is not None and other_key_values is None):
             return planned, NothingRead()
-        value = apply_update(planned.update, values, planned.value or "", other_key_values or ())
+        kept = _with_room_for_item(planned, values) if planned.items_max else values
+        value = apply_update(planned.update, kept, planned.value or "", other_key_values or ())
         planned = replace(planned, value=value, expects_last=True)
     if planned.expects_last and (
         planned.kind is OperationKind.COMPARE_AND_SET or planned.is_precondition
@@ -220,6 +222,13 @@ def complete_operation_from_reads(
         if values is not None:
             planned = replace(planned, expected=values[0] if values else None)
     return planned, None
+
+
+def _with_room_for_item(write: PlannedOperation, siblings: Sequence[str]) -> list[str]:
+    """Return the union of sets as one value. If it is full, a hash chooses the items to remove."""
+    items = {item for sibling in siblings for item in split_elements(sibling)}
+    shuffled = sorted(items, key=lambda item: blake2b(f"{write.value}/{item}".encode()).digest())
+    return [SEPARATOR.join(shuffled[: write.items_max - 1])]
 
 
 def apply_update(

@@ -121,6 +121,9 @@ def check_workload(document: Document, problems: Problems, backends: SelectedBac
             k for k in UPDATE_BY_WORKLOAD if k not in TRANSACTIONAL_WORKLOADS
         )
         here.add("conflict_retries", f"applies only to kind = {kinds}, or with read_before_write")
+    is_applied = "type" in (workload.update.leader, workload.update.leaderless)
+    if workload.items_max and (workload.kind is not WorkloadKind.SET or is_applied):
+        here.add("items_max", 'applies only to kind = "set", with an update other than "type"')
     if workload.preload:
         _check_preload_size(document, here)
     if not workload.placement:

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from replication.history import OperationKind
 from replication.plan.model import Route
 from replication.plan.plan import Plan
+from replication.plan.workload import GeneratedWorkload
 from replication.promises import Promises
 from replication.protocol import Family
 
@@ -17,6 +18,7 @@ TRANSACTIONS = "Multi-key operations"
 TRANSFER_CLIENT = "Transfer client"
 CONSISTENCY = "Requested consistency"
 WRITE_RETRIES = "Retries of a write with unknown outcome"
+ITEMS_MAX = "Items that a client keeps in a set"
 CONFLICT_RETRIES = "Retries of a read-modify-write after a conflict"
 REFUSED_REQUESTS = "Requests refused for lack of a leader or quorum"
 
@@ -48,6 +50,8 @@ def client_policy(plan: Plan, family: Family, promises: Promises) -> dict[str, s
         policy[WRITE_RETRIES] = str(client.retries if resends else 0)
     if plan.conflict_retries:
         policy[CONFLICT_RETRIES] = str(plan.conflict_retries)
+    if isinstance(plan.workload, GeneratedWorkload) and plan.workload.items_max:
+        policy[ITEMS_MAX] = str(plan.workload.items_max)
     if family is Family.LEADERLESS or promises.has_leader:
         retried = "retried until the timeout" if resends else "retried once on each other node"
         policy[REFUSED_REQUESTS] = "not retried" if client.route is Route.PINNED else retried

@@ -406,6 +406,20 @@ METRICS: tuple[Metric, ...] = (
          "windows.before.failed_or_slow_share"),
         ("after-failed-or-slow", f"requests that {SLOW_REQUEST} after the fault",
          "windows.after.failed_or_slow_share"),
+        ("fault-client-downtime", "downtime per client {window}",
+         f"{DURING_FAULTS}.client_downtime_ns"),
+        ("fault-lasting-failed-or-slow", f"requests that {SLOW_REQUEST} {{window}}, second half",
+         f"{DURING_FAULTS}.lasting_failed_or_slow_share"),
+    ),
+    # The columns of CSV files are in this order, so further metrics go at the end.
+    *_define_metrics(
+        MetricGroup.DATA,
+        ("lost-or-discarded", "acknowledged writes lost or discarded by last-write-wins",
+         "conflicts.lost_or_discarded_count"),
+        ("fault-stale-share", "stale reads, percentage of the reads {window}",
+         f"{DURING_FAULTS}.stale_read_share"),
+        ("resurrected-elements", "removed elements that a merge brought back",
+         "findings.elements.counts.resurrected"),
     ),
 )  # fmt: skip
 

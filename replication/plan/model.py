@@ -82,6 +82,7 @@ class PlannedOperation:
     beside: str | None = None  # a second key whose value also determines the written value
     also: tuple["PlannedOperation", ...] = ()  # sent in the same request, executed atomically
     stays_open: bool = False  # the store keeps its transaction open from the reads to the writes
+    items_max: int = 0  # of a set: the write removes other items to stay within it; 0: no limit
 
     @property
     def is_precondition(self) -> bool:

@@ -221,6 +221,7 @@ def build_workload(document: Document) -> Workload:
         with_context=update is not None or table.context,
         update=update,
         read_before_write=table.read_before_write,
+        items_max=table.items_max,
     )
     given = {field.name: getattr(drawn, field.name) for field in fields(drawn)}
     match table.kind:

@@ -301,6 +301,9 @@ class WorkloadSection(Section):
     conflict_retries: int = schema_field(
         0, "retries of a read-modify-write whose write was refused as a conflict", ge=0, le=100
     )
+    items_max: int = schema_field(
+        0, "a client removes items from a set that would have more; 0: no limit", ge=0, le=10_000
+    )
     update: UpdateTable = UpdateTable()
     consistency: ConsistencyLevelsTable = ConsistencyLevelsTable()
     replicas: dict[str, int] = schema_field(

@@ -144,6 +144,7 @@ class GeneratedWorkload:
     with_context: bool = True
     update: Update | None = None
     read_before_write: bool = False  # read the key before each write, even without ``update``
+    items_max: int = 0  # of a set; 0: no limit
 
     @property
     def kind(self) -> str:
@@ -195,6 +196,7 @@ class GeneratedWorkload:
                 with_context=self.with_context,
                 update=self._update_for_write(kind) if updates else None,
                 expects_last=kind is OperationKind.COMPARE_AND_SET,
+                items_max=self.items_max,
             )
 
     def _update_for_write(self, kind: OperationKind) -> Update | None:

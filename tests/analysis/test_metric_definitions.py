@@ -21,7 +21,8 @@ from tests.support.paths import ROOT
 
 STORED: Table = json.loads(FILE.read_bytes())
 # The first needs a system with a bug, and the second an update that gossip never delivers.
-ALWAYS_ZERO = {"failed-visible", "gossip-unheard"}
+# No release has a workload that removes items, which the third needs.
+ALWAYS_ZERO = {"failed-visible", "gossip-unheard", "resurrected-elements"}
 
 
 def test_stored_histories_give_the_same_values_under_the_same_version() -> None:

@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from itertools import chain, pairwise
 
 from replication.analysis.checks import convergence
+from replication.analysis.checks.removals import find_removals
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.verdicts import (
@@ -288,7 +289,10 @@ def _check_elements(view: View) -> Finding:
         )
         for key, operations in view.by_key.items()
     }
+    removals = view.cached(find_removals)
     for key, result in by_key.items():
+        if removals:
+            result.lost = [loss for loss in result.lost if loss[0].element not in removals.possible]
         held = _elements_in_transit(view, key, result)
         result.late = [addition for addition, _ in result.lost if addition.element in held]
         result.lost = [loss for loss in result.lost if loss[0].element not in held]
@@ -302,6 +306,8 @@ def _check_elements(view: View) -> Finding:
         addition.complete_ns is None for result in by_key.values() for addition, _ in result.lost
     )
     counts["lost"] -= counts["lost_unacknowledged"]
+    if removals:
+        counts |= {"removed": len(removals.acknowledged), "resurrected": len(removals.resurrected)}
     witnesses = [
         witness
         for key, result in by_key.items()

@@ -50,7 +50,7 @@ LIVE_VERSIONS_MAX = 200
 CONTEXT_WALK_MAX = 512
 
 
-def build_conflict_report(view: View) -> ConflictReport:
+def build_conflict_report(view: View, *, is_linearizable: bool = False) -> ConflictReport:
     sibling_sets, losses = view.cached(find_sibling_sets), view.cached(classify_losses)
     vanished_writes = view.cached(conflicts.writes_lost_to_conflicts)
     vanished = [conflicts.describe_lost_write(view, write) for write in vanished_writes]
@@ -59,6 +59,8 @@ def build_conflict_report(view: View) -> ConflictReport:
     set_endings = list(sibling_resolutions(view))
     worst = _conflicting_keys(view, vanished_writes, appeared)
     updates = len(losses.overwritten) if conflicts.is_read_modify_write(view) else None
+    # In a linearizable history, a discarded blind put was overwritten as on a single node.
+    discarded = 0 if is_linearizable and updates is None else len(losses.discarded)
     diagram = None
     if worst:
         key = worst[0].key
@@ -77,6 +79,7 @@ def build_conflict_report(view: View) -> ConflictReport:
         lost_count=len(losses.lost),
         lost_update_count=updates,
         lww_discarded_count=len(losses.discarded),
+        lost_or_discarded_count=len(losses.lost) + discarded,
         vanished=vanished[:LISTED_MAX],
         vanished_count=len(vanished_writes) if conflicts.can_lose_to_conflict(view) else None,
         conflicts=[

@@ -12,6 +12,10 @@ isolated minority would seem available for the last ``operation_timeout`` of eve
 A request is *failed or slow* unless it was served within ``SLOW_REQUEST_NS`` of its due time,
 retries included. Unlike an outage, this shows a fault that affects only some clients or keys.
 
+A cost that is paid once, such as an election, is a smaller fraction of a longer window. So that
+fraction is also given as a time, the *downtime per client*. A *lasting* cost is the fraction in the
+window's second half.
+
 A control run has no faults, and is measured in the windows that they would have had.
 """
 
@@ -168,12 +172,16 @@ class _FaultWindowMetricsCalculator:
                 if period == BEFORE:
                     selected &= self._requests.complete < intervals[-1][1]
                 due, affected = _count_true(selected), _count_true(selected & self._failed_or_slow)
+                duration_ns = sum(end_ns - start_ns for start_ns, end_ns in intervals)
+                second_halves = [((start + end) // 2, end) for start, end in intervals]
+                lasting = selected & self._due_in(second_halves)
+                answered_reads = selected & ~self._requests.write & self._requests.ok
                 yield WindowMetrics(
                     window_name(period, name, fault),
                     fault,
                     period,
                     name,
-                    duration_ns=sum(end_ns - start_ns for start_ns, end_ns in intervals),
+                    duration_ns,
                     reads=self._outcomes(selected & ~self._requests.write),
                     writes=self._outcomes(selected & self._requests.write),
                     stale_reads=_count_among(selected, self._stale),
@@ -181,6 +189,9 @@ class _FaultWindowMetricsCalculator:
                     requests=due,
                     failed_or_slow=affected,
                     failed_or_slow_share=affected / due if due else None,
+                    client_downtime_ns=duration_ns * affected // due if due else None,
+                    lasting_failed_or_slow_share=_fraction_among(lasting, self._failed_or_slow),
+                    stale_read_share=_fraction_among(answered_reads, self._stale),
                 )
 
     def _outcomes(self, selected: Mask) -> RequestMetrics:
@@ -215,3 +226,8 @@ def _count_true(mask: Mask) -> int:
 
 def _count_among(selected: Mask, known: Mask | None) -> int | None:
     return None if known is None else _count_true(selected & known)
+
+
+def _fraction_among(selected: Mask, known: Mask | None) -> float | None:
+    count, total = _count_among(selected, known), _count_true(selected)
+    return count / total if count is not None and total else None

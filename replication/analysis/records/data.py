@@ -117,6 +117,8 @@ class ConflictReport:
     lost_count: int | None = None  # acknowledged writes that the store dropped; a lower bound
     lost_update_count: int | None = None  # lost updates; None: no counters, sets or lists
     lww_discarded_count: int | None = None  # acknowledged writes discarded by last-write-wins
+    # The sum of lost_count and lww_discarded_count, without blind puts of a linearizable run.
+    lost_or_discarded_count: int | None = field(default=None, kw_only=True)
     vanished: list[LostConflictWrite] = field(default_factory=list)  # the first 100
     vanished_count: int | None = None  # writes lost in conflicts; None: puts overwrite by design
     conflicts: list[Conflict] = field(default_factory=list)  # the first 100

@@ -46,3 +46,6 @@ class WindowMetrics:
     requests: int | None = None  # reads and writes that were due in the window
     failed_or_slow: int | None = None  # requests that failed or were not served within 50 ms
     failed_or_slow_share: float | None = None  # those as a fraction of the requests, 0 to 1
+    client_downtime_ns: int | None = None  # that fraction of the window's duration
+    lasting_failed_or_slow_share: float | None = None  # that fraction in the window's second half
+    stale_read_share: float | None = None  # stale reads as a fraction of the successful reads

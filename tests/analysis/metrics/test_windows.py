@@ -8,7 +8,7 @@ from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report import windows
 from replication.report.summary import main_table
 from tests.support import reports
-from tests.support.histories import FAIL, OK, Script
+from tests.support.histories import FAIL, OK, Script, at
 
 SIDES = [["n1", "n2", "c1"], ["n3", "n4", "n5", "c3"]]
 REGION_OUTAGE = """
@@ -112,3 +112,23 @@ def test_conflicts_come_from_the_partition_when_clients_read_before_they_write()
 )
 def test_metrics_of_fault_windows_are_formatted_in_their_unit(name, value, text):
     assert format_metric(name, value).split() == text.split()
+
+
+@pytest.mark.parametrize("healed_ms", [500, 900])
+def test_a_one_time_cost_does_not_depend_on_the_length_of_the_fault(healed_ms):
+    """Both clients are affected for 100 ms, in which they wait to send. c2 fails from then on."""
+
+    def measure(is_lasting):
+        script = Script(load_ms=1_000)
+        script.fault("delay", ["n1"], 100, healed_ms)
+        for due in range(0, 1_000, 20):
+            sent = due + 60 if 100 <= due < 200 else due
+            for client in ("c1", "c2"):
+                outcome = FAIL if is_lasting and client == "c2" and due >= 200 else OK
+                script.write(client, "k", sent, sent + 1, outcome=outcome)
+                script.history.operations[-1].intended_ns = at(due)
+        return analyse(script.history)
+
+    once, lasting = measure(False), measure(True)
+    assert metric_value(once, "fault-client-downtime") == 100_000_000
+    assert [metric_value(s, "fault-lasting-failed-or-slow") for s in (once, lasting)] == [0, 0.5]

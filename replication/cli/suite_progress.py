@@ -14,6 +14,7 @@ from replication.suite.results import Results
 from replication.suite.terminal import AnswerPrinter
 
 _LOG_LINES = 3
+_STATUS_LINES = 6  # below a table: the status, four clusters and the cursor
 
 
 class SuiteDisplay:
@@ -26,7 +27,10 @@ class SuiteDisplay:
         self.printer = AnswerPrinter(results, Console())
         self._results, self._prints_rows = results, prints_rows
         self._area = StatusArea(quiet)
-        self._pending: Set[str] | None = None
+        selectors = [name for chart in results.suite.main_charts for name in chart.selectors]
+        self._shown_cases = results.suite.case_ids(selectors)
+        # The shown cases that wait for a run, and those of them that already have one.
+        self._state: tuple[Set[str], Set[str]] | None = None
         self._table: list[Line] = []
         self._is_within_table = False
         self._logged = 0
@@ -38,10 +42,12 @@ class SuiteDisplay:
         self._area.erase()
 
     def _update(self, progress: SuiteProgress) -> None:
-        has_news = progress.pending != self._pending
+        pending = {case_id for case_id in self._shown_cases if case_id in progress.pending}
+        state = pending, {case_id for case_id in pending if self._results.series[case_id].measured}
+        has_news = state != self._state
         if has_news:
-            self._pending = frozenset(progress.pending)
-            self._update_tables(self._pending)
+            self._state = state
+            self._update_tables(pending)
         left_s = 5 * round(progress.seconds_left() / 5) or 5
         status = f"{progress.done} of {progress.total} runs, about {left_s} s left"
         status += f": {progress.activity}"
@@ -63,7 +69,8 @@ class SuiteDisplay:
                 self.printer.print_final_lines(position, grid)
                 self._is_within_table = 0 < grid.final_count < len(grid.lines)
             if is_current:
-                self._table = [*grid.lines[: grid.caption_start]]
+                has_room = grid.caption_start + _STATUS_LINES <= self._area.console.height
+                self._table = [*(grid.lines[: grid.caption_start] if has_room else grid.compact)]
                 break
 
     def _log(self, status: str, progress: SuiteProgress) -> None:

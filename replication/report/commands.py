@@ -1,5 +1,6 @@
 """Derives commands from the ``Reproduce`` commands that runs store."""
 
+import re
 import shlex
 from collections.abc import Sequence
 
@@ -10,6 +11,11 @@ from replication.portability import shell_join
 
 _REAL_COMMANDS = ("compare", "run")
 _RUN_COMMANDS = (*_REAL_COMMANDS, "simulate")
+
+
+def with_seeds(command: str, first: int, count: int) -> str:
+    """Return a command with another range of seeds."""
+    return f"{re.sub(r' --seeds? [0-9-]+', '', command)} --seeds {first}-{first + count - 1}"
 
 
 def reproduce_commands(runs: Sequence[RunFindings]) -> list[str]:

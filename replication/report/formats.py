@@ -13,6 +13,7 @@ from replication.checker.findings import Verdict
 from replication.wording.amounts import DASH, SECOND_NS, format_count
 
 TIMES_SIGN = "\N{MULTIPLICATION SIGN}"
+NOISE_FACTOR = 1.05  # two measurements within this factor count as the same
 KEY_CHARACTERS_MAX = 40
 VALUE_CHARACTERS_MAX = 48
 SENTENCE_CHARACTERS_MAX = 600
@@ -93,7 +94,7 @@ def format_ratio(base: float | None, other: float | None, more: str, less: str) 
     if base == other:
         return "the same"
     factor = other / base
-    if 1 / 1.05 < factor < 1.05:
+    if 1 / NOISE_FACTOR < factor < NOISE_FACTOR:
         return "about the same"
     ratio, word = (factor, more) if factor > 1 else (1 / factor, less)
     text = f"{ratio:,.0f}" if ratio >= 10 else f"{ratio:.1f}" if ratio >= 1.1 else f"{ratio:.2f}"

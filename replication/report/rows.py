@@ -64,6 +64,7 @@ class Row:
     cells: Sequence[Line]
     note: str = ""  # the second column compared with the first: "2.4 times longer"
     headline: bool = True  # belongs on the first screen; the others only where there is room
+    metric: Metric | None = None  # if every column shows an exact value of it
 
 
 def _sides(columns: Columns) -> list[SideFindings]:
@@ -215,12 +216,14 @@ def _metric_row(metric: Metric, columns: Columns, requested: Collection[str]) ->
         return None
     # On a busy machine the sides take turns, so they ran under different background load.
     busy = any(side.machine.too_busy for side in sides)
+    is_exact = None not in medians and not any(is_lower_bound(s, metric.path) for s in sides)
     return Row(
         label=_metric_row_label(metric, columns),
         cells=cells,
         note="" if busy else _comparison_note(metric, medians),
         headline=metric.name in requested
         or (metric.is_primary and _is_informative([*map(plain_text, cells)])),
+        metric=metric if is_exact else None,
     )
 
 

@@ -1,10 +1,11 @@
 """Selects the part of the summary of one scenario that fits a terminal or a notebook cell.
 
 The headline, the verdict with its reasons, the first warnings and one metric are always shown.
-Further metrics and notes are added, the most important first, while the summary fits.
+Further metrics and notes are added, the most important first, while the summary fits. With several
+seeds, the differences in these metrics come on top.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from itertools import zip_longest
@@ -14,6 +15,7 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.checker.findings import Verdict
 from replication.report import rows, summary, verdicts
 from replication.report.caveats import run_caveats
+from replication.report.differences import difference_blocks
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -67,7 +69,7 @@ def short_summary(
     headlines = [*summary.headline_blocks(runs, answers_max=1)], [*summary.headline_blocks(runs)]
     columns, groups = summary.main_metrics(runs)
 
-    def blocks(chosen: _Selection) -> list[Block]:
+    def blocks(chosen: _Selection, differences: Iterable[Block] = ()) -> list[Block]:
         metrics = [row for group in groups[: chosen.metrics] for row in group]
         table = _table(columns, metrics, width, halved=chosen.halved)
         omitted = len({*warnings, *setup, *results} - chosen.notes)
@@ -75,6 +77,7 @@ def short_summary(
             *headlines[chosen.each_headline],
             *(warning for warning in warnings if warning in chosen.notes),
             replace(table, note=_describe_settings(columns, chosen.settings)),
+            *differences,
             *(note for note in (*setup, *results) if note in chosen.notes),
             *_verdict_blocks(runs, omitted),
             *ending,
@@ -107,7 +110,7 @@ def short_summary(
         changes = addition if isinstance(addition, dict) else {"notes": chosen.notes | {addition}}
         if line_count(longer := replace(chosen, **changes)) <= limit:
             chosen = longer
-    return blocks(chosen)
+    return blocks(chosen, difference_blocks(runs, [g[0] for g in groups[: chosen.metrics]]))
 
 
 def _verdict_blocks(runs: Sequence[RunFindings], omitted_notes: int = 0) -> Iterator[Block]:

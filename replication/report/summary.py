@@ -20,6 +20,7 @@ from replication.report.caveats import (
 )
 from replication.report.clients import client_remarks
 from replication.report.commands import reproduce_commands, simulate_command
+from replication.report.differences import difference_blocks
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -122,7 +123,9 @@ def main_table(runs: Sequence[RunFindings]) -> Table:
 
 
 def note_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
-    """Yield what follows the table: remarks, the conclusion, and a line for each expectation."""
+    """Yield what follows the table: differences, remarks, the conclusion and the expectations."""
+    if len(runs) > 1:
+        yield from difference_blocks(runs, [group[0] for group in main_metrics(runs)[1]])
     remarks = *setup_remarks(runs), *result_remarks(runs)
     yield from (Paragraph(sanitize_prose(note)) for note in remarks if note)
     judged, _ = split_controls(runs)

@@ -9,7 +9,9 @@
     cases       what to run for each variant of each experiment, or why it cannot run
     sections    reduces a suite to one section
     execute     runs the cases, in the simulator and on real processes
-    results     the runs of a suite, their file, and the evaluation of conditions
+    results     the runs of a suite, and their file
+    setup       the facts about a variant's plan that texts may quote
+    conditions  whether the runs meet a condition: true, false, inconclusive or untested
     claims      the verdict on a claim, from its own setup and its counter-experiments
     compose     the report: conclusion, overview table and one section for each topic
     folder      writes the report, and decides which files of the runs are kept

@@ -4,6 +4,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import product
 
 from replication.backends.registry import load_backend
 from replication.batch.runs import CONTROL_OVERRIDE, load_scenario
@@ -21,6 +22,7 @@ from replication.suite.references import parse_condition
 from replication.suite.schema import Design, ExperimentTable, NeedsTable, Suite, VariantTable
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
+NEEDS_SEEDS = "it runs only with --seeds"
 WHOLE_CORE = "cluster.cpu_share=100%"
 
 
@@ -32,7 +34,7 @@ class Request:
     real: bool  # ``compare``: use real processes where the suite asks for them
     systems: Mapping[str, str]  # side -> the system given with ``--leader`` or ``--leaderless``
     overrides: Sequence[str] = ()
-    seeds: Sequence[int] = ()  # for all runs; by default the suite's, and one for real processes
+    seeds: Sequence[int] = ()  # see ``choose_seeds``
     sides: Sequence[str] = tuple(Family)
     keep_runs: bool = False  # every run keeps all its files
     hosts: str = ""  # the address of the Dask scheduler whose machines run the real nodes
@@ -64,6 +66,7 @@ class Case:
     priority: int = 2  # 0 if the suite's summary shows it, 1 if its figure does; lowest first
     # It is measured, and also simulated, because it is compared with a case that is only simulated.
     is_simulated_baseline: bool = False
+    repetitions: int | None = None  # see ``ExperimentTable``
 
     @property
     def experiment(self) -> str:
@@ -207,12 +210,48 @@ def _keep_stretch(
     return request
 
 
+def choose_seeds(
+    suite: Suite,
+    experiment: ExperimentTable,
+    repetitions: int | None,
+    request: Request,
+    *,
+    real: bool,
+) -> list[tuple[int, int]]:
+    """Return the seed and the position of the choice for each run of a variant.
+
+    Repetitions take the choices in turn. A single seed of the user's is the first of them.
+    """
+    seeds, choice_count = request.seeds, len(experiment.choices) or 1
+    if repetitions is None:
+        seeds = seeds or range(1, 1 + (1 if real else suite.seed_count(experiment)))
+        return [*product(seeds, range(1 if real else choice_count))]
+    if len(seeds) < 2:
+        first = seeds[0] if seeds else 1
+        seeds = range(first, first + repetitions)
+    return [(seed, (seed - 1) % choice_count) for seed in seeds]
+
+
+def _repetitions(
+    experiment: ExperimentTable, variant: VariantTable, request: Request
+) -> int | None:
+    """Return a variant's repetitions. Real databases are too slow to repeat them unasked."""
+    count = experiment.repetitions if variant.repetitions is None else variant.repetitions
+    if count and request.real and not experiment.simulated_only:
+        with suppress(ConfigError):  # an unknown name is reported when the scenario is loaded
+            if any(load_backend(name).engine for name in request.systems.values()):
+                return 1
+    return count
+
+
 def _check_run_count(suite: Suite, request: Request, place: str) -> None:
     count = 0
     for experiment in suite.experiment:
-        seeds = len(request.seeds) or suite.seed_count(experiment)
-        variants = sum(variant.side in request.sides for variant in experiment.variants)
-        count += variants * (seeds * (len(experiment.choices) or 1) + experiment.control)
+        for variant in experiment.variants:
+            if variant.side in request.sides:
+                repetitions = _repetitions(experiment, variant, request)
+                seeds = choose_seeds(suite, experiment, repetitions, request, real=False)
+                count += len(seeds) + experiment.control
     if count > RUNS_MAX:
         problem = f"the suite has {count:,} runs, expected at most {RUNS_MAX:,}; use fewer seeds"
         raise ConfigError([place + problem])
@@ -275,8 +314,12 @@ def _plan_case(
         relative_to=variant.relative_to and f"{experiment.name}.{variant.relative_to}",
         redundancy=str(redundancy(plan, family)),
         designs=_designs(backend.promises(plan.backends[family].settings, len(plan.nodes))),
+        repetitions=_repetitions(experiment, variant, request),
     )
-    return _choose_execution(case, plan, experiment, variant, request)
+    case = _choose_execution(case, plan, experiment, variant, request)
+    if case.runs and case.repetitions == 0 and len(request.seeds) < 2:
+        return replace(case, simulate=False, measure=False, unavailable=NEEDS_SEEDS)
+    return case
 
 
 def _needs_with_chosen_copies(

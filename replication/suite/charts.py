@@ -9,7 +9,7 @@ from replication.report.documents.failover import phases_chart
 from replication.report.documents.grid import Column, Grid, Row, build_grid, grid_chart
 from replication.report.documents.model import Chart, plain_text
 from replication.report.documents.products import products_chart
-from replication.report.documents.series import Series
+from replication.report.documents.series import RANDOM_NODE, Series
 from replication.report.documents.tables import metric_label
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable, RowTable
@@ -87,7 +87,7 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
     case_ids = row.case_ids(len(chart.column))
     all_series = [results.series.get(case_id) for case_id in case_ids]
     present = [series for series in all_series if series]
-    label, note = plain_label(row.label, results) or present[0].name, row.note
+    label, note = plain_label(row.label, results) or present[0].name, row_note(row, results)
     settings = {configuration for _, configuration in _setups(row, results)}
     is_generic = any(results.cases[case_id].generic for case_id in case_ids if case_id)
     if row.draw or row.metric:
@@ -95,10 +95,14 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
         for position, case_id in enumerate(case_ids):
             if case_id and results.cases[case_id].generic:
                 all_series[position] = replace(results.series[case_id], measured=[], simulated=[])
-    elif "{" in row.label and (is_generic or len(settings) > 1):
+    elif "{leader" in row.label and (is_generic or len(settings) > 1):
         label, note = present[0].system, " or ".join(sorted(settings))
     group = row.group if _groups_apply(results) else ""
-    return Row(label, all_series, note, group, row.metric, row.draw)
+    return Row(label, all_series, note, group, row.metric, row.draw, row.random_node)
+
+
+def row_note(row: RowTable, results: Results) -> str:
+    return plain_label(row.note, results) if row.quotes_setup else row.note
 
 
 def _groups_apply(results: Results) -> bool:
@@ -126,7 +130,9 @@ def metrics_shown(chart: ChartTable, results: Results) -> Iterator[tuple[Series,
                 cells = zip(chart.column, row.case_ids(len(chart.column)), strict=True)
                 for column, case_id in cells:
                     if case_id and column.draw != "guarantee":
-                        yield results.series[case_id], row.metric or column.metric or chart.metric
+                        metric = row.metric or column.metric or chart.metric
+                        prefix = RANDOM_NODE if row.random_node else ""
+                        yield results.series[case_id], prefix + metric
         case "availability":
             yield from (result[1:] for result in charts.availability_results(all_series))
         case "read-latency" | "write-latency":

@@ -1,13 +1,14 @@
-"""The verdict on a claim: held, held only under conditions, or did not hold.
+"""The verdict on a claim.
 
 A claim is first tested in the setup that it is usually made about. If it holds there, each
-counter-experiment tests it in another setup. One run that contradicts a claim refutes it.
+counter-experiment tests it in another setup.
 """
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from replication.suite.conditions import Trial, Truth, evaluate
 from replication.suite.results import Results
 from replication.suite.schema import ClaimTable, CounterTable
 
@@ -16,17 +17,11 @@ class Outcome(StrEnum):
     """What the experiments say about a claim."""
 
     HELD = "held"
+    HELD_SO_FAR = "held so far"  # a counter-experiment did not run, or was inconclusive
     ONLY_IF = "only if"
     DID_NOT_HOLD = "did not hold"
+    INCONCLUSIVE = "inconclusive"
     NOT_TESTED = "not tested"
-
-
-@dataclass(frozen=True, slots=True)
-class Trial:
-    """How often a claim was false in one setup."""
-
-    refuted: int
-    rounds: int  # 0: the setup was not run
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,15 +34,26 @@ class ClaimVerdict:
     @property
     def conditions(self) -> list[tuple[CounterTable, Trial]]:
         """The counter-experiments that refuted the claim."""
-        return [(counter, trial) for counter, trial in self.counters if trial.refuted]
+        return [(counter, trial) for counter, trial in self.counters if trial.truth is Truth.FALSE]
+
+    @property
+    def undecided(self) -> list[tuple[CounterTable, Trial]]:
+        """The counter-experiments that did not run, or were inconclusive."""
+        undecided = Truth.UNTESTED, Truth.INCONCLUSIVE
+        return [(counter, trial) for counter, trial in self.counters if trial.truth in undecided]
 
     @property
     def outcome(self) -> Outcome:
-        if not self.own.rounds:
-            return Outcome.NOT_TESTED
-        if self.own.refuted:
-            return Outcome.DID_NOT_HOLD
-        return Outcome.ONLY_IF if self.conditions else Outcome.HELD
+        match self.own.truth:
+            case Truth.UNTESTED:
+                return Outcome.NOT_TESTED
+            case Truth.INCONCLUSIVE:
+                return Outcome.INCONCLUSIVE
+            case Truth.FALSE:
+                return Outcome.DID_NOT_HOLD
+        if self.conditions:
+            return Outcome.ONLY_IF
+        return Outcome.HELD_SO_FAR if self.undecided else Outcome.HELD
 
 
 def claims_about_the_systems(claims: Sequence[ClaimTable], results: Results) -> list[ClaimTable]:
@@ -56,14 +62,9 @@ def claims_about_the_systems(claims: Sequence[ClaimTable], results: Results) -> 
 
 
 def judge_claim(claim: ClaimTable, results: Results) -> ClaimVerdict:
-    """Return the verdict on a claim that has conditions."""
+    """Return the verdict on a claim that has conditions.
 
-    def trial(conditions: Sequence[str]) -> Trial:
-        outcomes = results.evaluate(conditions) or []
-        return Trial(outcomes.count(False), len(outcomes))
-
-    def counter_trial(counter: CounterTable) -> Trial:
-        # A variant that ran without its settings is not the setup that the counter describes.
-        return Trial(0, 0) if results.lacks_settings(counter.holds) else trial(counter.holds)
-
-    return ClaimVerdict(trial(claim.holds), [(c, counter_trial(c)) for c in claim.counter])
+    A system's defaults can be the claim's own setup, but not that of a counter-experiment.
+    """
+    own = evaluate(claim.holds, results, needs_settings=False)
+    return ClaimVerdict(own, [(each, evaluate(each.holds, results)) for each in claim.counter])

@@ -42,7 +42,13 @@ from replication.suite.results import Results
 from replication.suite.schema import ResultTable, SectionTable, StatementTable
 from replication.suite.sections import cases_named_by
 from replication.suite.text import conclusion_lines, true_statement
-from replication.suite.verdicts import claims_table, count_verdicts, evidence_lines, judge_claims
+from replication.suite.verdicts import (
+    claims_table,
+    count_verdicts,
+    evidence_lines,
+    judge_claims,
+    repeat_command,
+)
 
 RUNS_ANCHOR = "runs"  # of the list of all runs
 REPRODUCE, SEE_ALSO = "Reproduce", "See also"
@@ -52,7 +58,8 @@ _REPORT_METRICS = {
 }
 _SOURCES = (
     '"Measured" means real processes on {machines}, and "simulated" the deterministic simulator. '
-    "A number is the median of its runs, and links to the command of the run that has it."
+    "A number is the median of its runs, and links to the command of the run that has it. "
+    "A range after it is the confidence interval of that median, which needs five runs."
 )
 
 
@@ -75,6 +82,7 @@ def compose(results: Results) -> Document:
         blocks.append(Paragraph([Span(sharing)], "small"))
     if judged := judge_claims(suite.section, results):
         blocks += [Heading(count_verdicts(judged), anchor="claims"), claims_table(judged, results)]
+    blocks += repeat_blocks(results)
     skipped = skipped_sections(results)
     for section in suite.section:
         if section not in skipped:
@@ -87,6 +95,12 @@ def compose(results: Results) -> Document:
     blocks.append(Details("Every run and its command", runs, RUNS_ANCHOR))
     blocks += see_also_commands(results)
     return Document(suite.title, [*blocks, Command(results.command, REPRODUCE)])
+
+
+def repeat_blocks(results: Results, section: SectionTable | None = None) -> Iterator[Block]:
+    """Yield the command that repeats a suite or a section, if something in it is inconclusive."""
+    if command := repeat_command(results, section):
+        yield Command(command, "Repeat more")
 
 
 def see_also_commands(results: Results) -> Iterator[Block]:
@@ -179,6 +193,7 @@ def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
     details = [
         *_paragraphs(section.note, results),
         *(Bullets([*evidence_lines(each, results)]) for each in judged),
+        *repeat_blocks(results, section),
         *content[first + 1 :],
         ranges_table(_metrics_of(section, results)),
     ]

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Hashable, Iterator, Sequence, Set
 from contextlib import closing
 from dataclasses import dataclass, replace
-from itertools import product
+from itertools import chain, product
 from pathlib import Path
 from typing import NamedTuple
 
@@ -32,7 +32,7 @@ from replication.checker.findings import Verdict
 from replication.protocol import Family
 from replication.report import run_directory
 from replication.runner.execute import Progress, Stage
-from replication.suite.cases import Case
+from replication.suite.cases import Case, choose_seeds
 from replication.suite.folder import (
     CLUSTERS,
     compress_run,
@@ -40,6 +40,7 @@ from replication.suite.folder import (
     delete_node_data,
     save_findings,
 )
+from replication.suite.references import parse_condition
 from replication.suite.results import RUNS, Results, Role, write_results
 from replication.suite.schema import ExperimentTable
 
@@ -175,14 +176,19 @@ class Execution:
         return all(c.measure and not c.is_simulated_baseline for c in self._served_cases(run))
 
     def _order_by_priority(self, runs: Sequence[PlannedRun]) -> list[PlannedRun]:
-        """Put the runs of the main results first. The two runs of a ratio stay together."""
+        """Put the runs of the main results first. The two runs of a ratio stay together.
 
-        def priority(run: PlannedRun) -> int:
-            if self._keys[run].control:
-                return _CONTROL_PRIORITY
-            if run.scenario.plan.cpu_share == 1:
-                return self._case(run).priority
-            return min(self._case(other).priority for other in runs if other.turn == run.turn)
+        The summary is printed after its first seed. Runs of one seed can share their clusters.
+        """
+        first_seed = min((self._keys[run].seed for run in runs), default=0)
+
+        def priority(run: PlannedRun) -> tuple[int, int]:
+            key, level = self._keys[run], self._case(run).priority
+            if key.control:
+                level = _CONTROL_PRIORITY
+            elif run.scenario.plan.cpu_share < 1:
+                level = min(self._case(other).priority for other in runs if other.turn == run.turn)
+            return level if key.seed == first_seed else max(level, 1), key.seed
 
         return sorted(runs, key=priority)
 
@@ -191,8 +197,10 @@ class Execution:
 
     def _plan(self, *, real: bool) -> Iterator[PlannedRun]:
         """Yield the simulations or the measurements, in the order of the experiments."""
-        suite = self._results.suite
-        controlled: set[str] = set()
+        suite, request = self._results.suite, self._results.request
+        references = (r for text in suite.conditions for r in parse_condition(text).references)
+        tested_controls = {reference.case_id for reference in references if reference.control}
+        controlled: set[tuple[str, int]] = set()
         for experiment in suite.experiment:
             cases = [self._cases[case_id] for case_id in suite.case_ids([experiment.name])]
             chosen = [case for case in cases if (case.measure if real else case.simulate)]
@@ -202,18 +210,21 @@ class Execution:
             limited = [case for case in unpaired if real and _has_cpu_share(case)]
             others = [case for case in unpaired if case not in limited]
             turns = [*pairs, *([case] for case in limited), others]
-            seed_count = 1 if real else suite.seed_count(experiment)
-            seeds = self._results.request.seeds or range(1, seed_count + 1)
-            choices = range(1 if real else len(experiment.choices) or 1)
-            for seed, choice, turn in product(seeds, choices, turns):
-                keys = tuple(_Key(case.id, real, False, seed, choice) for case in turn)
+            seeds = {
+                case.id: choose_seeds(suite, experiment, case.repetitions, request, real=real)
+                for case in chosen
+            }
+            for (seed, choice), turn in product(sorted({*chain(*seeds.values())}), turns):
+                due = (case for case in turn if (seed, choice) in seeds[case.id])
+                keys = tuple(_Key(case.id, real, False, seed, choice) for case in due)
                 yield from (self._plan_run(experiment, key, turn=keys) for key in keys)
             # A control run is obtained in the same way as the runs that it is compared with.
             for case in chosen:
-                if case.control and case.id not in controlled:
-                    controlled.update(other.id for other in self._sharing_control[case.id])
-                    key = _Key(case.id, real, True, seeds[0], 0)
-                    yield self._plan_run(experiment, key, turn=key)
+                for seed, _ in seeds[case.id] if case.id in tested_controls else seeds[case.id][:1]:
+                    if case.control and (case.id, seed) not in controlled:
+                        controlled.update((c.id, seed) for c in self._sharing_control[case.id])
+                        key = _Key(case.id, real, True, seed, 0)
+                        yield self._plan_run(experiment, key, turn=key)
 
     def _plan_run(self, experiment: ExperimentTable, key: _Key, turn: Hashable) -> PlannedRun:
         case = self._cases[key.case_id]
@@ -262,7 +273,7 @@ class Execution:
         self._results.set_unavailable(case.id, f"the run failed: {error}")
 
     def _add(self, run: PlannedRun, name: str, findings: RunFindings) -> None:
-        """Add a run to its cases, in the order of the seeds: conditions pair runs by position."""
+        """Add a run to its cases, in the order of the seeds and the choices."""
         key = self._keys[run]
         role: Role = "controls" if key.control else "measured" if key.real else "simulated"
         self._rounds[name] = key.real, key.seed, key.choice

@@ -67,7 +67,7 @@ def compress_run(folder: Path) -> None:
     """Replace the findings, histories and logs of a run with gzip files."""
     for path in _own_files(folder, _COMPRESSED_FILES):
         partial = path.with_name(f".{path.name}.part")
-        with path.open("rb") as source, gzip.open(partial, "wb", compresslevel=6) as target:
+        with path.open("rb") as source, gzip.open(partial, "wb", compresslevel=4) as target:
             shutil.copyfileobj(source, target)
         replace_file(partial, path.with_name(f"{path.name}.gz"))
         path.unlink()

@@ -8,7 +8,7 @@ from replication.suite.schema import NeedsTable
 from replication.v1 import storage_pb2
 
 _VERSIONS = {"siblings": "dvv", "last-write-wins": "lww"}
-_UPDATES = {"compare-and-set": "compare-and-set", "crdt": "type"}
+_UPDATES = {"compare-and-set": "compare-and-set", "atomic": "type", "crdt": "type"}
 
 
 def skip_reason(needs: NeedsTable, backend: Backend) -> str:
@@ -41,6 +41,8 @@ def unmet_reason(needs: NeedsTable, backend: Backend, promises: Promises) -> str
     levels = {storage_pb2.Consistency.Name(level) for level in backend.consistencies}
     if needs.reads and f"CONSISTENCY_{needs.reads.upper()}" not in levels:
         return f'our client for {title} has no read level "{needs.reads}"'
+    if needs.update == "atomic" and not (promises.counters_and_sets and promises.one_order):
+        return f"our client for {title} has no atomic updates of counters and sets"
     has_crdts = promises.counters_and_sets and not promises.one_order
     if needs.update == "crdt" and not has_crdts and "versions" not in adjustable:
         return f"our client for {title} has no CRDT counters and sets"

@@ -3,6 +3,7 @@
     crash.leader.write-outage             experiment, variant, and a metric's name or path
     crash.leader.control.write-outage     the same metric in the control run
     scaling.seven.ratio.throughput        the metric, divided by that of the variant ``relative_to``
+    crash.leader.setup.rate               in a text: a fact about the variant's plan
     scaling.seven.throughput > 1.5 * scaling.three.throughput
     crash.leader.lost-writes = 0
     crash.leader.write-p99 < 100ms
@@ -16,10 +17,10 @@ from dataclasses import dataclass
 
 from replication.plan.metrics import Unit, metric_unit
 from replication.plan.quantity import Quantity
-from replication.report.documents.series import RATIO
+from replication.report.documents.series import RATIO, base_metric
 from replication.suite.schema import SIDES
 
-_REFERENCE = re.compile(r"([\w-]+\.[\w-]+)\.(control\.)?(\S+)")
+_REFERENCE = re.compile(r"([\w-]+\.[\w-]+)\.(control\.|setup\.)?(\S+)")
 _NUMBER = r"[0-9]+(?:\.[0-9]+)?"
 _CONDITION = re.compile(
     rf"(?P<left>\S+) (?P<comparison><=|>=|<|>|=) "
@@ -34,11 +35,14 @@ class Reference:
     case_id: str
     metric: str
     control: bool = False
+    is_setup: bool = False  # ``metric`` names a fact about the plan instead
 
     @property
     def unit(self) -> Unit:
         """The unit for comparisons, in which counts and ratios are plain numbers."""
-        unit = Unit.NUMBER if self.metric.startswith(RATIO) else metric_unit(self.metric)
+        unit = (
+            Unit.NUMBER if self.metric.startswith(RATIO) else metric_unit(base_metric(self.metric))
+        )
         return Unit.NUMBER if unit is Unit.COUNT else unit
 
 
@@ -62,7 +66,7 @@ def parse_reference(text: str) -> Reference:
     match = _REFERENCE.fullmatch(text)
     if match is None:
         raise ValueError(f'"{text}" is not a reference, expected EXPERIMENT.VARIANT.METRIC')
-    return Reference(match[1], match[3], bool(match[2]))
+    return Reference(match[1], match[3], match[2] == "control.", match[2] == "setup.")
 
 
 def parse_condition(text: str) -> Condition:

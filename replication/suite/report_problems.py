@@ -6,9 +6,10 @@ from replication.analysis.analyse import known_checks
 from replication.analysis.metrics.lookup import measure_problem
 from replication.plan.metrics import Unit, metric_unit
 from replication.plan.problems import Problems, did_you_mean
-from replication.report.documents.series import RATIO
+from replication.report.documents.series import base_metric
 from replication.suite.references import Reference, parse_condition, references_in
 from replication.suite.schema import ChartTable, ClaimTable, RowTable, StatementTable, Suite
+from replication.suite.setup import SETUP_NAMES
 
 _Parser = Callable[[str], list[Reference]]
 
@@ -33,14 +34,22 @@ def check_report(suite: Suite, problems: Problems) -> None:
                     here.add(key, f'there is no variant "{reference.case_id}"{hint}')
                 elif reference.control and not experiments[reference.case_id.split(".")[0]].control:
                     here.add(key, f"{reference.case_id} has no control run; set control = true")
-                elif reference.metric.startswith(RATIO) and reference.case_id not in relative:
-                    here.add(key, f"{reference.case_id} has no ratio; set its relative_to")
-                check_metric(here, key, reference.metric)
+                elif base_metric(reference.metric) != reference.metric:
+                    check_relative(here, key, reference.case_id)
+                if not reference.is_setup:
+                    check_metric(here, key, reference.metric)
+                elif reference.metric not in SETUP_NAMES:
+                    expected = ", ".join(SETUP_NAMES)
+                    here.add(key, f'a setup has no "{reference.metric}", expected {expected}')
+
+    def check_relative(here: Problems, key: str, case_id: str) -> None:
+        if case_id not in relative:
+            here.add(key, f"{case_id} needs a variant to compare with; set its relative_to")
 
     def check_metric(here: Problems, key: str, metric: str) -> None:
         if not metric:
             here.add_missing(key, "the name of a metric")
-        elif problem := measure_problem(metric.removeprefix(RATIO)):
+        elif problem := measure_problem(base_metric(metric)):
             here.add(key, problem)
 
     def check_selectors(here: Problems, selectors: list[str]) -> None:
@@ -113,6 +122,8 @@ def check_report(suite: Suite, problems: Problems) -> None:
                     there.add(
                         "of", f'there is no variant "{case_id}"{did_you_mean(case_id, case_ids)}'
                     )
+                elif case_id and row.random_node:
+                    check_relative(there, "random_node", case_id)
 
     check(problems, "introduction", [suite.introduction], references_in)
     check_statements(problems, "note", suite.note)
@@ -161,8 +172,10 @@ def _check_covering_row(here: Problems, row: RowTable) -> None:
 def _condition_references(text: str) -> list[Reference]:
     """Return the references of a condition; raise ValueError if their units differ."""
     condition = parse_condition(text)
+    if any(reference.is_setup for reference in condition.references):
+        raise ValueError(f'"{text}" tests a setup, expected a metric')
     left, right = condition.left.unit, condition.right.unit
-    known = not any(measure_problem(r.metric.removeprefix(RATIO)) for r in condition.references)
+    known = not any(measure_problem(base_metric(r.metric)) for r in condition.references)
     if known and left is not right:
         raise ValueError(f'"{text}" compares unlike units: {left} and {right}')
     return condition.references

@@ -1,4 +1,4 @@
-"""The runs of a suite, their file ``suite.json``, and the evaluation of conditions on them."""
+"""The runs of a suite, and their file ``suite.json``."""
 
 import json
 from collections import Counter
@@ -7,17 +7,19 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Literal
 
+from msgspec import to_builtins
+
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, indented_json
 from replication.errors import ConfigError, check_format
-from replication.plan.quantity import Quantity
 from replication.plan.stretch import stretch_notice
 from replication.report import run_directory
-from replication.report.documents.series import RATIO, Figure, Run, Series, needs_simulated_runs
+from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
 from replication.report.hosts import is_driver_saturated
 from replication.suite.cases import Case, Request
 from replication.suite.inputs import VERSION_INPUT, digest_inputs
-from replication.suite.references import Reference, parse_condition
+from replication.suite.references import Reference
 from replication.suite.schema import Suite
+from replication.suite.setup import describe_setup
 from replication.wording.phrases import pluralize
 
 FORMAT = 4
@@ -38,6 +40,7 @@ class StoredCase:
     redundancy: str = ""
     designs: Sequence[str] = ()
     fixed_system: bool = False  # the variant names its own system, whichever the user chose
+    setup: dict[str, str] = field(default_factory=dict)  # see ``describe_setup``
 
 
 @dataclass(slots=True)
@@ -65,6 +68,7 @@ class Results:
             for variant in experiment.variants:
                 case_id = f"{experiment.name}.{variant.name}"
                 series = self.series[case_id]
+                series.gives_estimates = True
                 series.redundancy = self.cases[case_id].redundancy
                 series.relative_to = self.series.get(f"{experiment.name}.{variant.relative_to}")
 
@@ -138,38 +142,9 @@ class Results:
         chosen = (self.series[key] for key, case in self.cases.items() if not case.fixed_system)
         return {series.runs[0].side.backend for series in chosen if series.runs}
 
-    def untested_reason(self, conditions: Sequence[str]) -> str:
-        """Return why conditions cannot be tested; "" if they can."""
-        for reference in (r for text in conditions for r in parse_condition(text).references):
-            series = self.series[reference.case_id]
-            if not series.runs or self.cases[reference.case_id].generic:
-                return series.unavailable.rstrip(".")
-            if not self.figure(reference):
-                return f"the runs of {series.name} have no {reference.metric}"
-            if limited := self._limited_by_driver(reference):
-                return f"the load driver limited the throughput of {limited[0].name}"
-        return ""
-
-    def _limited_by_driver(self, reference: Reference) -> list[Series]:
-        """Return the series that a reference uses and whose throughput the load driver limited."""
-        if "throughput" not in reference.metric:
-            return []
-        own = self.series[reference.case_id]
-        baseline = own.relative_to if reference.metric.startswith(RATIO) else None
-        return [
-            series
-            for series in (own, baseline)
-            if series is not None and any(is_driver_saturated(run.side) for run in series.measured)
-        ]
-
     def needs_simulated_runs(self, references: Sequence[Reference]) -> bool:
         """Return whether only the simulator has runs for all of these references."""
         return needs_simulated_runs(self.series[reference.case_id] for reference in references)
-
-    def lacks_settings(self, conditions: Sequence[str]) -> bool:
-        """Return whether a condition refers to a variant that ran without its settings."""
-        references = (r for text in conditions for r in parse_condition(text).references)
-        return any(self.cases[reference.case_id].generic for reference in references)
 
     def figure(self, reference: Reference, *, simulated: bool = False) -> Figure | None:
         """Return the value and spread that a reference denotes; None if no run has it.
@@ -213,45 +188,6 @@ class Results:
             doubts.insert(0, f"The suite lacks {runs}, so this report is incomplete.")
         return [*dict.fromkeys(doubts)] if ran else ["No run finished."]
 
-    def evaluate(self, conditions: Sequence[str]) -> list[bool] | None:
-        """Return whether all conditions hold, once for each round of runs; None if untestable.
-
-        A round is the runs of one seed, either simulated or measured. A measured run is compared
-        with a simulated one only if its system has no simulation.
-        """
-        parsed = [parse_condition(condition) for condition in conditions]
-        references = [reference for condition in parsed for reference in condition.references]
-        if not all(self.figure(r) and self.series[r.case_id].runs for r in references):
-            return None
-        if any(map(self._limited_by_driver, references)):
-            return None
-        involved = [self.series[reference.case_id] for reference in references]
-        rounds: list[tuple[bool, int]] = []
-        for measured in (False,) if self.needs_simulated_runs(references) else (True, False):
-            counts = (len(s.measured if measured else s.simulated) for s in involved)
-            rounds += ((measured, index) for index in range(max(counts, default=0)))
-
-        def value(operand: Reference | Quantity, measured: bool, index: int) -> Quantity | None:
-            if isinstance(operand, Quantity):
-                return operand
-            series = self.series[operand.case_id]
-            runs = series.runs if measured else series.simulated or series.measured
-            runs = series.controls_for(runs[0]) if operand.control else runs
-            return series.quantity(runs[index % len(runs)], operand.metric)
-
-        def holds(measured: bool, index: int) -> bool:
-            for condition in parsed:
-                is_measured = measured and not self.needs_simulated_runs(condition.references)
-                left = value(condition.left, is_measured, index)
-                right = value(condition.right, is_measured, index)
-                if not (
-                    left and right and left.satisfies(condition.comparison, right, condition.factor)
-                ):
-                    return False
-            return True
-
-        return [holds(*each_round) for each_round in rounds]
-
 
 def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Results:
     """Return the results of a suite before its first run."""
@@ -265,6 +201,7 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
             redundancy=case.redundancy,
             designs=case.designs,
             fixed_system=case.fixed_system,
+            setup=describe_setup(case.scenario.plan, case.family) if case.scenario else {},
         )
         for case in cases
     }
@@ -287,7 +224,7 @@ def write_results(folder: Path, results: Results) -> None:
         "inputs": results.inputs,
         "full_markdown": results.full_markdown,
         "warnings": results.warnings,
-        "cases": {case_id: asdict(case) for case_id, case in results.cases.items()},
+        "cases": to_builtins(results.cases),
         "suite": results.suite.model_dump(exclude_defaults=True),
     }
     run_directory.write_atomically(folder / run_directory.SUITE_FILE, indented_json(record))

@@ -5,6 +5,7 @@ from typing import Annotated, Literal
 
 from pydantic import BeforeValidator, Field
 
+from replication.analysis.intervals import SAMPLES_MIN
 from replication.plan.schema import Section
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
@@ -23,7 +24,7 @@ class NeedsTable(Section):
     r: int | None = Field(default=None, ge=1)
     quorum: Literal["strict", "sloppy"] | None = None
     conflicts: Literal["siblings", "last-write-wins"] | None = None
-    update: Literal["compare-and-set", "crdt"] | None = None
+    update: Literal["compare-and-set", "atomic", "crdt"] | None = None
     reads: Literal["linearizable", "lease", "local"] | None = None
     metric: str = ""  # the variant exists only to measure it
 
@@ -39,6 +40,7 @@ class VariantTable(Section):
     needs: NeedsTable = NeedsTable()
     requires: str = ""  # the system whose own settings are in ``set``
     real: bool | None = None  # replaces the experiment's ``real``
+    repetitions: int | None = Field(default=None, ge=0, le=SEEDS_MAX)  # likewise
     relative_to: str = ""  # the variant by whose values the metrics ``ratio.METRIC`` are divided
 
 
@@ -54,6 +56,8 @@ class ExperimentTable(Section):
     real: bool = True  # if false, ``compare`` simulates it, provided that the system allows that
     simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
     seeds: int | None = Field(default=None, ge=1, le=SEEDS_MAX)  # replaces the suite's ``seeds``
+    # The runs of each variant, measured or simulated; it replaces ``seeds``. 0: only with --seeds.
+    repetitions: int | None = Field(default=None, ge=0, le=SEEDS_MAX)
     control: bool = False  # it also runs once without its faults
     # Each seed, by default only one, runs with each of these overrides, such as each pair of nodes.
     choices: list[str] = Field(default_factory=list, max_length=SEEDS_MAX)
@@ -109,7 +113,7 @@ class StatementTable(Section):
 
     text: str = ""
     claims: list[str] = Field(default_factory=list)  # names; each must hold in its own setup
-    when: list[str] = Field(default_factory=list)  # conditions; each must hold in every run
+    when: list[str] = Field(default_factory=list)  # conditions; each must be true
     of: list[str] = Field(default_factory=list)  # variants; each must have run with its settings
     requires: str = ""  # a system that must be one of the two chosen
 
@@ -139,11 +143,17 @@ class RowTable(Section):
     metric: str = ""  # replaces that of each column; for "check", the name of a check
     # It replaces the drawing of each column. "total" and "check" cover all variants of the column.
     draw: Literal["bar", "requests", "number", "total", "check"] | None = None
+    random_node: bool = False  # it shows the metrics ``random-node.METRIC``
 
     @property
     def covers_column(self) -> bool:
         """Whether the row summarises the variants of the other rows, and has none of its own."""
         return self.draw in ("total", "check")
+
+    @property
+    def quotes_setup(self) -> bool:
+        """Whether the note has references. In any other note, braces are plain text."""
+        return ".setup." in self.note
 
     def case_ids(self, column_count: int) -> list[str]:
         """Return the variant of each cell; "" for a cell without one."""
@@ -176,7 +186,9 @@ class ChartTable(Section):
     @property
     def labels(self) -> list[str]:
         """The titles of a grid and of its columns and rows, which may name the systems."""
-        return [self.title, *(c.title for c in self.column), *(row.label for row in self.row)]
+        rows = [row.label for row in self.row]
+        rows += (row.note for row in self.row if row.quotes_setup)
+        return [self.title, *(column.title for column in self.column), *rows]
 
 
 class SectionTable(Section):
@@ -222,7 +234,7 @@ class Suite(Section):
     summary: ChartTable | None = None  # it is measured first; by default the included figure
     figure: ChartTable | None = None
     see_also: list[str] = Field(default_factory=list)  # suites or scenarios to run next
-    seeds: int = Field(default=3, ge=1, le=SEEDS_MAX)
+    seeds: int = Field(default=SAMPLES_MIN, ge=1, le=SEEDS_MAX)
     stretch: bool = False  # the times in ``set`` do not turn a scenario's ``run.stretch`` off
     experiment: list[ExperimentTable] = Field(default_factory=list)
     conclusion: list[ConclusionTable] = Field(default_factory=list)
@@ -238,13 +250,17 @@ class Suite(Section):
         return [chart for chart in (self.summary, self.figure) if chart]
 
     @property
-    def conditions(self) -> list[str]:
-        """The conditions of all claims and statements."""
+    def statements(self) -> list[StatementTable]:
         statements = [*self.note, *self.conclusion]
         statements += (clause for conclusion in self.conclusion for clause in conclusion.clause)
         statements += (statement for section in self.section for statement in section.statements)
+        return statements
+
+    @property
+    def conditions(self) -> list[str]:
+        """The conditions of all claims and statements."""
         of_claims = [text for claim in self.claims for text in claim.conditions]
-        return [*of_claims, *(text for statement in statements for text in statement.when)]
+        return [*of_claims, *(text for statement in self.statements for text in statement.when)]
 
     def seed_count(self, experiment: ExperimentTable) -> int:
         """Return with how many seeds an experiment is simulated, unless the user chooses seeds."""

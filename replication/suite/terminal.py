@@ -1,6 +1,8 @@
 """The short answer of a suite, for a terminal or a notebook."""
 
 from collections.abc import Iterable, Iterator, Sequence, Set
+from copy import copy
+from dataclasses import replace
 from pathlib import Path
 
 from rich.console import Console
@@ -26,6 +28,7 @@ from replication.suite.compose import (
     RUNS_ANCHOR,
     SEE_ALSO,
     compose,
+    repeat_blocks,
     section_blocks,
     see_also_commands,
     skipped_sections,
@@ -35,7 +38,12 @@ from replication.suite.results import Results
 from replication.suite.schema import ChartTable
 from replication.suite.text import conclusion_lines
 from replication.suite.text_grid import TextGrid, control_notes, text_grid
-from replication.suite.verdicts import count_verdicts, judge_claims, verdict_reason
+from replication.suite.verdicts import (
+    count_verdicts,
+    describe_undecided,
+    judge_claims,
+    verdict_reason,
+)
 
 _WARNINGS_MAX = 2
 
@@ -52,7 +60,19 @@ class AnswerPrinter:
 
     def grids(self, pending: Set[str] = frozenset()) -> list[TextGrid]:
         """Return the main tables. ``pending`` has the cases that still wait for a run."""
-        return [text_grid(chart, self._results, self._width, pending) for chart in self._charts]
+        return [self._grid(chart, pending) for chart in self._charts]
+
+    def _grid(self, chart: ChartTable, pending: Set[str]) -> TextGrid:
+        """Return a table. A summary above a figure shows the first measurement of each case."""
+        results = self._results
+        if chart is not self._charts[-1]:
+            results = copy(results)
+            results.series = {
+                case_id: replace(series, measured=series.measured[:1])
+                for case_id, series in results.series.items()
+            }
+            pending = {case_id for case_id in pending if not results.series[case_id].measured}
+        return text_grid(chart, results, self._width, pending)
 
     def print_final_lines(self, position: int, grid: TextGrid) -> None:
         """Print the new final lines of the table at ``position`` of ``grids``.
@@ -86,7 +106,10 @@ class AnswerPrinter:
         if ends_with_grid:
             print_lines([[], *grids[-1].lines], console)
         controls = [note for chart in self._charts[-1:] for note in control_notes(chart, results)]
-        print_blocks([*_caveats(results, controls), *_footer(results, page)], console)
+        print_blocks(
+            [*repeat_blocks(results), *_caveats(results, controls), *_footer(results, page)],
+            console,
+        )
 
 
 def answer_blocks(results: Results) -> list[Block]:
@@ -127,8 +150,13 @@ def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]
         elif outcome is Outcome.ONLY_IF and not has_figure:
             lead = Span(f"{each.claim.text} Only if ")
             yield Bullets([[Span("○ ", "unclear"), lead, *reason, Span(".")]])
+        elif outcome is Outcome.INCONCLUSIVE:
+            yield Bullets([[Span("? ", "unclear"), Span(f"{each.claim.text} "), *reason]])
+        elif outcome is Outcome.HELD_SO_FAR and not has_figure:
+            text = f"{each.claim.text} {describe_undecided(each.verdict)}"
+            yield Bullets([[Span("○ ", "unclear"), Span(text)]])
         elif outcome is Outcome.HELD and not has_figure:
-            yield Bullets([[Span("✔ ", "held"), Span(each.claim.text)]])
+            yield Bullets([[Span("✔ ", "held"), Span(f"{each.claim.text} "), *reason]])
     skipped = skipped_sections(results)
     for section in () if has_figure else results.suite.section:
         if section not in skipped:

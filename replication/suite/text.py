@@ -1,14 +1,16 @@
 """The texts of a suite: their references become numbers, and statements are tested first."""
 
 from collections.abc import Iterator
-from itertools import chain
+from dataclasses import replace
 
 from replication.report.documents.model import Line, Span, plain_text
 from replication.report.documents.series import Figure, describe_source
-from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
+from replication.suite.claims import claims_about_the_systems, judge_claim
+from replication.suite.conditions import Trial, Truth, evaluate
 from replication.suite.references import Reference, parse_text, references_in
 from replication.suite.results import Results
-from replication.suite.schema import StatementTable
+from replication.suite.schema import ConclusionTable, StatementTable
+from replication.wording.phrases import pluralize
 
 
 def fill_text(
@@ -17,9 +19,8 @@ def fill_text(
     *,
     is_neutral: bool = False,
     with_source: bool = True,
-    with_denominators: bool = False,
 ) -> Line | None:
-    """Return a text with its references replaced by linked numbers.
+    """Return a text with its references replaced by linked numbers and their intervals.
 
     Return None if the text is empty, or refers to a result that does not exist or that was
     obtained without its variant's settings: the text would then describe something else. A text
@@ -27,14 +28,17 @@ def fill_text(
     """
     line: list[Span] = []
     figures: list[Figure] = []
-    simulated = results.needs_simulated_runs(references_in(text))
+    simulated = results.needs_simulated_runs([r for r in references_in(text) if not r.is_setup])
     for kind, part in parse_text(text):
-        if isinstance(part, Reference):
+        if isinstance(part, Reference) and part.is_setup:
+            if (fact := results.cases[part.case_id].setup.get(part.metric)) is None:
+                return None
+            line.append(Span(fact))
+        elif isinstance(part, Reference):
             figure = results.figure(part, simulated=simulated)
             if figure is None or (results.cases[part.case_id].generic and not is_neutral):
                 return None
-            line.append(figure.number())
-            line += [Span(figure.denominator())] if with_denominators else []
+            line += figure.with_interval()
             figures.append(figure)
         elif kind == "system":
             line.append(Span(results.system(part)))
@@ -46,29 +50,75 @@ def fill_text(
     return line if text.strip() else None
 
 
-def true_statement(statement: StatementTable, results: Results) -> Line | None:
-    """Return a statement's text if it applies to what ran, and its claims and conditions held."""
+def statement_trial(statement: StatementTable, results: Results) -> Trial | None:
+    """Return the trial of a statement's conditions and claims; None if it is about other runs."""
     if statement.requires and statement.requires not in results.chosen_backends():
         return None
     for case_id in results.suite.case_ids(statement.of):
         if results.cases[case_id].generic or not results.series[case_id].runs:
             return None
     tested = {c.name: c for c in claims_about_the_systems(results.suite.claims, results)}
-    for name in statement.claims:
-        outcome = judge_claim(tested[name], results).outcome if name in tested else None
-        if outcome not in (Outcome.HELD, Outcome.ONLY_IF):
-            return None
-    outcomes = None if results.lacks_settings(statement.when) else results.evaluate(statement.when)
-    return fill_text(statement.text, results) if outcomes is not None and all(outcomes) else None
+    if not tested.keys() >= {*statement.claims}:
+        return None
+    trials = [judge_claim(tested[name], results).own for name in statement.claims]
+    trials.append(evaluate(statement.when, results))
+    return Trial([evaluation for trial in trials for evaluation in trial.evaluations])
+
+
+def true_statement(
+    statement: StatementTable, results: Results, *, with_source: bool = True
+) -> Line | None:
+    """Return a statement's text if it applies to what ran, and its claims and conditions held.
+
+    It is printed next to medians, so a rare example is not enough. If it was true in every run,
+    but they are too few for an interval, it says so.
+    """
+    trial = statement_trial(statement, results)
+    if trial is None or trial.truth in (Truth.FALSE, Truth.UNTESTED):
+        return None
+    if any(2 * sum(each.outcomes) <= len(each.outcomes) for each in trial.evaluations):
+        return None
+    line = fill_text(statement.text, results, with_source=with_source)
+    if line is None or trial.truth is Truth.TRUE:
+        return line
+    if not all(all(each.outcomes) for each in trial.deciding):
+        return None
+    runs = pluralize(min(len(each.outcomes) for each in trial.deciding), "run")
+    *start, last = line
+    note = Span(f" ({runs}: inconclusive)", "note")
+    if not last.text.endswith("."):
+        return [*line, note]
+    return [*start, replace(last, text=last.text[:-1]), note, Span(".")]
 
 
 def conclusion_lines(results: Results) -> Iterator[Line]:
     """Yield each conclusion that is true, with its true clauses, or else its neutral wording."""
     for conclusion in results.suite.conclusion:
-        line = true_statement(conclusion, results)
-        if line and conclusion.clause:
-            clauses = filter(None, (true_statement(c, results) for c in conclusion.clause))
-            line = [*line, *chain(*clauses), Span(".")]
-        if line := line or fill_text(conclusion.otherwise, results, is_neutral=True):
+        if line := _true_conclusion(conclusion, results) or _alternative(conclusion, results):
             separator = " " if plain_text(line)[:1].islower() else ": "
             yield [Span(conclusion.topic, "strong"), Span(conclusion.topic and separator), *line]
+
+
+def _true_conclusion(conclusion: ConclusionTable, results: Results) -> Line | None:
+    """Join whole sentences with spaces. Other clauses continue the first sentence."""
+    if not conclusion.clause:
+        return true_statement(conclusion, results)
+    has_sentences = conclusion.text.rstrip().endswith(".")
+    first, *rest = (
+        true_statement(each, results, with_source=not has_sentences)
+        for each in (conclusion, *conclusion.clause)
+    )
+    if first is None:
+        return None
+    line = [*first]
+    for part in filter(None, rest):
+        line += [Span(" "), *part] if has_sentences else part
+    return line if has_sentences else [*line, Span(".")]
+
+
+def _alternative(conclusion: ConclusionTable, results: Results) -> Line | None:
+    """Return ``otherwise``, unless the runs leave the conclusion open: it may say the opposite."""
+    trial = statement_trial(conclusion, results)
+    if conclusion.otherwise and trial and trial.truth is Truth.INCONCLUSIVE:
+        return [Span("These runs leave it open.", "note")]
+    return fill_text(conclusion.otherwise, results, is_neutral=True)

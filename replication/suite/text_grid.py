@@ -11,17 +11,24 @@ from itertools import groupby
 
 from replication.analysis.metrics.lookup import NO_OUTAGE
 from replication.plan.metrics import Unit, metric_unit
-from replication.report.documents.grid import Column, Row, comparable_rows, value_cells
+from replication.report.documents.grid import (
+    Column,
+    Row,
+    comparable_rows,
+    describe_repetitions,
+    value_cells,
+)
 from replication.report.documents.model import Line, Span, Style
 from replication.report.documents.tables import source_note
 from replication.report.formats import NO_BREAK_SPACE, join_units
-from replication.suite.charts import grid_columns, grid_rows, plain_label
+from replication.suite.charts import grid_columns, grid_rows, plain_label, row_note
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable
 
 PENDING, NO_VALUE = "...", "n/a"
 _GAP = 2
 _NARROW_VALUE, _WIDE_VALUE = len("100 %"), len(NO_OUTAGE)
+_DURATION_VALUE = len("410 ms")
 _LABEL_WIDTH_MIN = 16
 
 
@@ -32,6 +39,7 @@ class TextGrid:
     lines: Sequence[Line]
     final_count: int  # of the first lines, which wait for no further result
     caption_start: int  # the number of lines before the caption
+    compact: Sequence[Line]  # the headings, the groups, and the first line of each row
 
     @property
     def is_complete(self) -> bool:
@@ -46,7 +54,8 @@ def text_grid(
     rows = comparable_rows([row for _, row in listed])
     widths = _widths(chart, results, width)
     lines = _wrapped(plain_label(chart.title, results), width, "strong")
-    lines += _heading_lines(columns, widths)
+    compact = [*_heading_lines(columns, widths)]
+    lines += compact
     is_waiting = not pending.isdisjoint(results.suite.case_ids(chart.selectors))
     final_count, is_final, group, lacks_value = 0, True, "", False
     for (written, _), row in zip(listed, rows, strict=True):
@@ -56,20 +65,22 @@ def text_grid(
             Span(PENDING, "note") if is_pending else _short(cell.value)
             for is_pending, cell in zip(waits, value_cells(columns, row, rows), strict=True)
         ]
-        if row.group != group:
-            lines += _wrapped(group := row.group, width, "note")
-        lines += _row_lines(row, values, widths)
+        heading = _wrapped(row.group, width, "note") if row.group != group else []
+        first, *rest = _row_lines(row, values, widths)
+        group = row.group
+        compact += [*heading, first]
+        lines += [*heading, first, *rest]
         lacks_value |= any(value.text == NO_VALUE for value in values)
         if is_final := is_final and not any(waits):
             final_count = len(lines)
     caption_start = len(lines)
     if is_final:
         ran = [series for row in rows for series in row.series if series and series.runs]
-        notes = [source_note(ran), plain_label(chart.caption, results)]
+        notes = [source_note(ran), describe_repetitions(ran), plain_label(chart.caption, results)]
         notes += [f"{NO_VALUE}: no result; the report says why."] if lacks_value else []
         lines += _wrapped(" ".join(filter(None, notes)), width, "note")
         final_count = len(lines)
-    return TextGrid(lines, final_count, caption_start)
+    return TextGrid(lines, final_count, caption_start, compact)
 
 
 def control_notes(chart: ChartTable, results: Results) -> Iterator[str]:
@@ -94,11 +105,13 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
         is_narrow = column.draw == "guarantee" or units <= {Unit.SHARE, Unit.COUNT}
         is_narrow &= not any(row.covers_column for row in rows)
         value = _NARROW_VALUE if is_narrow else _WIDE_VALUE
+        if column.draw == "requests" and units == {Unit.DURATION} and "outage" not in column.metric:
+            value = _DURATION_VALUE
         widths.append(_GAP + max([value, *map(len, column.title.split())]))
     labels = (
-        _label(plain_label(row.label, results), row.note)
+        _label(plain_label(row.label, results), row_note(row, results))
         if row.label
-        else _label(results.select(row.of)[0].name, row.note)
+        else _label(results.select(row.of)[0].name, row_note(row, results))
         for row in rows
     )
     label_width = max(min(max(map(len, labels)), width - sum(widths)), _LABEL_WIDTH_MIN)
@@ -130,7 +143,7 @@ def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Itera
     labels = [_label(row.label, row.note)]
     if len(labels[0]) > label_width:
         labels = _wrap(row.label, label_width)
-        labels += (f"  {text}" for text in _wrap(row.note, label_width - 2))
+        labels += (f"  {text}" for text in _wrap(row.note, sum(widths) - 2))
     cells = zip(values, column_widths, strict=True)
     padded = (replace(value, text=f" {value.text}".rjust(width)) for value, width in cells)
     line = [Span(labels[0].ljust(label_width)), *padded]

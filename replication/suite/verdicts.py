@@ -4,25 +4,39 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from replication.analysis.intervals import SAMPLES_MIN
+from replication.portability import shell_join
+from replication.report.commands import with_seeds
 from replication.report.documents.model import Cell, Line, Span, Style, Table
+from replication.report.documents.tables import metric_label
+from replication.suite.cases import NEEDS_SEEDS
 from replication.suite.claims import (
     ClaimVerdict,
     Outcome,
-    Trial,
     claims_about_the_systems,
     judge_claim,
 )
+from replication.suite.conditions import Trial, Truth
+from replication.suite.references import Reference, references_in
 from replication.suite.results import Results
-from replication.suite.schema import ClaimTable, SectionTable
-from replication.suite.text import fill_text
-from replication.wording.phrases import join_names, pluralize
+from replication.suite.schema import SEEDS_MAX, ClaimTable, SectionTable
+from replication.suite.text import fill_text, statement_trial
+from replication.wording.phrases import join_names, lower_first, pluralize
 
 # In the order of the table: the surprises come first.
 _LABELS: dict[Outcome, tuple[str, Style, str]] = {
     Outcome.DID_NOT_HOLD: ("✘ Did not hold", "failed", "did not hold"),
     Outcome.ONLY_IF: ("○ Only if", "unclear", "held only under conditions"),
+    Outcome.HELD_SO_FAR: ("○ Held so far", "unclear", "held so far"),
     Outcome.HELD: ("✔ Held", "held", "held"),
+    Outcome.INCONCLUSIVE: ("? Inconclusive", "unclear", "remained inconclusive"),
     Outcome.NOT_TESTED: ("Not tested", "note", "could not be tested"),
+}
+_COUNTER_LEADS = {
+    Truth.FALSE: "Only if {}. ",
+    Truth.TRUE: 'Not needed: "only if {}". ',
+    Truth.INCONCLUSIVE: 'Inconclusive: "only if {}". ',
+    Truth.UNTESTED: 'Not tested: "only if {}". ',
 }
 
 
@@ -54,18 +68,42 @@ def count_verdicts(judged: Sequence[JudgedClaim]) -> str:
 
 
 def claims_table(judged: Sequence[JudgedClaim], results: Results) -> Table:
-    """Return each claim with its verdict, and its conditions or the result that decided it."""
+    """Return each claim with its verdict, its conditions and its evidence."""
     rows: list[list[Cell]] = []
     for each in judged:
         label, style, _ = _LABELS[each.verdict.outcome]
         claim = Span(each.claim.text, "", f"#{each.section.anchor}")
-        rows.append([claim, Span(label, style), [verdict_reason(each, results)]])
+        rows.append([claim, Span(label, style), [*filter(None, _reason_lines(each, results))]])
     sources = {series.runs[0].provenance for series in results.series.values() if series.runs}
     if len(sources) > 1:
         note = "Measured or simulated: each claim links to its section, which says which."
     else:
         note = "".join(f"{source.capitalize()}." for source in sources)
-    return Table(["Claim", "Verdict", "Condition or result"], rows, note=note, content="verdicts")
+    return Table(
+        ["Claim", "Verdict", "Conditions and evidence"], rows, note=note, content="verdicts"
+    )
+
+
+def _reason_lines(judged: JudgedClaim, results: Results) -> Iterator[Line]:
+    verdict = judged.verdict
+    if verdict.outcome is Outcome.ONLY_IF:
+        yield verdict_reason(judged, results)
+    yield _evidence(judged.claim.evidence, verdict.own, results, with_source=False)
+    if verdict.own.truth is Truth.TRUE and verdict.undecided:
+        yield [Span(describe_undecided(verdict), "note")]
+    if verdict.outcome is Outcome.INCONCLUSIVE and verdict.conditions:
+        conditions = [counter.only_if for counter, _ in verdict.conditions]
+        yield [Span(f"At best only if {join_names(conditions, None)}.")]
+    for counter, trial in verdict.counters if verdict.outcome is Outcome.DID_NOT_HOLD else ():
+        if trial.truth is Truth.TRUE:
+            evidence = _evidence(counter.evidence, trial, results, with_source=False)
+            yield [Span("It held in another setup. "), *evidence]
+
+
+def describe_undecided(verdict: ClaimVerdict) -> str:
+    """Return a sentence with the conditions that a claim may also need."""
+    conditions = "; ".join(counter.only_if for counter, _ in verdict.undecided)
+    return conditions and f"Undecided: only if {conditions}."
 
 
 def verdict_reason(judged: JudgedClaim, results: Results) -> Line:
@@ -73,37 +111,70 @@ def verdict_reason(judged: JudgedClaim, results: Results) -> Line:
     if judged.verdict.outcome is Outcome.ONLY_IF:
         conditions = [counter.only_if for counter, _ in judged.verdict.conditions]
         return [Span(join_names(conditions, None))]
-    if judged.verdict.outcome is Outcome.NOT_TESTED:
-        return [Span(results.untested_reason(judged.claim.holds), "note")]
-    evidence = fill_text(judged.claim.evidence, results, with_source=False) or []
-    return [*evidence, Span(_refuted(judged.verdict.own), "note")]
+    return _evidence(judged.claim.evidence, judged.verdict.own, results, with_source=False)
 
 
 def evidence_lines(judged: JudgedClaim, results: Results) -> Iterator[Line]:
-    """Yield a claim with its verdict and evidence, then each counter-experiment that refuted it."""
+    """Yield a claim with its verdict and evidence, then the result of each counter-experiment."""
     claim, verdict = judged.claim, judged.verdict
     label, style, _ = _LABELS[verdict.outcome]
     if verdict.outcome is Outcome.ONLY_IF:
         label = "Held in its own setup"
-    evidence = fill_text(claim.evidence, results, with_denominators=True) or ()
-    note = Span(_refuted(verdict.own), "note")
-    yield [Span(f"{claim.text} ", "strong"), Span(f"{label}. ", style), *evidence, note]
-    if verdict.outcome is Outcome.NOT_TESTED:
-        return
-    for counter, trial in verdict.conditions:
-        evidence = fill_text(counter.evidence, results, with_denominators=True) or ()
-        note = Span(_refuted(trial), "note")
-        if verdict.outcome is Outcome.ONLY_IF:
-            yield [Span(f"Only if {counter.only_if}. ", "unclear"), *evidence, note]
-        elif evidence:
-            # A claim that is false in its own setup has no condition.
-            yield [*evidence, note]
-    for counter, trial in verdict.counters:
-        if not trial.rounds:
-            reason = results.untested_reason(counter.holds)
-            yield [Span(f'Not tested: "only if {counter.only_if}" ({reason}).', "note")]
+    evidence = _evidence(claim.evidence, verdict.own, results)
+    yield [Span(f"{claim.text} ", "strong"), Span(f"{label}. ", style), *evidence]
+    for counter, trial in () if verdict.outcome is Outcome.NOT_TESTED else verdict.counters:
+        # Only a claim that is true in its own setup can have a condition.
+        lead = _COUNTER_LEADS[trial.truth] if verdict.own.truth is Truth.TRUE else ""
+        if lead or trial.truth is not Truth.UNTESTED:
+            evidence = _evidence(counter.evidence, trial, results)
+            yield [Span(lead.format(counter.only_if), "unclear"), *evidence]
 
 
-def _refuted(trial: Trial) -> str:
-    is_partial = 0 < trial.refuted < trial.rounds
-    return f" (refuted in {trial.refuted} of {trial.rounds} runs)" if is_partial else ""
+def _evidence(text: str, trial: Trial, results: Results, *, with_source: bool = True) -> Line:
+    """Return the suite's text, with the values of any deciding condition that it would hide."""
+    if trial.truth is Truth.UNTESTED:
+        return [Span(f"Reason: {trial.deciding[0].untested_reason}.", "note")]
+    line = [*(fill_text(text, results, with_source=with_source) or ())]
+    shown = {*references_in(text)} if line else set()
+    for each in () if line and trial.truth is Truth.TRUE else trial.deciding:
+        simulated = results.needs_simulated_runs(each.condition.references)
+        for reference in each.condition.references:
+            if reference not in shown:
+                shown.add(reference)
+                line += [Span(" " if line else ""), *_value(reference, results, simulated)]
+    for outcomes in (each.outcomes for each in trial.deciding):
+        if trial.truth is Truth.INCONCLUSIVE or len({*outcomes}) > 1:
+            note = f" The claim was true in {sum(outcomes)} of {pluralize(len(outcomes), 'run')}."
+            return [*line, Span(note, "note")]
+    return line
+
+
+def _value(reference: Reference, results: Results, simulated: bool) -> Line:
+    figure = results.figure(reference, simulated=simulated)
+    assert figure is not None, "a condition that was tested has its values"
+    name = results.series[reference.case_id].name + (", control run" if reference.control else "")
+    label = lower_first(metric_label(reference.metric))
+    return [Span(f"{name}: {label} "), *figure.with_interval(), Span(f"{figure.denominator()}.")]
+
+
+def repeat_command(results: Results, section: SectionTable | None = None) -> str:
+    """Return the command whose further runs may decide what is inconclusive; "" if nothing is."""
+    suite = results.suite
+    trials = [statement_trial(each, results) for each in (section or suite).statements]
+    for judged in judge_claims([section] if section else suite.section, results):
+        trials += [judged.verdict.own, *(trial for _, trial in judged.verdict.counters)]
+    counts = [
+        len(each.outcomes)
+        for trial in filter(None, trials)
+        for each in trial.deciding
+        if each.truth is Truth.INCONCLUSIVE or each.untested_reason == NEEDS_SEEDS
+    ]
+    seeds = results.request.seeds or [1]
+    if not counts or len(seeds) == SEEDS_MAX:
+        return ""
+    has_too_few = max(min(counts), len(seeds)) < SAMPLES_MIN
+    count = SAMPLES_MIN if has_too_few else min(3 * max(len(seeds), SAMPLES_MIN), SEEDS_MAX)
+    command = results.command
+    if section and len(suite.section) > 1:
+        command += f" {shell_join(['--section', section.title])}"
+    return with_seeds(command, seeds[0], count)

@@ -2,9 +2,9 @@
 
     uv run python -m tests.benchmarks.side_by_side [--seeds 5] [--faults slow crash ...]
 
-It has the faults and the systems of the suite `quick`, with less time before and after each fault.
+It has the faults and the systems of the suite `quick`.
 The two modes alternate for each seed. The medians should agree within five points, and those of
-the downtime within 15 %; otherwise the exit code is 1. It needs an idle machine and seven minutes.
+the downtime within 15 %; otherwise the exit code is 1. It needs an idle machine and six minutes.
 """
 
 import argparse
@@ -22,13 +22,14 @@ from replication.batch.runs import PlannedRun, load_scenario
 
 POINTS_MAX = 5
 DOWNTIME_DIFFERENCE_MAX = 0.15
-TIMING = "run.duration=3s", "run.warmup=200ms", "fault[1].at=700ms", "fault[1].for=2s"
+TIMING = "run.duration=2500ms", "run.warmup=200ms", "fault[1].at=500ms", "fault[1].for=2s"
+WORKLOAD = "rate=70/s", "workload.arrival.spacing=constant", "workload.keys.count=20"
 # The crash is not the first, so that its downtime is that of a reused cluster.
 FAULTS = {
     "slow": ("slow-leader",),
     "crash": ("leader-crash",),
     "pause": ("leader-pause",),
-    "partition": ("leader-partition", "fault[1].shape=isolate", "workload.keys.count=20"),
+    "partition": ("leader-partition", "fault[1].shape=isolate"),
 }
 COLUMNS = {
     "Raft, leader": ("leader", "leader"),
@@ -44,7 +45,7 @@ def plan_runs(faults: Sequence[str], seed: int) -> Iterator[PlannedRun]:
     for fault in faults:
         variant, *overrides = FAULTS[fault]
         for column, (side, target) in COLUMNS.items():
-            settings = ["expect=[]", *TIMING, *overrides, f"fault[1].target={target}"]
+            settings = ["expect=[]", *TIMING, *WORKLOAD, *overrides, f"fault[1].target={target}"]
             scenario = load_scenario(f"single-fault:{variant}", settings, [side])
             key = fault, column
             yield PlannedRun(scenario, seed, [side], real=True, key=key, group=fault, turn=fault)
@@ -57,7 +58,10 @@ def measure(faults: Sequence[str], seeds: int) -> Samples:
             began_s = monotonic()
             with TemporaryDirectory() as folder:
                 batch = Batch(
-                    Path(folder), serial=mode == "serial", clusters=Path(folder, "shared")
+                    Path(folder),
+                    serial=mode == "serial",
+                    clusters=Path(folder, "shared"),
+                    writes_all_pages=False,
                 )
                 for run, findings in batch.execute([*plan_runs(faults, seed)]):
                     assert isinstance(run.key, tuple)

@@ -2,7 +2,7 @@
 
     uv run python -m tests.benchmarks.simulator_costs [--rounds 5] [--set PATH=VALUE] [--fit]
 
-It runs the experiment "scaling" of the comparison, once per round on real processes and in the
+It runs the experiment of ``scaling.toml``, once per round on real processes and in the
 simulator. For each variant it prints the medians and their ratio; for each gain from three to seven
 nodes, how far the rounds are from their median. ``--stored`` takes the measurements that an earlier
 execution left in the folder ``--out``, and only simulates again.
@@ -198,7 +198,7 @@ def print_latency(folder):
 
 def measure(selectors, overrides, seeds, folder, is_stored):
     """Return the selected cases, their results on real processes, and their median throughput."""
-    suite = part_of_suite("comparison", selectors)
+    suite = part_of_suite(str(Path(__file__).with_name("scaling.toml")), selectors)
     if is_stored and folder.is_dir():
         results = read_results(folder)
     else:

@@ -80,7 +80,7 @@ def test_a_read_level_becomes_a_setting_or_a_part_of_each_request():
 @pytest.mark.usefixtures("measurable")
 def test_nothing_runs_that_cannot_be_observed_or_compared():
     cases = databases_cases(
-        "comparison", "idle", "scaling.leader3", "scaling.sharded3", "crash.all"
+        "comparison", "traffic.leader", "scaling.leader3", "scaling.sharded3", "crash.all"
     )
     assert [case.id for case in cases.values() if case.runs] == ["crash.all"]
 

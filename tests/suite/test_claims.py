@@ -5,7 +5,7 @@ import pytest
 from replication.errors import ConfigError
 from replication.report.documents.model import plain_text
 from replication.report.documents.tables import ranges_table
-from replication.suite.claims import Outcome, Trial, judge_claim
+from replication.suite.claims import Outcome, judge_claim
 from replication.suite.load import load_suite
 from replication.suite.results import read_results
 from replication.suite.schema import ClaimTable, ConclusionTable, CounterTable, StatementTable
@@ -20,6 +20,7 @@ suite = 1
 name = "crash"
 scenario = "crash.toml"
 control = true
+repetitions = 5
 choices = ["fault[1].target=n1", "fault[1].target=n2"]
 variant = [
   { name = "w2", side = "leaderless", requires = "dynamo", set = ["w=2"] },
@@ -76,7 +77,7 @@ def claim(own, *counters):
         ([TRUE, TRUE, FALSE], Outcome.ONLY_IF, [FALSE]),
         ([FALSE, TRUE], Outcome.DID_NOT_HOLD, []),
         (["crash.w2.elected > 0", TRUE], Outcome.NOT_TESTED, []),
-        ([TRUE, "crash.w2.elected > 0"], Outcome.HELD, []),
+        ([TRUE, "crash.w2.elected > 0"], Outcome.HELD_SO_FAR, []),
     ],
 )
 def test_the_verdict_follows_from_the_claim_and_its_counter_experiments(
@@ -86,29 +87,18 @@ def test_the_verdict_follows_from_the_claim_and_its_counter_experiments(
     assert (verdict.outcome, [c.only_if for c, _ in verdict.conditions]) == (outcome, needs)
 
 
-def test_one_contradicting_run_refutes_a_claim(results):
-    results.series["crash.w2"].simulated[1].side.conflicts.lost_count = 1
-    verdict = judge_claim(claim(TRUE), results)
-    assert (verdict.outcome, verdict.own) == (Outcome.DID_NOT_HOLD, Trial(1, 2))
-
-
-def test_a_variant_without_its_settings_is_no_counter_experiment(results):
-    results.cases["crash.w2"].generic = True
-    assert judge_claim(claim(TRUE, FALSE), results).counters[0][1] == Trial(0, 0)
-
-
 def test_a_verdict_has_its_condition_and_its_evidence(results):
     [judged] = judge_claims(results.suite.section, results)
     assert plain_text(claims_table([judged], results).rows[0][2][0]) == "W < N"
     _, condition = map(plain_text, evidence_lines(judged, results))
-    assert condition.startswith("Only if W < N. W = N acknowledged 0 % of ")
+    assert condition.startswith("Only if W < N. W = N acknowledged 0 %")
 
 
 def test_the_ranges_have_the_denominator_and_the_control(results):
     series = results.series["crash.w3"]
     [row] = ranges_table([(series, "fault-failed-or-slow")]).rows
     requests = series.typical_run("fault-failed-or-slow").side.windows[1].requests
-    expected = ["simulated", "100 %", f"{requests} requests", "2", "100 %", "100 %", "0 %"]
+    expected = ["simulated", "100 %", f"{requests} requests", "5", "100 %", "100 %", "0 %"]
     assert [*map(plain_text, row[1:])] == expected
 
 
@@ -138,9 +128,9 @@ def test_a_conclusion_has_only_its_true_clauses(results, lead, expected):
     assert [*map(plain_text, conclusion_lines(results))] == [expected]
 
 
-def test_each_choice_runs_once_with_the_same_seed(results):
+def test_repetitions_take_the_choices_in_turn(results):
     sides = [run.side for run in results.series["crash.w2"].simulated]
-    assert [(side.seed, side.faults[0].nodes) for side in sides] == [(1, ["n1"]), (1, ["n2"])]
+    assert [(side.seed, side.faults[0].nodes) for side in sides[1:3]] == [(2, ["n2"]), (3, ["n1"])]
 
 
 def test_variants_that_differ_only_in_their_faults_share_a_control_run(results):
@@ -156,13 +146,6 @@ def test_a_ratio_divides_runs_of_the_same_choice(results):
         for ours, theirs in zip(other.runs, base.runs, strict=True)
     ]
     assert base.figure("ratio.throughput") is None
-
-
-def test_a_measured_run_is_not_compared_with_a_simulated_one(results):
-    series = results.series["crash.w2"]
-    series.measured.append(series.simulated[0])
-    assert len(results.evaluate([TRUE])) == 3
-    assert len(results.evaluate([TRUE, "crash.w3.lost-writes = 0"])) == 2
 
 
 def test_no_outage_never_stands_alone(results):

@@ -56,13 +56,13 @@ def test_a_resumed_suite_has_the_figures_of_an_uninterrupted_one(
     assert end_after(1, error, suite_file, monkeypatch).exit_code == code
     runs = suite_file.parent / "runs"
     early = read_results(runs / "latest")
-    assert (len(early.runs()), early.missing, early.verdict) == (1, 5, "unknown")
+    assert (len(early.runs()), early.missing, early.verdict) == (1, 6, "unknown")
     assert (runs / "latest/report.html").is_file()
 
     assert invoke("simulate", "--resume", "--out", runs, "--workers", 1).exit_code == 0
     assert figures(runs / "latest") == figures(finished[1])
     assert early.runs().keys() < read_results(runs / "latest").runs().keys()
-    assert len([*runs.glob("latest/runs/2*")]) == 6
+    assert len([*runs.glob("latest/runs/2*")]) == 7
 
 
 def test_a_suite_is_not_resumed_with_other_inputs_or_while_it_runs(suite_file, monkeypatch):
@@ -74,7 +74,7 @@ def test_a_suite_is_not_resumed_with_other_inputs_or_while_it_runs(suite_file, m
         invoke("runs", "--delete-older-than", "0s", "--out", runs)
     (suite_file.parent / "crash.toml").write_text(SCENARIO.replace("60/s", "70/s"))
     assert invoke("simulate", "--resume", "--out", runs).exit_code == 2
-    assert read_results(runs / "latest").missing == 6
+    assert read_results(runs / "latest").missing == 7
 
 
 def test_an_interrupt_while_the_report_is_written_does_not_lose_it(suite_file, monkeypatch):
@@ -127,7 +127,7 @@ def test_the_finished_runs_survive_a_signal(suite_file, how, code):
     assert invoke("report", "--out", runs).exit_code == 3
     assert (runs / "latest/report.html").is_file()
     results = read_results(runs / "latest")
-    assert len(results.runs()) + results.missing == 26
+    assert len(results.runs()) + results.missing == 37
     assert 0 < results.missing < 26
     if how == "worker":
         assert results.missing == 1

@@ -11,6 +11,7 @@ from replication.errors import ConfigError
 from replication.plan.metrics import METRICS
 from replication.report.documents.model import plain_text
 from replication.report.run_directory import find_run, read_all_findings
+from replication.suite.conditions import evaluate
 from replication.suite.load import load_suite
 from replication.suite.results import read_results
 from replication.suite.text import fill_text
@@ -32,7 +33,8 @@ from tests.support.harness.small_suite import SUITE, invoke, write_suite
     ],
 )
 def test_a_condition_compares_in_one_unit(finished, condition, holds):
-    assert read_results(finished[1]).evaluate([f"crash.leader.{condition}"]) == [holds] * 2
+    [evaluation] = evaluate([f"crash.leader.{condition}"], read_results(finished[1])).evaluations
+    assert evaluation.outcomes == [holds] * 2
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,7 @@ def runs_in(database, table="runs"):
 def test_a_small_suite_keeps_the_pages_and_histories_of_its_runs(finished):
     _, folder = finished
     pages = re.findall(r'href="(runs/[^"]+)"', (folder / "report.html").read_text())
-    assert len(pages) == 6
+    assert len(pages) == 7
     assert all((folder / page).is_file() for page in pages)
     assert invoke("check", (folder / pages[0]).parent).exit_code == 0
 
@@ -113,7 +113,7 @@ def test_only_old_runs_of_this_tool_are_deleted_with_their_rows(finished, tmp_pa
     foreign.mkdir()
     (foreign / "notes.txt").write_text("mine")
     invoke("runs", "--delete-older-than", "1d", "--out", runs)
-    assert (len(list_runs(runs)), len(runs_in(runs / "results.db"))) == (6, 6)
+    assert (len(list_runs(runs)), len(runs_in(runs / "results.db"))) == (7, 7)
     assert invoke("runs", "--delete-older-than", "7", "--out", runs).exit_code == 2
     invoke("runs", "--delete-older-than", "0s", "--out", runs)
     assert {path.name for path in runs.iterdir()} == {foreign.name, "results.db"}

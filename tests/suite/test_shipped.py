@@ -6,13 +6,13 @@ from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.cli import suites
 from replication.plan.redundancy import redundancy
-from replication.suite.cases import Request, plan_cases
+from replication.suite.cases import NEEDS_SEEDS, Request, plan_cases
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
 from replication.suite.references import parse_condition
 from replication.suite.results import start_results
 from tests.support.harness.small_suite import invoke
 from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
-from tests.support.published import FIGURES
+from tests.support.published import read_stored, render_pages
 
 COMPARISON = shipped_suite("comparison")
 CLAIMS = [claim for section in COMPARISON.section for claim in section.claim if claim.holds]
@@ -21,7 +21,7 @@ DISTANT_CLIENTS = ["simulation.network.client_delay=20ms"]
 COSTLY_REQUESTS = ["simulation.processor.request=100us"]
 # For the beginning of each claim, settings under which its verdict is another one.
 OTHER_VERDICT = {
-    "A leader is a write": [*COSTLY_REQUESTS, "cluster.leader=sharded", "run.warmup=3500ms"],
+    "A leader is a write": [*COSTLY_REQUESTS, "cluster.leader=sharded"],
     "Leaderless writes scale": ["workload.keys.count=1", "workload.clients=84"],
     "Reads from followers": DISTANT_CLIENTS,
     "A smaller read quorum": DISTANT_CLIENTS,
@@ -56,7 +56,7 @@ def test_compare_measures_the_main_tables_and_simulates_no_measured_variant(name
 def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_clients(name):
     suite = shipped_suite(name)
     cases = {case.id: case for case in plan_suite(suite)}
-    assert [case.id for case in cases.values() if case.unavailable] == []
+    assert [case.id for case in cases.values() if case.unavailable not in ("", NEEDS_SEEDS)] == []
     for experiment in suite.experiment:
         setups = {"leader": set(), "leaderless": set()}
         tolerated = {"leader": set(), "leaderless": set()}
@@ -64,13 +64,13 @@ def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_cli
             plan = case.scenario.plan
             found = redundancy(plan, case.family)
             clients = tuple((client.name, client.home) for client in plan.clients)
-            if case.id.endswith("7-hot"):  # the suite says why those of sharded Raft share a home
-                clients = tuple(name for name, _ in clients)
             setups[case.family].add((found.nodes, found.copies, clients, plan.cpu_share))
             tolerated[case.family].add(found.failures)
+        if not setups["leader"]:  # it compares leaderless setups with each other
+            assert experiment.name in ("limits", "five", "repair")
+            continue
         assert setups["leaderless"] <= setups["leader"], experiment.name
-        # LOCAL_QUORUM gives up tolerance for availability, which is that experiment's subject.
-        assert tolerated["leader"] & tolerated["leaderless"] or experiment.name == "nine"
+        assert tolerated["leader"] & tolerated["leaderless"]
 
 
 @pytest.mark.long
@@ -92,6 +92,11 @@ def test_the_refusal_of_five_copies_suggests_what_gives_every_variant_five(monke
         assert not any(scenario.omissions for scenario in case.choices), "a partition omits nodes"
 
 
+def test_the_readme_and_the_manual_show_the_stored_results():
+    for page, text in render_pages(read_stored()).items():
+        assert page.read_text(encoding="utf-8") == text
+
+
 def test_every_claim_has_a_counter_experiment_and_a_setting_that_changes_its_verdict():
     assert all(claim.counter for claim in CLAIMS)
     assert len(CLAIMS) == len(OTHER_VERDICT)
@@ -106,7 +111,7 @@ def test_every_claim_has_a_counter_experiment_and_a_setting_that_changes_its_ver
     ("claim", "start"), [*zip(CLAIMS, OTHER_VERDICT, strict=False)], ids=OTHER_VERDICT
 )
 def test_a_setting_changes_the_verdict(claim, start, tmp_path):
-    [published] = (line for line in FIGURES.read_text("utf-8").splitlines() if claim.text in line)
+    published = read_stored()["simulated_verdicts"][claim.text]
     needed = [r.case_id for text in claim.holds for r in parse_condition(text).references]
     results = run_suite(part_of_suite("comparison", needed), tmp_path, OTHER_VERDICT[start], [1])
     outcome = judge_claim(claim.model_copy(update={"counter": []}), results).outcome
@@ -124,7 +129,7 @@ def test_a_setting_changes_the_verdict(claim, start, tmp_path):
     ],
 )
 def test_a_system_is_tested_only_against_claims_about_its_design(systems, kept, left_out):
-    suite = part_of_suite("comparison", ["idle"])
+    suite = part_of_suite("comparison", ["steady"])
     results = start_results(suite, Request("", False, {}), plan_suite(suite, **systems))
     texts = [claim.text for claim in claims_about_the_systems(CLAIMS, results)]
     assert any(text.startswith(kept) for text in texts)
@@ -134,11 +139,13 @@ def test_a_system_is_tested_only_against_claims_about_its_design(systems, kept, 
 @pytest.mark.long
 @pytest.mark.core_cases("regions.raft")
 @pytest.mark.parametrize("case_id", ["designs.raft", "regions.raft"])
-def test_the_leader_is_in_each_region_once(case_id, tmp_path):
+def test_the_leader_is_in_each_region_twice(case_id, tmp_path):
     runs = (
         run_suite(part_of_suite("comparison", [case_id]), tmp_path, seeds=[1]).series[case_id].runs
     )
-    assert sorted(run.side.leader_regions[0] for run in runs) == ["eu-west", "us-east", "us-west"]
+    assert sorted(run.side.leader_regions[0] for run in runs) == sorted(
+        ["eu-west", "us-east", "us-west"] * 2
+    )
 
 
 @pytest.mark.extended
@@ -155,8 +162,8 @@ def test_the_crash_under_load_runs_at_80_percent_of_the_capacity(variant):
 
 @pytest.mark.extended
 def test_storing_every_write_on_every_node_gains_little(tmp_path):
-    results = run_suite(part_of_suite("comparison", ["scaling.everywhere7"]), tmp_path)
-    series = results.series["scaling.everywhere7"]
+    results = run_suite(part_of_suite("comparison", ["limits.everywhere7"]), tmp_path, seeds=[1, 2])
+    series = results.series["limits.everywhere7"]
     # Real nodes gain 1.28 to 1.47. With a free store, the simulator would predict over 2.
     assert 1.2 < series.figure("ratio.throughput").median.value < 1.5
     assert metric_value(series.runs[0].side, "writes-acknowledged") == 1

@@ -129,4 +129,4 @@ def test_a_built_in_table_fits_80_by_24_with_three_clusters(name):
     }
     grid = text_grid(suite.figure, Results(suite, Request("", True, {}), cases), 80, {*cases})
     assert max(len(plain_text(line)) for line in grid.lines) <= 80
-    assert len(grid.lines) + 3 + 1 < 24
+    assert len(grid.compact) + 3 + 1 < 24

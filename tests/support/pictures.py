@@ -15,12 +15,12 @@ from replication.report.documents.requests import legend_entries
 from tests.support.paths import ROOT
 
 FIGURE, LIVE_PAGE = ROOT / "docs/images/comparison.svg", ROOT / "docs/images/live.png"
-MARGIN, LABEL_WIDTH, VALUE_WIDTH, ROW_HEIGHT = 16, 170, 54, 58
-WIDTHS = {"requests": 190, "number": 98, "guarantee": 96}
+MARGIN, LABEL_WIDTH, VALUE_WIDTH, ROW_HEIGHT = 16, 190, 72, 58
+WIDTHS = {"requests": 176, "number": 88, "guarantee": 96}
 STYLE = """
 svg.file text { font-size: 13px; } svg.file .ink { fill: var(--ink); font-weight: 600; }
 svg.file .large { font-size: 16px; } svg.file .group { fill: var(--note-ink); font-weight: 600; }
-.paper { fill: var(--paper); }
+svg.file .small { font-size: 11px; } .paper { fill: var(--paper); }
 """
 
 
@@ -45,8 +45,9 @@ def figure_svg(grid):
         parts.append(svg.text(row.label, MARGIN, top + 26, "ink"))
         parts.append(svg.text(row.note, MARGIN, top + 43, ""))
         for column, cell, left in zip(grid.columns, cells, lefts, strict=False):
-            css = ("" if cell.is_zero else "ink") + " large" * bool(cell.drawing)
-            parts.append(svg.text(cell.value.text, left, top + 35, css))
+            css = ("" if cell.is_zero else "ink") + " large" * (column.draw == "requests")
+            parts.append(svg.text(cell.value.text, left, top + 28, css))
+            parts.append(svg.text(cell.interval, left, top + 44, "small"))
             if cell.drawing:
                 box = {"x": left + VALUE_WIDTH, "width": WIDTHS[column.draw] - VALUE_WIDTH - 14}
                 parts.append(svg.element("svg", str(cell.drawing), y=top + 4, **box))
@@ -57,7 +58,7 @@ def figure_svg(grid):
         parts.append(svg.text(meaning, left + 28, top + 21, ""))
         left += 52 + svg.text_width(meaning, 12)
     top += 24
-    for line in wrap(grid.caption, 135):
+    for line in wrap(grid.caption, 160):
         parts.append(svg.text(line, MARGIN, top := top + 18, ""))
     height = top + MARGIN
     style = (files("replication.report") / "templates/charts.css").read_text("utf-8") + STYLE

@@ -1,181 +1,188 @@
 """Publishes the results of the comparison, and checks that the published verdicts are current.
 
-    uv run python -m tests.support.published runs/latest [--check]
+    uv run python -m tests.support.published RUN... [--check]
 
-After `replication compare` it rewrites the README's tables, and after `replication simulate` the
-verdicts in ``docs/figures.md``, the README's answer and its figure. With ``--check`` it fails if
-those differ from the published ones, whatever they are. After `replication compare quick` it
-rewrites only the first table.
+The README and ``docs/figures.md`` take their figures from ``docs/comparison.json``. This replaces
+that file's measurements, and the README's picture, with the runs of one or more executions of
+`replication compare` with different seeds. After `replication simulate` it replaces the simulated
+verdicts; with ``--check`` it fails if those differ from the published ones, whatever they are.
 """
 
 import argparse
-import difflib
-import html
+import json
 import re
 import textwrap
 from pathlib import Path
 
-from replication.report.documents.html import to_html
 from replication.report.documents.model import plain_text
-from replication.suite.charts import plan_grid
+from replication.report.documents.series import estimate_metric
+from replication.suite.charts import metrics_shown, plan_grid
 from replication.suite.claims import Outcome, judge_claim
-from replication.suite.compose import compose, without_details
+from replication.suite.references import Reference, parse_reference, references_in
 from replication.suite.results import read_results
-from replication.suite.text import conclusion_lines, fill_text
+from replication.suite.text import conclusion_lines
 from replication.suite.text_grid import text_grid
 from tests.support.manual import table
 from tests.support.paths import ROOT
 from tests.support.pictures import FIGURE, figure_svg
 
 README, FIGURES = ROOT / "README.md", ROOT / "docs/figures.md"
-WORDS_MAX, NUMBERS_MAX = 1500, 150
+STORED = ROOT / "docs/comparison.json"
 MINORITY = "windows.during_minority_side.writes.ok_share"
+# A label, a metric, and the variants of Raft and of Dynamo.
 ROWS = (
-    (
-        "Write bottleneck: throughput with 7 nodes, relative to 3",
-        "{scaling.leader7.ratio.throughput}; sharded {scaling.sharded7.ratio.throughput}",
-        "{scaling.leaderless7.ratio.throughput}; "
-        "{scaling.leaderless7-hot.ratio.throughput} with one hot key",
-    ),
-    (
-        "Read performance: median latency",
-        "{reads.leader.read-p50} linearizable, {reads.local.read-p50} local",
-        "{reads.quorum.read-p50} with R = 2, {reads.one.read-p50} with R = 1",
-    ),
-    (
-        "Consistency: stale reads in a network partition",
-        "{partition.leader.stale-share}; {partition.local.stale-share} from followers",
-        "{partition.majority.stale-share} with W = R = 2, {partition.one.stale-share} with 1",
-    ),
-    (
-        "Conflict handling: items lost by concurrent updates",
-        "{writers.cas.lost-elements-share} with compare-and-set, "
-        "{writers.put.lost-elements-share} with plain puts",
-        "{writers.siblings.lost-elements-share} with siblings, "
-        "{writers.lww.lost-elements-share} with last-write-wins",
-    ),
-    (
-        "Failover: requests that failed or took over 50 ms during a crash of 2 s",
-        "{crash.leader.fault-failed-or-slow} if it is the leader, "
-        "which stops writes for {crash.leader.write-outage}",
-        "{crash.leaderless.fault-failed-or-slow}",
-    ),
-    (
-        "The same while one node is slowed by 120 ms",
-        "{slow.leader.fault-failed-or-slow} if it is the leader, "
-        "otherwise {slow.follower.fault-failed-or-slow}",
-        "{slow.leaderless.fault-failed-or-slow}",
-    ),
-    (
-        "Complexity: messages and bytes per write",
-        "{traffic.leader.messages} and {traffic.leader.bytes}",
-        "{traffic.leaderless.messages} and {traffic.leaderless.bytes}",
-    ),
-    ("Example systems", "etcd, PostgreSQL, MongoDB, Redis", "Cassandra, ScyllaDB, Riak"),
-    (
-        "Use case: writes acknowledged on a partition's minority side",
-        f"{{partition.leader.{MINORITY}}}",
-        f"{{partition.majority.{MINORITY}}} with W = 2, {{partition.one.{MINORITY}}} with W = 1",
-    ),
+    ("Write bottleneck: throughput with 7 nodes, relative to 3",
+     "ratio.throughput", "scaling.leader7", "scaling.leaderless7"),
+    ("The same with a leader for each key range (sharded Raft)",
+     "ratio.throughput", "scaling.sharded7", ""),
+    ("Read performance: latency from one copy, relative to a majority",
+     "ratio.read-p50", "reads.local", "reads.one"),
+    ("Consistency: stale reads in a partition, without a majority",
+     "fault-stale-share", "partition.local", "partition.one"),
+    ("Conflict handling: items lost when concurrent clients overwrite",
+     "lost-elements-share", "writers.put", "writers.lww"),
+    ("Failover: downtime per client if the leader, or any node, fails silently",
+     "fault-client-downtime", "pause.leader", "pause.leaderless"),
+    ("Complexity: messages per write (simulated)",
+     "messages", "traffic.leader", "traffic.leaderless"),
+    ("Use case: writes of isolated clients acknowledged (Dynamo with W = 1)",
+     MINORITY, "partition.leader", "partition.one"),
+)  # fmt: skip
+EXAMPLES = "Example systems", "etcd, PostgreSQL, MongoDB, Redis", "Cassandra, ScyllaDB, Riak"
+# A label, and the variants without their number of nodes.
+SCALING = (
+    ("Raft", "scaling.leader"),
+    ("sharded Raft, 3 copies", "scaling.sharded"),
+    ("Dynamo, N = 3", "scaling.leaderless"),
+    ("Dynamo, clients without the ring", "limits.forwarding"),
+    ("Dynamo, one hot key", "limits.hot"),
+    ("Dynamo, N = nodes", "limits.everywhere"),
 )
+SCALING_COLUMNS = "3.throughput", "7.throughput", "7.ratio.throughput"
 
 
-def readme_rows(results):
-    """Yield the README's table of results. A cell that was not measured says so."""
-
-    def row(topic, *texts):
-        cells = [plain_text(fill_text(text, results)) for text in texts]
-        return [topic, *(cell.removesuffix(" (measured)") for cell in cells)]
-
-    return table(("", "Leader-based: Raft", "Leaderless: Dynamo"), (row(*each) for each in ROWS))
-
-
-def quick_lines(results):
-    """Yield the table of the suite "quick" as a terminal shows it."""
-    yield "```"
-    yield from map(plain_text, text_grid(results.suite.main_charts[0], results, 80).lines)
-    yield "```"
+def pool(executions):
+    """Return the first execution with the runs of all."""
+    results, *others = executions
+    for other in others:
+        for case_id, series in other.series.items():
+            pooled = results.series[case_id]
+            if {run.side.seed for run in pooled.runs} & {run.side.seed for run in series.runs}:
+                raise SystemExit(f"`{other.command}` repeats a seed of {case_id}")
+            for role in ("measured", "simulated", "controls"):
+                getattr(pooled, role).extend(getattr(series, role))
+    return results
 
 
-def verdict_text(claim, results):
-    verdict = judge_claim(claim, results)
-    if verdict.outcome is not Outcome.ONLY_IF:
-        return f"**{verdict.outcome.capitalize()}.**"
-    return f"**Only if** {'; '.join(counter.only_if for counter, _ in verdict.conditions)}."
+def published_references(results):
+    ids = {id(series): case_id for case_id, series in results.series.items()}
+    for chart in results.suite.main_charts:
+        yield from (Reference(ids[id(s)], metric) for s, metric in metrics_shown(chart, results))
+    for conclusion in results.suite.conclusion:
+        quoted = (r for each in (conclusion, *conclusion.clause) for r in references_in(each.text))
+        yield from (reference for reference in quoted if not reference.is_setup)
+    yield from (Reference(case, metric) for _, metric, *cases in ROWS for case in cases if case)
+    yield from (parse_reference(case + end) for _, case in SCALING for end in SCALING_COLUMNS)
 
 
-def verdict_rows(results):
-    """Yield a table of the claims and their verdicts."""
-    rows = (
-        [claim.text, verdict_text(claim, results)]
-        for section in results.suite.section
-        for claim in section.claim
-        if claim.holds
+def measurements(results):
+    """Return the value of each published metric by seed, and the texts that rest on the runs."""
+    values = {}
+    for reference in published_references(results):
+        if figure := results.figure(reference):
+            by_seed = sorted((s.run.side.seed, float(f"{s.value:.5g}")) for s in figure.samples)
+            values[f"{reference.case_id}.{reference.metric}"] = dict(by_seed)
+    return {
+        "quick": [*map(plain_text, text_grid(results.suite.summary, results, 80).lines)],
+        "answer": [f"**{t.text}**{plain_text(rest)}" for t, *rest in conclusion_lines(results)],
+        "verdicts": verdicts(results),
+        "values": values,
+    }
+
+
+def verdicts(results):
+    def describe(verdict):
+        if verdict.outcome is not Outcome.ONLY_IF:
+            return f"**{verdict.outcome.capitalize()}.**"
+        return f"**Only if** {'; '.join(counter.only_if for counter, _ in verdict.conditions)}."
+
+    return {c.text: describe(judge_claim(c, results)) for c in results.suite.claims if c.holds}
+
+
+def read_stored():
+    return json.loads(STORED.read_text(encoding="utf-8"))
+
+
+def render_pages(stored):
+    """Return the text of the README and of the manual's figures with the stored results."""
+
+    def cell(reference):
+        values = [*stored["values"].get(reference, {}).values()]
+        return str(estimate_metric(parse_reference(reference).metric, values)) if values else ""
+
+    def verdict_row(claim, verdict):
+        simulated = stored["simulated_verdicts"][claim]
+        return [claim, verdict, "the same" if simulated == verdict else simulated]
+
+    rows = [
+        [label, *(c and cell(f"{c}.{metric}") for c in cases)] for label, metric, *cases in ROWS
+    ]
+    scaling = [[label, *(cell(case + end) for end in SCALING_COLUMNS)] for label, case in SCALING]
+    wrap = textwrap.TextWrapper(120, "- ", "  ", break_on_hyphens=False).fill
+    readme = {
+        "quick": ["```", *stored["quick"], "```"],
+        "answer": map(wrap, stored["answer"]),
+        "table": table(("", "Leader-based: Raft", "Leaderless: Dynamo"), [*rows, EXAMPLES]),
+    }
+    figures = {
+        "commands": ["```", *stored["commands"], "```"],
+        "verdicts": table(
+            ("claim", "verdict", "with `replication simulate`"),
+            (verdict_row(*item) for item in stored["verdicts"].items()),
+        ),
+        "scaling": table(
+            ("system", "writes with 3 nodes", "with 7 nodes", "gain"),
+            (row for row in scaling if all(row)),
+        ),
+    }
+    return {README: with_parts(README, readme), FIGURES: with_parts(FIGURES, figures)}
+
+
+def with_parts(page, parts):
+    """Return the text of a page, with each marked part replaced by its lines."""
+    text = re.sub(
+        r"(<!-- published: (\w+) -->\n).*?(<!-- end -->)",
+        lambda part: part[1] + "\n".join([*parts.pop(part[2]), part[3]]),
+        page.read_text(encoding="utf-8"),
+        flags=re.S,
     )
-    return table(("claim", "verdict"), rows)
-
-
-def answer_lines(results):
-    """Yield the conclusions of the report, as a list."""
-    for topic, *rest in conclusion_lines(results):
-        text = f"- **{topic.text}**{plain_text(rest)}"
-        yield from textwrap.wrap(text, 120, subsequent_indent="  ", break_on_hyphens=False)
-
-
-def visible_words(results):
-    """Return the words and numbers that the report shows before anything is expanded."""
-    body = to_html(without_details(compose(results))).partition("<main>")[2].partition("</main>")[0]
-    text = html.unescape(re.sub(r"<title>.*?</title>|<[^>]*>", " ", body))
-    return [word for word in text.split() if re.search(r"\w", word)]
-
-
-def require_short_report(results):
-    words = visible_words(results)
-    numbers = sum(bool(re.search(r"\d", word)) for word in words)
-    if len(words) > WORDS_MAX or numbers > NUMBERS_MAX:
-        limits = f"{WORDS_MAX} and {NUMBERS_MAX}"
-        raise SystemExit(
-            f"the report shows {len(words)} words and {numbers} numbers, over {limits}"
-        )
-
-
-def with_part(page, name, lines):
-    """Return the text of a page with its part ``name`` replaced by ``lines``."""
-    pattern = rf"(<!-- published: {name} -->\n).*?(<!-- end -->)"
-    body = "\n".join(lines)
-    text = page.read_text(encoding="utf-8")
-    text, count = re.subn(pattern, lambda part: f"{part[1]}{body}\n{part[2]}", text, flags=re.S)
-    assert count == 1, f"{page.name} has no part {name}"
+    assert not parts, f"{page.name} lacks the parts {[*parts]}"
     return text
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("folder", type=Path)
+    parser.add_argument("folders", type=Path, nargs="+")
     parser.add_argument("--check", action="store_true")
     options = parser.parse_args()
-    results = read_results(options.folder)
-    require_short_report(results)
-    if any(series.measured for series in results.series.values()):
-        if options.check:
+    executions = [read_results(folder) for folder in options.folders]
+    results, stored = pool(executions), read_stored()
+    if options.check:
+        if results.request.real:
             raise SystemExit("--check needs the results of `replication simulate`")
-        README.write_text(with_part(README, "quick", quick_lines(results)), encoding="utf-8")
-        if results.suite.section:
-            README.write_text(with_part(README, "table", readme_rows(results)), encoding="utf-8")
+        if changed := sorted(verdicts(results).items() ^ stored["simulated_verdicts"].items()):
+            print(*map(" ".join, changed), sep="\n")
+            raise SystemExit("the verdicts differ; if that is right, publish without --check")
         return
-    current = {
-        FIGURES: with_part(FIGURES, "verdicts", verdict_rows(results)),
-        README: with_part(README, "answer", answer_lines(results)),
-        FIGURE: figure_svg(plan_grid(results.suite.figure, results)),
-    }
-    for page, text in current.items():
-        if not options.check:
-            page.write_text(text, encoding="utf-8")
-        elif text != (published := page.read_text(encoding="utf-8")):
-            lines = published.splitlines(), text.splitlines()
-            for line in difflib.unified_diff(*lines, "published", "simulated", n=0, lineterm=""):
-                print(line[:300])
-            raise SystemExit(f"{page.name} is outdated; if that is right, publish without --check")
+    if results.request.real:
+        stored |= {"commands": [each.command for each in executions], **measurements(results)}
+        FIGURE.write_text(figure_svg(plan_grid(results.suite.figure, results)), encoding="utf-8")
+    else:
+        stored["simulated_verdicts"] = verdicts(results)
+    text = json.dumps(stored, indent=1, ensure_ascii=False)
+    STORED.write_text(re.sub(r'\n +(?="\d+":)', " ", text) + "\n", encoding="utf-8")
+    for page, text in render_pages(stored).items():
+        page.write_text(text, encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -148,6 +148,8 @@ def describe_runs(advice: Advice) -> Iterator[str]:
             f"every {2 * SLOW_PAUSE_MS}: writes take {p90} at p90 and {p99} at p99; before, "
             f"{before} at p99."
         )
+    if not best.has_leader:
+        yield "There is no failover, but requests to a machine that fails silently time out."
     if summary := summarize_partition(work, trials):
         yield (
             f"{leader_region(work)} isolated for {format_exact_ms(partition_ms(work))}. Its "

@@ -21,7 +21,14 @@ from replication.report.documents.tables import (
 from replication.report.svg import LinearScale
 from replication.wording.amounts import MILLISECOND_NS, format_duration_ns, format_exact_ms
 
-LOSS_METRICS = ("lost-writes", "lost-updates", "lww-discarded", "lost-elements", "lost-increments")
+LOSS_METRICS = (
+    "lost-or-discarded",
+    "lost-writes",
+    "lost-updates",
+    "lww-discarded",
+    "lost-elements",
+    "lost-increments",
+)
 _SPREAD_MIN = 1.05  # the runs get dots if the highest is this many times the lowest
 _CDF_POINTS = 200
 
@@ -41,7 +48,7 @@ def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
         return None
     caption = source_note(all_series)
     data: list[list[Cell]] = [
-        [label, [[figure.number(), Span(_control_note(series, metric), "note")]]]
+        [label, [[*figure.with_interval(), Span(_control_note(series, metric), "note")]]]
         for label, series, metric, figure in present
     ]
     if all(is_zero(series, metric) for _, series, metric, _ in present):
@@ -51,7 +58,8 @@ def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
             label,
             "loss" if metric_path(metric) in map(metric_path, LOSS_METRICS) else series.family,
             figure.median.value,
-            figure.text + _control_note(series, metric),
+            str(figure.estimate if figure.is_estimate else figure.text)
+            + _control_note(series, metric),
             [sample.value for sample in figure.samples] if _varies(figure) else (),
             href=figure.median.run.href,
         )

@@ -12,15 +12,15 @@ _WINDOW = r"(windows\.[^.]+)\."
 # A pattern for the path of a metric, the paths that add up to its denominator, and its wording.
 _DENOMINATORS = (
     (_WINDOW + "failed_or_slow(_share)?", [r"\1.requests"], "of {} requests"),
-    (_WINDOW + "stale_reads", [r"\1.reads.ok", r"\1.reads.late"], "of {} reads"),
+    (_WINDOW + "stale_read(s|_share)", [r"\1.reads.ok", r"\1.reads.late"], "of {} reads"),
     (_WINDOW + "conflicts", [r"\1.writes.due"], "of {} writes"),
     (r"(.+)\.(reads|writes)\.(ok_share|fail|late|unserved|refused_conflicts|other_failures)",
      [r"\1.\2.due"], r"of {} \2"),
     (r"operations\.(fail|unknown)", _REQUESTS, "of {} requests"),
     (r"staleness\.(stale|share)", ["staleness.judged"], "of {} reads"),
     (r"findings\.linearizability\.violations", _REQUESTS, "in {} requests"),
-    (r"conflicts\.(lost|lost_update|lww_discarded|vanished)_count", _ACKNOWLEDGED,
-     "of {} acknowledged writes"),
+    (r"conflicts\.(lost|lost_update|lww_discarded|lost_or_discarded|vanished)_count",
+     _ACKNOWLEDGED, "of {} acknowledged writes"),
     (r"conflicts\.sibling_sets", _ACKNOWLEDGED, "in {} acknowledged writes"),
     (r"conflicts\.resolved", ["conflicts.sibling_sets"], "of {} sibling sets"),
     (r"convergence\.differing_at_(heal|end\.count)|conflicts\.siblings_at_end",
@@ -29,6 +29,8 @@ _DENOMINATORS = (
      ["updates.acknowledged"], "of {} items"),
     (r"findings\.counter\.counts\.lost|updates\.lost_increments_share",
      ["updates.acknowledged"], "of {} increments"),
+    (r"findings\.elements\.counts\.resurrected", ["findings.elements.counts.removed"],
+     "of {} removed items"),
     (r"updates\.completed_share", ["updates.requested"], "of {} updates"),
 )  # fmt: skip
 

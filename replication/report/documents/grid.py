@@ -7,16 +7,26 @@ from typing import Literal
 
 from markupsafe import Markup
 
+from replication.analysis.intervals import SAMPLES_MIN
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.checker.findings import Verdict, worst_verdict
 from replication.plan.metrics import Unit, find_metric
 from replication.report.documents import plot
+from replication.report.documents.estimates import estimate
 from replication.report.documents.html import template_environment
 from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.requests import load_axis, request_legend, request_marks
-from replication.report.documents.series import RATIO, Run, Series, comparable
+from replication.report.documents.series import (
+    RANDOM_NODE,
+    RATIO,
+    Run,
+    Series,
+    base_metric,
+    comparable,
+)
 from replication.report.documents.tables import is_zero, notable_control, source_note, value_cell
 from replication.report.svg import LinearScale
+from replication.wording.phrases import pluralize
 
 Drawing = Literal["bar", "requests", "number", "guarantee", "total", "check"]
 _VERDICTS = {
@@ -47,6 +57,7 @@ class Row:
     group: str = ""  # a heading that adjacent rows share
     metric: str = ""  # replaces that of each column
     draw: Drawing | None = None  # likewise; "total" and "check" cover all runs of the column
+    random_node: bool = False  # its values are means over two series, so no run can be drawn
 
     @property
     def covers_column(self) -> bool:
@@ -54,10 +65,13 @@ class Row:
 
     def apply_to(self, columns: Sequence[Column]) -> list[Column]:
         """Return the columns with the metric and the drawing that they have in this row."""
-        return [
-            replace(column, metric=self.metric or column.metric, draw=self.draw or column.draw)
-            for column in columns
-        ]
+        return [*map(self._apply_to, columns)]
+
+    def _apply_to(self, column: Column) -> Column:
+        metric, draw = self.metric or column.metric, self.draw or column.draw
+        if self.random_node and draw in ("bar", "requests", "number"):
+            metric, draw = RANDOM_NODE + metric, "number"
+        return replace(column, metric=metric, draw=draw)
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +82,7 @@ class GridCell:
     is_zero: bool = False
     control: str = ""  # the value without the fault, if it is needed
     drawing: Markup | None = None
+    interval: str = ""  # the confidence interval of the value, or why it has none
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,11 +112,19 @@ def build_grid(title: str, columns: Sequence[Column], rows: Sequence[Row], capti
     # A picture of requests looks like a measurement, so its title names the source.
     if source == "Simulated." and has_requests:
         title, source = f"{title} (simulated)", ""
-    notes = [caption, source]
-    if has_requests and any(len(series.measured) == len(series.runs) == 1 for series in shown):
-        notes.append("A measured cell is one run.")
+    notes = [caption, source, describe_repetitions(shown)]
+    if any(len(series.runs) >= SAMPLES_MIN for series in shown):
+        notes.append("Small figures: confidence intervals.")
     notes += [f"Zero in every run: {'; '.join(row.label for row in zeros)}."] if zeros else []
     return Grid(title, columns, cells, " ".join(filter(None, notes)))
+
+
+def describe_repetitions(shown: Iterable[Series]) -> str:
+    """Return a sentence with the number of runs behind each cell."""
+    counts = sorted({len(series.runs) for series in shown} - {0})
+    if counts <= [1]:
+        return "One run each." if counts else ""
+    return f"Medians of {' to '.join(map(str, dict.fromkeys([counts[0], counts[-1]])))} runs."
 
 
 def comparable_rows(rows: Sequence[Row]) -> list[Row]:
@@ -125,6 +148,7 @@ def _has_only_zeros(columns: Sequence[Column], row: Row) -> bool:
 
 def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Iterator[GridCell]:
     """Yield the cells of ``row``, which is one of ``rows``, without their drawings."""
+    has_intervals = any(s and len(s.runs) >= SAMPLES_MIN for each in rows for s in each.series)
     for position, column in enumerate(row.apply_to(columns)):
         series = row.series[position]
         if row.covers_column:
@@ -140,13 +164,18 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
             yield GridCell(value_cell(series, column.metric))
         else:
             value, number = figure.median.value, figure.number()
+            interval = figure.estimate.interval
             if _is_share(column.metric):
                 number = replace(number, text=_whole_percent(value))
+                shares = [sample.value for sample in figure.samples]
+                interval = estimate(shares, _whole_percent, is_exact=True).interval
             elif row.metric:
                 number = replace(number, text=figure.text, style="strong")
             control = notable_control(series, column.metric)
             note = f"{_whole_percent(control.median.value)} without the fault" if control else ""
-            yield GridCell(number, is_zero=not value, control=note)
+            if has_intervals and len(figure.samples) < SAMPLES_MIN:
+                interval = pluralize(len(figure.samples), "run")
+            yield GridCell(number, is_zero=not value, control=note, interval=interval)
 
 
 def _covering_cell(column: Column, runs: Sequence[Run]) -> GridCell:
@@ -182,7 +211,7 @@ def _drawn_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> It
 
 
 def _is_share(metric: str) -> bool:
-    known = None if metric.startswith(RATIO) else find_metric(metric)
+    known = None if metric.startswith(RATIO) else find_metric(base_metric(metric))
     return known is not None and known.unit is Unit.SHARE
 
 
@@ -215,6 +244,9 @@ def grid_chart(grid: Grid) -> Chart:
     for group, members in groupby(grid.rows, key=lambda row: row[0].group):
         rows += [[Span(group, "strong"), *[""] * len(heads)]] if group else []
         for row, cells in members:
-            values = ([[c.value, Span(c.control and f" ({c.control})", "note")]] for c in cells)
+            values = (
+                [[c.value, *(Span(f" ({n})", "note") for n in (c.interval, c.control) if n)]]
+                for c in cells
+            )
             rows.append([", ".join(filter(None, [row.label, row.note])), *values])
     return Chart(grid.title, html, Table(["", *heads], rows, content="numbers"), grid.caption)

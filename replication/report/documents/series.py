@@ -3,9 +3,9 @@
 Headlines, tables and charts all take their numbers from ``Series.figure``, so they agree.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import chain
+from itertools import product
 from statistics import median
 
 from replication.analysis.findings import SideFindings
@@ -15,12 +15,21 @@ from replication.analysis.metrics.lookup import (
     format_metric,
     metric_value,
 )
-from replication.plan.metrics import PreferredDirection, Unit, find_metric
+from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
 from replication.plan.quantity import Quantity
 from replication.report.documents.denominators import describe_denominator, describe_unserved
+from replication.report.documents.estimates import Estimate, estimate, format_factor
 from replication.report.documents.model import Span
 
 RATIO = "ratio."  # before a metric: its value divided by that of the series ``relative_to``
+# Likewise: its mean if the fault hits a random node. The series has the fault on one node, the
+# leader, and ``relative_to`` stands for each of the others.
+RANDOM_NODE = "random-node."
+
+
+def base_metric(metric: str) -> str:
+    """Return a metric without the prefix that combines two series."""
+    return metric.removeprefix(RATIO).removeprefix(RANDOM_NODE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +48,21 @@ class Run:
         return "measured on a busy machine" if self.side.machine.too_busy else "measured"
 
 
+def pair_runs(ours: Sequence[Run], theirs: Sequence[Run]) -> Iterator[tuple[Run, Run]]:
+    """Yield the runs that have the same seed, and are both measured or both simulated.
+
+    Several runs of one seed, an experiment's choices, are paired in order, or each with the other
+    side's only run.
+    """
+    groups: dict[tuple[bool, int], tuple[list[Run], list[Run]]] = {}
+    for position, runs in enumerate((ours, theirs)):
+        for run in runs:
+            groups.setdefault((run.side.simulated, run.side.seed), ([], []))[position].append(run)
+    for left, right in groups.values():
+        has_single = 1 in (len(left), len(right))
+        yield from product(left, right) if has_single else zip(left, right, strict=False)
+
+
 @dataclass(frozen=True, slots=True)
 class Sample:
     """The value of a metric in one run."""
@@ -53,11 +77,12 @@ class Figure:
 
     metric: str
     samples: Sequence[Sample]  # in ascending order
+    is_estimate: bool = False  # it shows only the digits that its interval supports
 
     @property
     def median(self) -> Sample:
         """The median, with its run. If it lies between two runs, that is the worse of them."""
-        known = find_metric(self.metric.removeprefix(RATIO))
+        known = find_metric(base_metric(self.metric))
         worst = min if known and known.better is PreferredDirection.MORE else max
         run = worst(self._middle, key=lambda sample: sample.value).run
         return Sample(median(sample.value for sample in self.samples), run)
@@ -71,14 +96,26 @@ class Figure:
     @property
     def text(self) -> str:
         """The formatted median."""
-        return self._format(self.median)
+        return self.estimate.median if self.is_estimate else self._format(self.median.value)
+
+    @property
+    def estimate(self) -> Estimate:
+        """The median with its confidence interval."""
+        return estimate_metric(self.metric, [sample.value for sample in self.samples])
 
     def number(self) -> Span:
         """Return the median as a link to its run."""
         return self._link(self.median, bold=True)
 
+    def with_interval(self) -> list[Span]:
+        """Return ``number``, followed by its confidence interval if it has one."""
+        interval = self.estimate.interval
+        return [self.number(), Span(f" ({interval})", "note")] if interval else [self.number()]
+
     def denominator(self) -> str:
         """Return what the median is a part of, such as " of 443 reads"; "" if it is no part."""
+        if base_metric(self.metric) != self.metric:
+            return ""
         sides = combine_seeds([sample.run.side for sample in self._middle])
         return describe_denominator(self.metric, sides)
 
@@ -89,15 +126,24 @@ class Figure:
     def _link(self, sample: Sample, bold: bool = False) -> Span:
         run = sample.run
         tooltip = f"{run.provenance}: {run.command}"
-        text = self._format(sample)
+        text = self.text if bold else self._format(sample.value)
         if bold and text == NO_OUTAGE:
             return Span(text + describe_unserved(self.metric, run.side), "", run.href, tooltip)
         return Span(text, "strong" if bold else "", run.href, tooltip)
 
-    def _format(self, sample: Sample) -> str:
-        if self.metric.startswith(RATIO):
-            return f"{sample.value:.2f}\N{MULTIPLICATION SIGN}"
-        return format_metric(self.metric, sample.value)
+    def _format(self, value: float) -> str:
+        return _format_value(self.metric, value)
+
+
+def _format_value(metric: str, value: float) -> str:
+    is_ratio = metric.startswith(RATIO)
+    return format_factor(value) if is_ratio else format_metric(base_metric(metric), value)
+
+
+def estimate_metric(metric: str, values: Sequence[float]) -> Estimate:
+    """Return the median of a metric's values with its confidence interval."""
+    is_count = not metric.startswith(RATIO) and metric_unit(base_metric(metric)) is Unit.COUNT
+    return estimate(values, lambda value: _format_value(metric, value), is_exact=is_count)
 
 
 def describe_source(figures: Iterable[Figure | None]) -> str:
@@ -126,6 +172,7 @@ class Series:
     unavailable: str = ""  # why the system has no runs
     redundancy: str = ""  # "3 nodes, 3 copies, tolerates 1 failure"
     relative_to: "Series | None" = None
+    gives_estimates: bool = False  # see ``Figure.is_estimate``
 
     @classmethod
     def of(cls, sides: Sequence[SideFindings]) -> "Series":
@@ -147,10 +194,13 @@ class Series:
 
     def figure(self, metric: str) -> Figure | None:
         """Return the values of a metric; None if no run has the metric."""
-        samples = self._samples(self.runs, metric)
-        if not samples and metric.startswith(RATIO):
-            samples = self._samples(self.simulated, metric)  # only this series was measured
-        return Figure(metric, samples) if samples else None
+        samples = self._samples(self.runs_for(metric), metric)
+        return Figure(metric, samples, self.gives_estimates) if samples else None
+
+    def runs_for(self, metric: str) -> list[Run]:
+        """Return ``runs``, or the simulated ones if the metric needs a series with no others."""
+        other = self.relative_to if base_metric(metric) != metric else None
+        return self.simulated if other and not other.measured else self.runs
 
     def by_provenance(self) -> list["Series"]:
         """Return the series with only its measured runs, and with only its simulated ones."""
@@ -159,30 +209,28 @@ class Series:
 
     def control_figure(self, metric: str) -> Figure | None:
         """Return a metric of the control runs; None if there is none with that metric."""
-        controls = self.controls_for(self.runs[0]) if self.runs else self.controls
-        return Series(self.family, self.system, simulated=controls).figure(metric)
+        return self.control_series().figure(metric)
 
-    def controls_for(self, run: Run) -> list[Run]:
-        """Return the control runs that were obtained in the same way as ``run``, or else all."""
-        alike = [other for other in self.controls if other.side.simulated == run.side.simulated]
-        return alike or self.controls
+    def control_series(self) -> "Series":
+        """Return the control runs that were obtained in the same way as ``runs``."""
+        is_simulated = all(run.side.simulated for run in self.runs)
+        alike = [run for run in self.controls if run.side.simulated == is_simulated]
+        measured, simulated = ([], alike) if is_simulated else (alike, [])
+        return replace(self, measured=measured, simulated=simulated, controls=[], relative_to=None)
 
     def value(self, run: Run, metric: str) -> float | None:
-        """Return a metric of one of the runs; None if the run lacks it.
-
-        A ratio divides by the run at the same position, which was obtained in the same way.
-        """
-        value = metric_value(run.side, metric.removeprefix(RATIO))
-        if value is None or not metric.startswith(RATIO):
+        """Return a metric of one of the runs; None if the run, or its partner, lacks it."""
+        value = metric_value(run.side, base_metric(metric))
+        if value is None or base_metric(metric) == metric:
             return value
         other = self.relative_to or Series(self.family, self.system)
-        pairs = chain(
-            zip(self.measured, other.measured, strict=False),
-            zip(self.simulated, other.simulated, strict=False),
-        )
+        pairs = pair_runs([*self.measured, *self.simulated], [*other.measured, *other.simulated])
         partner = next((theirs for ours, theirs in pairs if ours is run), None)
-        divisor = partner and metric_value(partner.side, metric.removeprefix(RATIO))
-        return value / divisor if divisor else None
+        if partner is None or (base := metric_value(partner.side, base_metric(metric))) is None:
+            return None
+        if metric.startswith(RANDOM_NODE):
+            return base + (value - base) / len(run.side.nodes)
+        return value / base if base else None
 
     def quantity(self, run: Run, metric: str) -> Quantity | None:
         """Return ``value`` with its unit."""
@@ -190,7 +238,7 @@ class Series:
         if value is None:
             return None
         is_ratio = metric.startswith(RATIO)
-        return Quantity(value, Unit.NUMBER) if is_ratio else Quantity.of(metric, value)
+        return Quantity(value, Unit.NUMBER) if is_ratio else Quantity.of(base_metric(metric), value)
 
     def typical_run(self, metric: str) -> Run:
         """Return the run that has the median of ``metric``, or else the first run."""

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 
 from replication.plan.metrics import find_metric, metric_path
 from replication.report.documents.model import Cell, Span, Table
-from replication.report.documents.series import RATIO, Figure, Series, comparable
+from replication.report.documents.series import RANDOM_NODE, RATIO, Figure, Series, comparable
 from replication.wording.phrases import lower_first, upper_first
 
 LabelledMetric = tuple[str, str]  # the label to print, and the name or path of the metric
@@ -17,6 +17,8 @@ def metric_label(metric: str) -> str:
     """Return the catalogue's label of a metric, capitalised, or its path if it has none."""
     if metric.startswith(RATIO):
         return f"{metric_label(metric.removeprefix(RATIO))}, ratio"
+    if metric.startswith(RANDOM_NODE):
+        return f"{metric_label(metric.removeprefix(RANDOM_NODE))}, random node"
     known = find_metric(metric)
     return metric if known is None else upper_first(known.label)
 
@@ -26,8 +28,8 @@ def notable_control(series: Series, metric: str) -> Figure | None:
 
     The value with the fault would mislead without it.
     """
-    is_needed = metric_path(metric).endswith("failed_or_slow_share")
-    control = series.control_figure(metric) if is_needed else None
+    path = metric_path(metric).replace("client_downtime_ns", "failed_or_slow_share")
+    control = series.control_figure(path) if path.endswith("failed_or_slow_share") else None
     return control if control and control.median.value > _CONTROL_SHARE_MIN else None
 
 

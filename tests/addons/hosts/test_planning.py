@@ -11,6 +11,7 @@ from replication.report.documents.html import to_html
 from replication.report.documents.model import Document
 from replication.report.hosts import describe_hosts, host_blocks
 from replication.suite.cases import Request, plan_cases
+from replication.suite.conditions import Truth, evaluate
 from replication.suite.results import read_results
 from tests.support.harness.small_suite import invoke, write_suite
 from tests.support.harness.suites import shipped_suite
@@ -98,10 +99,11 @@ def test_a_throughput_that_the_load_driver_limited_tests_no_claim(folder, driver
     series = results.series["crash.leader"]
     series.measured.append(measured_on_hosts(series.simulated[0], driver_share))
     condition = ["crash.leader.throughput > 1"]
-    assert (results.evaluate(condition) is not None) is is_tested
-    assert ("load driver" not in results.untested_reason(condition)) is is_tested
+    [evaluation] = evaluate(condition, results).evaluations
+    assert bool(evaluation.outcomes) is is_tested
+    assert ("load driver" not in evaluation.untested_reason) is is_tested
     assert (results.verdict == "valid") is is_tested
-    assert results.evaluate(["crash.leader.lost-writes = 0"]) == [True, True]
+    assert evaluate(["crash.leader.lost-writes = 0"], results).truth is Truth.TRUE
 
 
 def test_a_ratio_to_such_a_throughput_tests_no_claim_either(folder):
@@ -110,10 +112,11 @@ def test_a_ratio_to_such_a_throughput_tests_no_claim_either(folder):
     series.relative_to = baseline
     series.measured.append(measured_on_hosts(series.simulated[0], 0.3))
     baseline.measured.append(measured_on_hosts(baseline.simulated[0], 0.9))
-    assert results.evaluate(["crash.leader.throughput > 1"]) == [True, True]
+    assert evaluate(["crash.leader.throughput > 0"], results).truth is Truth.TRUE
     condition = ["crash.leader.ratio.throughput > 0"]
-    assert results.evaluate(condition) is None
-    assert results.untested_reason(condition).endswith(f"throughput of {baseline.name}")
+    [evaluation] = evaluate(condition, results).evaluations
+    assert evaluation.truth is Truth.UNTESTED
+    assert evaluation.untested_reason.endswith(f"throughput of {baseline.name}")
 
 
 def test_a_violation_counts_only_if_no_machine_was_lost(folder):

@@ -8,6 +8,7 @@ import pytest
 
 from replication.addons.record.suite_reports import read_reports
 from replication.errors import ConfigError
+from replication.suite.conditions import Truth, evaluate
 from replication.suite.results import read_results
 from tests.support.harness.small_suite import invoke
 from tests.support.paths import ROOT
@@ -31,7 +32,7 @@ def folder(tmp_path: Path) -> Path:
 def test_suite_of_format_1_can_be_read(folder: Path) -> None:
     results = read_results(folder)
     assert results.system("leader") == "Raft"
-    assert results.evaluate(results.suite.section[0].claim[0].holds) == [True]
+    assert evaluate(results.suite.section[0].claim[0].holds, results).truth is Truth.TRUE
 
 
 def test_only_linked_pages_are_published(folder: Path, tmp_path: Path) -> None:

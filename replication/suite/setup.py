@@ -1,0 +1,60 @@
+"""The facts about a variant's setup that texts may quote, as in ``{crash.leader.setup.rate}``."""
+
+from replication.backends.registry import ATTACH, load_backend
+from replication.plan.plan import Plan
+from replication.plan.redundancy import redundancy
+from replication.plan.workload import GeneratedWorkload, OpenArrival
+from replication.promises import Promises
+from replication.protocol import Family
+from replication.wording.amounts import format_count, format_exact_duration
+
+SETUP_NAMES = (
+    "system", "nodes", "copies", "conflicts", "cpu-share", "regions", "election-timeout",
+    "clients", "keys", "rate", "value-bytes", "items", "think", "retries", "timeout",
+    "fault-duration", "fault-size",
+)  # fmt: skip
+
+
+def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
+    """Return the facts that apply to one side of a plan, by their names in ``SETUP_NAMES``."""
+    choice, workload = plan.backends[family], plan.workload
+    backend = load_backend(choice.path)
+    promises = backend.promises(choice.settings, len(plan.nodes))
+    facts = {
+        "system": backend.title,
+        "conflicts": _conflict_strategy(promises),
+        "cpu-share": f"{100 * plan.cpu_share:g} %",
+    }
+    # An attached cluster has its own settings.
+    if promises.election is not None and not choice.name.startswith(ATTACH):
+        ends_ns = dict.fromkeys(
+            [promises.election.timeout_min_ns, promises.election.timeout_max_ns]
+        )
+        facts["election-timeout"] = " to ".join(map(format_exact_duration, ends_ns))
+    counts = {
+        "nodes": len(plan.nodes),
+        "copies": redundancy(plan, family).copies,
+        "regions": len(plan.regions) or 1,
+        "clients": len(plan.clients),
+        "retries": plan.conflict_retries,
+    }
+    durations_ns = {"think": plan.clients[0].think_ns, "timeout": plan.timing.operation_timeout_ns}
+    if isinstance(workload, GeneratedWorkload):
+        counts["keys"], counts["value-bytes"] = workload.keys.count, workload.value_bytes
+        counts["items"] = workload.items_max or None
+        if isinstance(workload.arrival, OpenArrival):
+            facts["rate"] = f"{workload.arrival.rate_per_s:,g}"
+    for fault in plan.faults[:1]:
+        durations_ns["fault-duration"] = (fault.until_ns or plan.timing.duration_ns) - fault.at_ns
+        if size_ns := fault.delay_ns or fault.jitter_ns or (fault.clock and fault.clock.offset_ns):
+            durations_ns["fault-size"] = abs(size_ns)
+    facts |= {name: format_count(count) for name, count in counts.items() if count is not None}
+    return facts | {name: format_exact_duration(ns) for name, ns in durations_ns.items()}
+
+
+def _conflict_strategy(promises: Promises) -> str:
+    if promises.keeps_siblings:
+        return "siblings"
+    if promises.one_order or promises.has_leader:
+        return "ordered writes" if promises.durable else "rollback"
+    return "last-write-wins"

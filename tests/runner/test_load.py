@@ -16,7 +16,7 @@ from replication.errors import NotLeader, OperationError
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import LinkRule, PlannedClient, PlannedOperation, Route
 from replication.protocol import MILLISECOND_NS, Family, StorageResponse
-from replication.runner.load import LoadDriver, LoadWindow
+from replication.runner.load import LoadDriver, LoadWindow, garbage_collector_disabled
 from replication.v1 import storage_pb2
 
 NODES = ("n1", "n2")
@@ -83,7 +83,9 @@ def drive(
             timers.close()
         return driver
 
-    return asyncio.run(work())
+    # As in a real run: one collection can take longer than these workloads.
+    with garbage_collector_disabled():
+        return asyncio.run(work())
 
 
 def affected_counts(driver: LoadDriver, effect: str) -> dict[tuple[str, str], int]:

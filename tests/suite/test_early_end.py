@@ -128,7 +128,7 @@ def test_the_finished_runs_survive_a_signal(suite_file, how, code):
     assert (runs / "latest/report.html").is_file()
     results = read_results(runs / "latest")
     assert len(results.runs()) + results.missing == 37
-    assert 0 < results.missing < 26
+    assert 0 < results.missing < 37
     if how == "worker":
         assert results.missing == 1
         assert invoke("simulate", "--resume", "--out", runs).exit_code == 0

@@ -216,7 +216,7 @@ def test_suites_simulate_and_measure_on_dask_and_end_when_a_worker_is_lost(tmp_p
             for workers in ((), ("--workers", SCHEDULER))
         )
         assert here == there
-        assert len(here.splitlines()) == 7, "a header, two seeds and a control run for each side"
+        assert len(here.splitlines()) == 8, "a header, two seeds of each side, three controls"
 
         with monkeypatch.context() as patch:
             patch.setattr(digests, "PROJECT_PACKAGES", ("replication",))

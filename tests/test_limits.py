@@ -1,4 +1,4 @@
-"""Every number in the tables of docs/limits.md equals the constant that enforces it."""
+"""Every number in the tables of docs/reference/limits.md equals the constant that enforces it."""
 
 import re
 from pkgutil import resolve_name
@@ -9,7 +9,7 @@ from leaderless.dynamo.settings import DynamoSettings
 from replication.plan.schema import RunSection
 from tests.support.paths import ROOT
 
-PAGE = (ROOT / "docs/limits.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/limits.md").read_text(encoding="utf-8")
 UNITS = {"": 1, "bytes": 1, "kB": 10**3, "MB": 10**6, "GB": 10**9, "MiB": 2**20, "GiB": 2**30}
 UNITS |= {"ms": 10**6, "s": 10**9, "hours": 3_600 * 10**9, "days": 86_400 * 10**9}
 

@@ -34,6 +34,7 @@ from replication.plan.reference import ReferenceTable, scenario_keys
 from replication.plan.remarks import with_built_in_expectations
 from replication.plan.run_size import check_list_lengths, check_memory
 from replication.plan.scenario import Scenario, read_scenario
+from replication.plan.scenario_topics import OTHER_TOPIC, TOPICS
 from replication.plan.settings import setting_names
 from replication.plan.stretch import STRETCHED_KEYS
 from replication.plan.support import check_support
@@ -207,12 +208,22 @@ def new_scenario(path: Path) -> str:
 def scenarios_page(tables: Iterable[ReferenceTable]) -> str:
     """Return the text of ``scenarios/README.md``: the built-in scenarios and the key reference."""
     template = (_PACKAGE_FOLDER / "plan/scenarios.md").read_text(encoding="utf-8")
-    rows = "\n".join(
-        f"| `{scenario.name}` | {scenario.question} |" for scenario in list_scenarios()
-    )
-    return template.format(
-        rows=rows, keys="\n\n".join("\n".join(table.lines()) for table in tables)
-    )
+    keys = "\n\n".join("\n".join(table.lines()) for table in tables)
+    return template.format(topics="\n\n".join(_topic_tables()), keys=keys)
+
+
+def _topic_tables() -> Iterator[str]:
+    """Yield a Markdown section for each topic, with a row for each of its scenarios."""
+    scenarios = {scenario.name: scenario for scenario in list_scenarios()}
+    listed = {name for names in TOPICS.values() for name in names}
+    others = tuple(name for name in scenarios if name not in listed)
+    for topic, names in (TOPICS | {OTHER_TOPIC: others}).items():
+        rows = []
+        for scenario in (scenarios[name] for name in names if name in scenarios):
+            mark = " (lesson)" if "moment" in read_toml(scenario.path) else ""
+            rows.append(f"| `{scenario.name}`{mark} | {scenario.question} |")
+        if rows:
+            yield "\n".join([f"## {topic}\n", "| scenario | question |", "|---|---|", *rows])
 
 
 def find_scenario(name_or_path: str | Path) -> Path:

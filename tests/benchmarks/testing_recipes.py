@@ -80,11 +80,11 @@ def upgrade():
 """
 
 
-def manual_files(page: str, heading: str) -> dict[str, str]:
+def manual_files(heading: str) -> dict[str, str]:
     """Return the examples of a section whose first line is a comment with their file's name."""
-    section = (ROOT / "docs" / page).read_text().partition(f"\n## {heading}\n")[2]
-    files = dict(NAMED_EXAMPLE.findall(section.partition("\n## ")[0]))
-    assert files, f"{page} has no example under {heading}"
+    section = (ROOT / "docs/testing.md").read_text().partition(f"\n### {heading}\n")[2]
+    files = dict(NAMED_EXAMPLE.findall(section.partition("\n##")[0]))
+    assert files, f"docs/testing.md has no example under {heading}"
     return files
 
 
@@ -111,7 +111,7 @@ def run_python(folder: Path, *arguments: str) -> None:
 
 def run_recipe_twice(folder: Path, heading: str) -> None:
     """Run a recipe's test twice: the second run needs healed faults and the migrated schema."""
-    files = manual_files("testing-frameworks.md", heading)
+    files = manual_files(heading)
     write(folder, {**files, "test_orders_again.py": files["test_orders.py"]})
     run_python(folder, "pytest", "-q")
 
@@ -140,7 +140,7 @@ def sqlalchemy(folder: Path) -> None:
 
 
 def node(folder: Path) -> None:
-    write(folder, {"package.json": "{}", **manual_files("testing-cli.md", "An example in Node.js")})
+    write(folder, {"package.json": "{}", **manual_files("An example in Node.js")})
     run(folder, "npm", "install", "--silent", "pg")
     run(folder, "node", "--test")
 

@@ -102,6 +102,15 @@ QUESTIONS = (
 SMALL_RUN = ("run.duration=3s", "fault[1].at=1s", "fault[1].for=1s")
 
 
+def all_pages() -> list[Path]:
+    """Return every Markdown page that users read in the repository."""
+    return [*sorted(ROOT.glob("*.md")), *sorted(DOCS.rglob("*.md")), ROOT / "scenarios/README.md"]
+
+
+def page_id(page: Path) -> str:
+    return page.relative_to(ROOT).as_posix()
+
+
 def table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> Iterator[str]:
     for row in (heading, ["---"] * len(heading), *rows):
         yield f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in row)} |"
@@ -412,7 +421,7 @@ def format_rows() -> Iterator[str]:
         "`spec.json` of a cluster that is up": cluster_state.SPEC_FORMAT,
         "`store.log` of a node": store.MAGIC[-1],
         "`lab.lock`": catalogue.FORMAT,
-        "`record.json` of [`replication record`](record.md)": record_runs.FORMAT,
+        "`record.json` of [`replication record`](../record.md)": record_runs.FORMAT,
         "`.replication-files.json`": ownership.MANIFEST_FORMAT,
     }
     return table(("file", "format"), ([name, str(number)] for name, number in rows.items()))
@@ -523,6 +532,6 @@ if __name__ == "__main__":
     rewrite(measured.FILE, measured.measurements_json(DOCS / "record.json"))
     for name, text in lab_pages().items():
         rewrite(DOCS / name, text)
-    for page in sorted(DOCS.glob("*.md")):
+    for page in sorted(DOCS.rglob("*.md")):
         before = page.read_text(encoding="utf-8")
         rewrite(page, regenerate(before, measure="--measure" in sys.argv[1:]))

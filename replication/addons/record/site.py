@@ -3,6 +3,7 @@
 The manual is Markdown with links that work in the repository; Sphinx turns it into pages.
 """
 
+import posixpath
 import re
 import shutil
 from collections.abc import Iterator, Sequence
@@ -16,22 +17,8 @@ from replication.backends.packages import install_command
 from replication.errors import ConfigError
 
 REPORTS = "reports"  # the site's folder that has one subfolder for each suite's report
-CHAPTERS = {  # pages in menu order; missing pages are skipped
-    "Introduction": ("docs/start", "docs/platforms", "docs/replication"),
-    "Reports": ("docs/reports", f"{REPORTS}/*/report", "docs/record", "docs/decide"),
-    "Manual": (
-        *(f"docs/{name}" for name in ("scenarios", "suites", "results", "verdicts", "systems")),
-        *(f"docs/{name}" for name in ("databases", "attach", "models", "testing")),
-        "docs/testing-faults",
-        *(f"docs/{name}" for name in ("testing-frameworks", "testing-cli", "histories")),
-        *(f"docs/{name}" for name in ("formats", "api", "python", "commands", "figures")),
-        "docs/limits",
-        "scenarios/README",
-    ),
-    "Development": ("CONTRIBUTING", "docs/extend", "docs/design", "CHANGELOG"),
-    "Labs": ("docs/labs", "docs/teaching", "docs/labs/*"),
-    "Database results": ("docs/record/*",),
-}
+INDEX = "docs/README.md"  # lists the pages of the manual in the order of the menu
+REPORTS_AFTER = "docs/reports.md"  # the page that the suites' reports follow in the menu
 # HTML links, because these pages are not built by Sphinx.
 BROWSER_LINKS = (
     '**In your browser:** <a href="labs.html">Labs</a> · <a href="labs.html#scenario">Scenarios</a>'
@@ -66,7 +53,7 @@ SETTINGS: dict[str, Any] = {
 
 def has_manual(root: Path) -> bool:
     """Return whether ``root`` is a clone of the repository, which alone has the manual."""
-    return (root / "docs/start.md").is_file() and (root / "scenarios/README.md").is_file()
+    return all((root / name).is_file() for name in (INDEX, "docs/start.md", "scenarios/README.md"))
 
 
 def require_sphinx() -> None:
@@ -113,8 +100,7 @@ def _collect_sources(
     (source / "_static" / "record.css").write_text(STYLE)
     (source / "_static" / "icon.svg").write_text(ICON)
     for page in source.rglob("*.md"):
-        text = page.read_text(encoding="utf-8")
-        page.write_text(re.sub(r"(\]\([./]*)README\.md", r"\1index.md", text), encoding="utf-8")
+        _adapt_page(source, page)
     title, _, body = (root / "README.md").read_text(encoding="utf-8").partition("\n")
     parts = [title, *([BROWSER_LINKS] if browser_pages else [])]
     if reports:
@@ -122,6 +108,18 @@ def _collect_sources(
         parts.append(f"**Reports:** {links}")
     parts += [body, "\n".join(_toctree_lines(source))]
     (source / "index.md").write_text("\n\n".join(parts), encoding="utf-8")
+
+
+def _adapt_page(source: Path, page: Path) -> None:
+    """Redirect a page's links to the README, and list its subpages below it in the menu.
+
+    The subpages of ``labs.md`` are the pages in the folder ``labs``.
+    """
+    up = "../" * (len(page.relative_to(source).parts) - 1)
+    text = page.read_text(encoding="utf-8").replace(f"]({up}README.md", f"]({up}index.md")
+    if any(page.with_suffix("").glob("*.md")):
+        text += f"\n```{{toctree}}\n:hidden:\n:glob:\n\n{page.stem}/*\n```\n"
+    page.write_text(text, encoding="utf-8")
 
 
 def _add_report_placeholder(source: Path, report: SuiteReport) -> str:
@@ -136,10 +134,26 @@ def _add_report_placeholder(source: Path, report: SuiteReport) -> str:
     return f"[{title}]({page.as_posix()})"
 
 
+def read_chapters(root: Path) -> dict[str, list[str]]:
+    """Return the pages of each chapter in the manual's index, as paths relative to ``root``.
+
+    A second-level heading begins a chapter, and a list item that begins with a link names a page.
+    """
+    chapters = {}
+    for section in (root / INDEX).read_text(encoding="utf-8").split("\n## ")[1:]:
+        title, _, body = section.partition("\n")
+        links = re.findall(r"^- \[[^]]+\]\(([^)#]+\.md)\)", body, re.MULTILINE)
+        chapters[title] = [posixpath.normpath(f"docs/{link}") for link in links]
+    return chapters
+
+
 def _toctree_lines(source: Path) -> Iterator[str]:
-    for chapter, names in CHAPTERS.items():
-        pages = [path for name in names for path in sorted(source.glob(f"{name}.md"))]
-        if pages:
-            yield f"```{{toctree}}\n:hidden:\n:caption: {chapter}\n"
-            yield from (str(page.relative_to(source).with_suffix("")) for page in pages)
-            yield "```"
+    reports = sorted(source.glob(f"{REPORTS}/*/report.md"))
+    yield f"```{{toctree}}\n:hidden:\n\n{INDEX}\n```"
+    for chapter, pages in read_chapters(source).items():
+        yield f"```{{toctree}}\n:hidden:\n:caption: {chapter}\n"
+        for page in pages:
+            yield page
+            if page == REPORTS_AFTER:
+                yield from (report.relative_to(source).as_posix() for report in reports)
+        yield "```"

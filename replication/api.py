@@ -26,13 +26,13 @@ from replication.plan.plan import parse_sides
 from replication.plan.scenario import Scenario
 from replication.portability import require_linux
 from replication.protocol import Family
-from replication.report import run_directory
 from replication.report.documents.model import Command
-from replication.report.jobs import using_run
 from replication.report.outputs import summary_blocks
-from replication.report.run_file import RUN_FORMAT as RUN_FORMAT
-from replication.report.run_file import read_header
-from replication.report.verdicts import variant_name
+from replication.report.pages.verdicts import variant_name
+from replication.report.storage import run_directory
+from replication.report.storage.jobs import using_run
+from replication.report.storage.run_file import RUN_FORMAT as RUN_FORMAT
+from replication.report.storage.run_file import read_header
 from replication.results import DisplayedFindings
 from replication.results import Report as Report
 from replication.runner.execute import ProgressCallback

@@ -205,7 +205,7 @@ main(["simulate", "leader-crash", "--set", "rate=10/s"], standalone_mode=False)
         [sys.executable, "-c", code], cwd=tmp_path, capture_output=True, text=True
     )
     loaded = done.stdout.splitlines()[-1].split()
-    assert "replication.report.results_db" in loaded, done.stderr
+    assert "replication.report.storage.results_db" in loaded, done.stderr
     assert [
         name for name in loaded if name.startswith((*ADDONS, "replication.checker.formats"))
     ] == []
@@ -240,6 +240,18 @@ def test_there_are_no_import_cycles() -> None:
             {package(target) for target in uses} - {package(name)}
         )
     list(TopologicalSorter(packages).static_order())
+
+
+def test_each_report_package_imports_only_those_below_it() -> None:
+    names = ("outputs", "storage", "pages", "charts", "documents")
+    layers = [f"replication.report.{name}" for name in names]
+    for index, layer in enumerate(layers[1:], 1):
+        paths = source_files(layer.replace(".", "/"))
+        assert paths, layer
+        for path in paths:
+            used = dependencies(path, type_checking=True)
+            above = [name for name in used if name.startswith(tuple(layers[:index]))]
+            assert above == [], relative_path(path)
 
 
 def test_replication_imports_no_family_by_name() -> None:

@@ -32,8 +32,8 @@ from replication.lab.catalogue import Task, find_lab, read_task
 from replication.lab.grader import Grade, write_grades
 from replication.lab.legacy.metrics import value_by_earlier_definition
 from replication.plan.load import read_plan
-from replication.report.results_db import import_run
-from replication.report.run_directory import read_findings
+from replication.report.storage.results_db import import_run
+from replication.report.storage.run_directory import read_findings
 from replication.v1 import storage_pb2
 from tests.support.harness.dynamo_cluster import SECOND, Cluster, compare_and_set
 

@@ -15,7 +15,7 @@ import pytest
 
 from replication.cli import ExitCode
 from replication.cluster.process import process_state
-from replication.report.short_summary import LINES_MAX
+from replication.report.pages.terminal_summary import LINES_MAX
 from tests.support.paths import ROOT
 
 SHORT = (

@@ -14,7 +14,7 @@ from replication import api
 from replication.errors import ConfigError
 from replication.lab import grader
 from replication.ownership import MANIFEST, OutputFolder, walk, write_new_file
-from replication.report.run_directory import RUN_NAME
+from replication.report.storage.run_directory import RUN_NAME
 from tests.support.harness.small_suite import invoke
 from tests.support.paths import TESTS
 

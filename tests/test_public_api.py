@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from replication import compat
-from replication.report.results_db import import_run
+from replication.report.storage.results_db import import_run
 from tests.support import api_snapshot as snapshot
 from tests.support import findings_sample
 from tests.support.paths import TESTS

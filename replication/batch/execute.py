@@ -26,10 +26,10 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.portability import require_linux
 from replication.protocol import Family
-from replication.report import run_directory
-from replication.report.jobs import creating_runs
-from replication.report.run_contents import record_node_files
-from replication.report.run_file import installed_versions, make_folder, make_header
+from replication.report.storage import run_directory
+from replication.report.storage.jobs import creating_runs
+from replication.report.storage.run_contents import record_node_files
+from replication.report.storage.run_file import installed_versions, make_folder, make_header
 from replication.runner.disk_space import save_histories
 from replication.runner.execute import Progress, ProgressCallback
 from replication.simulation.execute import simulate, simulate_both

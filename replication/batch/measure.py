@@ -26,10 +26,15 @@ from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.report import run_directory
-from replication.report.deletion import Deletion, delete
-from replication.report.run_contents import read_contents, record_node_files
-from replication.report.run_file import installed_versions, make_folder, make_header, write_header
+from replication.report.storage import run_directory
+from replication.report.storage.deletion import Deletion, delete
+from replication.report.storage.run_contents import read_contents, record_node_files
+from replication.report.storage.run_file import (
+    installed_versions,
+    make_folder,
+    make_header,
+    write_header,
+)
 from replication.runner.execute import Progress
 
 # After this many rounds had to be divided, later rounds get smaller too.

@@ -10,7 +10,7 @@ from replication.checker.findings import Verdict
 from replication.errors import DiskFull, ReplicationError, is_disk_full
 from replication.history import History
 from replication.protocol import Family
-from replication.report import run_directory
+from replication.report.storage import run_directory
 from replication.runner.disk_space import writing_reports
 
 Outcome = RunFindings | ReplicationError | OSError

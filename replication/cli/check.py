@@ -137,8 +137,8 @@ def _reject_nil_reads_option(is_given: bool) -> None:
 
 def _check_run(target: str, runs: Path, output: str) -> NoReturn:
     from replication import api
-    from replication.report.run_directory import find_single_run
-    from replication.report.verdicts import describe_side_verdict
+    from replication.report.pages.verdicts import describe_side_verdict
+    from replication.report.storage.run_directory import find_single_run
 
     findings = api.check_run(find_single_run(runs, target))
     if output == "json":
@@ -160,7 +160,7 @@ def _check_run(target: str, runs: Path, output: str) -> NoReturn:
 
 
 def _format_finding_lines(side: str, finding: Finding) -> list[str]:
-    from replication.report.formats import SYMBOLS, sanitize_prose, verdict_mark
+    from replication.report.documents.formats import SYMBOLS, sanitize_prose, verdict_mark
 
     mark = verdict_mark(finding.verdict, finding.promised)
     lines = [f"{mark}  {side}{finding.title}: {sanitize_prose(finding.summary)}"]
@@ -238,7 +238,7 @@ def export_command(run: str, side: str, form: str, runs: Path) -> None:
     """
     from replication.checker.formats.export import export
     from replication.history.files import read_history
-    from replication.report.run_directory import find_single_run
+    from replication.report.storage.run_directory import find_single_run
 
     click.echo(export(read_history(find_single_run(runs, run) / side), form), nl=False)
 
@@ -273,7 +273,7 @@ def explain_command(
     $ replication explain runs/latest 2
     $ replication explain history.edn --model cas-register --initial 0
     """
-    from replication.report.formats import sanitize
+    from replication.report.documents.formats import sanitize
 
     if _is_history(target):
         from replication.checker.formats.loader import check_file
@@ -284,7 +284,7 @@ def explain_command(
         finding = sanitize(finding)
         explanations = [_explain_file_violation(finding, witness) for witness in finding.witnesses]
     else:
-        from replication.report.run_directory import PAGE, read_findings
+        from replication.report.storage.run_directory import PAGE, read_findings
 
         reject_file_options(model, initial, **names)
         _reject_nil_reads_option(ignore_nil_reads)
@@ -312,7 +312,7 @@ def _choose_run(runs: Path, name: str) -> Path:
     Of several runs, the first with a violated guarantee is chosen, or else the first with any
     violation.
     """
-    from replication.report.run_directory import (
+    from replication.report.storage.run_directory import (
         compared_run_names,
         find_run,
         find_single_run,
@@ -363,7 +363,7 @@ def _severity_rank(finding: Finding) -> int:
 def _explain_run_violation(
     name: str, side: SideFindings, finding: Finding, witness: Witness
 ) -> Iterator[str]:
-    from replication.report import formats
+    from replication.report.documents import formats
 
     places = [f"{name}: {side.title}", finding.title]
     if witness.key is not None:
@@ -380,7 +380,7 @@ def _explain_file_violation(finding: Finding, witness: Witness) -> Iterator[str]
 
 
 def _format_witness_lines(side: SideFindings | None, witness: Witness) -> Iterator[str]:
-    from replication.report import witness_chart
+    from replication.report.charts import witness_chart
 
     yield ""
     yield click.wrap_text(witness.words, _WIDTH, "  ", "  ")

@@ -217,8 +217,9 @@ def print_findings(
     Several runs are shown together in one table, or as a list in JSON. The exit code reflects the
     worst verdict among the runs. With ``full``, every table of every run is printed.
     """
-    from replication.report import outputs, variants
-    from replication.report.spreadsheet import as_csv
+    from replication.report import outputs
+    from replication.report.pages import variants
+    from replication.report.pages.spreadsheet import as_csv
 
     if output == JSON:
         documents = [findings_to_json(findings) for findings in runs]
@@ -286,7 +287,7 @@ def _check_run_count(runs: int) -> None:
 def run_and_report(planned: Sequence[PlannedRun], options: dict[str, Any]) -> NoReturn:
     """Execute the runs, write the comparison page, print the results, and exit."""
     from replication.batch.execute import Batch
-    from replication.report.run_directory import PAGE, write_comparison
+    from replication.report.storage.run_directory import PAGE, write_comparison
 
     warn_of_unused_systems(options, {side for run in planned for side in run.families})
     warn_of_unused_settings([run.scenario for run in planned])

@@ -333,7 +333,7 @@ def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: dict[str,
 
 def _journal_path(campaign: "Campaign", raw: Mapping[str, Any], runs: Path) -> Path:
     """Return the campaign's journal. It is the same for the same command, which can so resume."""
-    from replication.report.run_directory import CAMPAIGNS
+    from replication.report.storage.run_directory import CAMPAIGNS
 
     seeds = [campaign.seeds[0], campaign.seeds[-1]]
     parameters = [campaign.families, campaign.keep_going, campaign.variations]

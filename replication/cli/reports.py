@@ -45,7 +45,7 @@ def runs_command(runs: Path, output: str, age: str | None, dry_run: bool) -> Non
     $ replication runs --delete-older-than 2w --dry-run
     $ replication runs --delete-older-than 7d
     """
-    from replication.report.run_directory import list_runs
+    from replication.report.storage.run_directory import list_runs
 
     if age is not None:
         _delete_old_runs(runs, age, dry_run)
@@ -65,7 +65,7 @@ def runs_command(runs: Path, output: str, age: str | None, dry_run: bool) -> Non
 
 def _delete_old_runs(runs: Path, age: str, dry_run: bool) -> None:
     """Delete the runs older than ``age``, and print what was deleted and what was kept."""
-    from replication.report.deletion import delete, parse_age_ns, plan_deletions
+    from replication.report.storage.deletion import delete, parse_age_ns, plan_deletions
 
     try:
         age_ns = parse_age_ns(age)
@@ -112,7 +112,9 @@ def report_command(
     $ replication report runs/20261123T215503Z-leader-crash-1 --fresh
     """
     from replication.cli.compare import print_findings
-    from replication.report.run_directory import (
+    from replication.report.charts.run_timelines import outcomes_svg
+    from replication.report.pages.run_report import for_display
+    from replication.report.storage.run_directory import (
         PAGE,
         SUITE_FILE,
         find_run,
@@ -120,8 +122,6 @@ def report_command(
         read_all_findings,
         read_findings,
     )
-    from replication.report.run_report import for_display
-    from replication.report.timeline_chart import outcomes_svg
 
     folder = find_run(runs, run)
     open_if_requested(folder / PAGE)
@@ -144,7 +144,7 @@ def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None, full
     from replication import api
     from replication.cli.suites import print_results
     from replication.history.files import has_history
-    from replication.report.run_directory import PAGE
+    from replication.report.storage.run_directory import PAGE
     from replication.suite.folder import locked, replace_findings, write_reports
     from replication.suite.results import RUNS, read_results
 

@@ -22,8 +22,8 @@ from replication.cli.overrides import warn_of_unused_settings, warn_of_unused_sy
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.protocol import Family
-from replication.report import run_directory
-from replication.report.spreadsheet import rows_as_csv
+from replication.report.pages.spreadsheet import rows_as_csv
+from replication.report.storage import run_directory
 from replication.suite.cases import Case, Request, plan_cases
 from replication.suite.compose import compose, compose_markdown
 from replication.suite.inputs import changed_inputs, digest_inputs

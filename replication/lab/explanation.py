@@ -30,9 +30,9 @@ from replication.lab.submission import OUT_OF_TIME, ReplicaHost, Source, load_su
 from replication.ownership import writable_path, write_atomically
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import Family
-from replication.report import run_directory
-from replication.report.jobs import using_run
-from replication.report.trace import trace_page
+from replication.report.charts.trace import trace_page
+from replication.report.storage import run_directory
+from replication.report.storage.jobs import using_run
 from replication.simulation.execute import simulate
 from replication.simulation.recording import Recorder
 from replication.trace.focus import candidate_focuses, focus_on_rule_violation

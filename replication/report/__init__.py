@@ -3,7 +3,15 @@
     RunFindings ──▶ Series ──▶ Document ──▶ terminal, HTML, Markdown
          └────────────────────────────────▶ findings.json, results.db, junit.xml, CSV
 
-Begin with ``run_report`` and ``sweep_report``, which assemble the blocks of ``summary`` and of the
-other modules. ``documents`` has the model, its three renderers and the charts. ``run_directory``
-names and finds run directories, and writes all outputs of a run.
+Each part imports only those below it:
+
+    outputs    prints results in a terminal or as Markdown, and points to the stored reports
+    storage    run directories and results.db; it writes all outputs of a run
+    pages      what each report says, and in which order
+    charts     the charts and diagrams, drawn as SVG
+    documents  the model of a document, its three renderers, and the series behind its numbers
+
+The folder ``templates`` has the HTML templates, style sheets, scripts and the glossary.
+
+Begin with ``pages``, whose ``pages.run_report`` assembles the report of one run.
 """

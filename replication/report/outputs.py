@@ -6,13 +6,13 @@ from pathlib import Path
 from rich.console import Console
 
 from replication.analysis.findings import RunFindings
-from replication.report import summary
 from replication.report.documents.markdown import blocks_to_markdown, to_markdown
 from replication.report.documents.model import Block, Command, Heading
 from replication.report.documents.terminal import WIDTH_MAX, print_blocks
-from replication.report.run_directory import PAGE
-from replication.report.run_report import all_results, for_display, run_report
-from replication.report.short_summary import short_summary
+from replication.report.pages import summary
+from replication.report.pages.run_report import all_results, for_display, run_report
+from replication.report.pages.terminal_summary import short_summary
+from replication.report.storage.run_directory import PAGE
 
 
 def print_runs(

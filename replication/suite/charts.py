@@ -4,13 +4,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from replication.backends.registry import LIKE
-from replication.report.documents import charts, timelines
-from replication.report.documents.failover import phases_chart
-from replication.report.documents.grid import Column, Grid, Row, build_grid, grid_chart
+from replication.report.charts import metric_charts, series_timelines
+from replication.report.charts.grid import Column, Grid, Row, build_grid, grid_chart
+from replication.report.charts.products import products_chart
 from replication.report.documents.model import Chart, plain_text
-from replication.report.documents.products import products_chart
 from replication.report.documents.series import RANDOM_NODE, Series
 from replication.report.documents.tables import metric_label
+from replication.report.pages.failover_report import phases_chart
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable, RowTable
 from replication.suite.text import fill_text
@@ -30,20 +30,20 @@ def draw_chart(chart: ChartTable, results: Results) -> Chart | None:
 def _draw(chart: ChartTable, title: str, all_series: list[Series]) -> Chart | None:
     match chart.kind:
         case "nodes":
-            return charts.nodes_chart(title, all_series, chart.metric)
+            return metric_charts.nodes_chart(title, all_series, chart.metric)
         case "read-latency" | "write-latency":
-            return charts.latency_chart(title, all_series, chart.kind.partition("-")[0])
+            return metric_charts.latency_chart(title, all_series, chart.kind.partition("-")[0])
         case "writes":
-            return timelines.writes_chart(title, all_series, chart.metric or "write-outage")
+            return series_timelines.writes_chart(title, all_series, chart.metric or "write-outage")
         case "conflicts":
-            return timelines.conflicts_chart(title, all_series)
+            return series_timelines.conflicts_chart(title, all_series)
         case "availability":
-            return charts.bar_chart(title, charts.availability_results(all_series))
+            return metric_charts.bar_chart(title, metric_charts.availability_results(all_series))
         case "phases":
             return phases_chart(title, all_series)
         case "products":
             return products_chart(title)
-    return charts.bar_chart(title, [(s.name, s, chart.metric) for s in all_series])
+    return metric_charts.bar_chart(title, [(s.name, s, chart.metric) for s in all_series])
 
 
 def plan_grid(chart: ChartTable, results: Results) -> Grid:
@@ -134,7 +134,7 @@ def metrics_shown(chart: ChartTable, results: Results) -> Iterator[tuple[Series,
                         prefix = RANDOM_NODE if row.random_node else ""
                         yield results.series[case_id], prefix + metric
         case "availability":
-            yield from (result[1:] for result in charts.availability_results(all_series))
+            yield from (result[1:] for result in metric_charts.availability_results(all_series))
         case "read-latency" | "write-latency":
             yield from ((series, chart.kind.replace("latency", "p50")) for series in all_series)
         case _ if chart.metric:

@@ -8,9 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from replication.portability import shell_join
-from replication.report.caveats import queueing_warning, self_reported_power_loss_warning
-from replication.report.documents.conflicts import conflict_blocks, key_history_blocks
-from replication.report.documents.failover import MAIN_METRIC, failover_blocks
+from replication.report.charts.products import products_table
+from replication.report.charts.setup import setup_diagram
 from replication.report.documents.markdown import to_markdown
 from replication.report.documents.model import (
     Block,
@@ -24,17 +23,18 @@ from replication.report.documents.model import (
     Span,
     Table,
 )
-from replication.report.documents.products import products_table
 from replication.report.documents.series import Series
-from replication.report.documents.setup import setup_diagram
 from replication.report.documents.tables import (
     metric_label,
     ranges_table,
     series_by_row,
     source_note,
 )
-from replication.report.hosts import host_blocks
-from replication.report.sharing import describe_sharing
+from replication.report.pages.caveats import queueing_warning, self_reported_power_loss_warning
+from replication.report.pages.conflict_report import conflict_blocks, key_history_blocks
+from replication.report.pages.failover_report import MAIN_METRIC, failover_blocks
+from replication.report.pages.hosts import host_blocks
+from replication.report.pages.sharing import describe_sharing
 from replication.suite.charts import draw_chart, metrics_shown
 from replication.suite.claims import claims_about_the_systems
 from replication.suite.load import DEFAULT_SUITE

@@ -13,7 +13,7 @@ from replication.analysis.intervals import sign_test
 from replication.plan.metrics import PreferredDirection, find_metric
 from replication.plan.quantity import Quantity
 from replication.report.documents.series import RATIO, Series, pair_runs
-from replication.report.hosts import is_driver_saturated
+from replication.report.pages.hosts import is_driver_saturated
 from replication.suite.references import Condition, Reference, parse_condition
 from replication.suite.results import Results
 

@@ -30,7 +30,7 @@ from replication.batch.saving import Outcome, is_evidence
 from replication.batch.workers import WorkerSpec
 from replication.checker.findings import Verdict
 from replication.protocol import Family
-from replication.report import run_directory
+from replication.report.storage import run_directory
 from replication.runner.execute import Progress, Stage
 from replication.suite.cases import Case, choose_seeds
 from replication.suite.folder import (

@@ -13,7 +13,7 @@ from replication.errors import ConfigError, DiskFull, is_disk_full
 from replication.plan.load import find_suite
 from replication.plan.stretch import stretch_notice
 from replication.portability import is_linux, shell_join, sigterm_interrupts
-from replication.report import run_directory
+from replication.report.storage import run_directory
 from replication.suite.cases import Case, Request, plan_cases
 from replication.suite.execute import Execution, SuiteProgress
 from replication.suite.folder import locked, prepare_to_resume, space_for_report, write_reports

@@ -12,9 +12,9 @@ from msgspec import to_builtins
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, indented_json
 from replication.errors import ConfigError, check_format
 from replication.plan.stretch import stretch_notice
-from replication.report import run_directory
 from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
-from replication.report.hosts import is_driver_saturated
+from replication.report.pages.hosts import is_driver_saturated
+from replication.report.storage import run_directory
 from replication.suite.cases import Case, Request
 from replication.suite.inputs import VERSION_INPUT, digest_inputs
 from replication.suite.references import Reference

@@ -20,7 +20,7 @@ from replication.report.documents.model import (
     Table,
 )
 from replication.report.documents.terminal import WIDTH_MAX, print_blocks, print_lines
-from replication.report.hosts import describe_hosts
+from replication.report.pages.hosts import describe_hosts
 from replication.suite.charts import draw_chart
 from replication.suite.claims import Outcome
 from replication.suite.compose import (

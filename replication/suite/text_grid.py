@@ -11,16 +11,16 @@ from itertools import groupby
 
 from replication.analysis.metrics.lookup import NO_OUTAGE
 from replication.plan.metrics import Unit, metric_unit
-from replication.report.documents.grid import (
+from replication.report.charts.grid import (
     Column,
     Row,
     comparable_rows,
     describe_repetitions,
     value_cells,
 )
+from replication.report.documents.formats import NO_BREAK_SPACE, join_units
 from replication.report.documents.model import Line, Span, Style
 from replication.report.documents.tables import source_note
-from replication.report.formats import NO_BREAK_SPACE, join_units
 from replication.suite.charts import grid_columns, grid_rows, plain_label, row_note
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable

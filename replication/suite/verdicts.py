@@ -6,9 +6,9 @@ from dataclasses import dataclass
 
 from replication.analysis.intervals import SAMPLES_MIN
 from replication.portability import shell_join
-from replication.report.commands import with_seeds
 from replication.report.documents.model import Cell, Line, Span, Style, Table
 from replication.report.documents.tables import metric_label
+from replication.report.pages.commands import with_seeds
 from replication.suite.cases import NEEDS_SEEDS
 from replication.suite.claims import (
     ClaimVerdict,

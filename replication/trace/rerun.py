@@ -9,7 +9,7 @@ from replication.errors import ReplicationError
 from replication.history.files import read_history
 from replication.plan.load import PLAN_FILE, read_plan
 from replication.protocol import Family
-from replication.report import run_directory
+from replication.report.storage import run_directory
 from replication.simulation.execute import simulate_both
 from replication.simulation.recording import Recorder
 from replication.simulation.sides import uses_external_program

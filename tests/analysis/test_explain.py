@@ -11,8 +11,8 @@ from replication.analysis.findings import RunFindings, findings_from_json, findi
 from replication.checker.findings import Witness
 from replication.cli import main
 from replication.history import History
-from replication.report import run_directory
-from replication.report.witness_chart import draw_witness_as_text
+from replication.report.charts.witness_chart import draw_witness_as_text
+from replication.report.storage import run_directory
 from tests.support.faulty.planted_histories import stale_read
 from tests.support.histories import SIBLINGS, UNKNOWN, Script, valid_register
 

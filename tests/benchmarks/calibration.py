@@ -17,8 +17,8 @@ from replication.analysis.intervals import SAMPLES_MIN
 from replication.batch.execute import Batch
 from replication.batch.runs import PlannedRun, load_scenario
 from replication.plan.metrics import find_metric
-from replication.report.differences import Difference, measure_difference
 from replication.report.documents.series import Series
+from replication.report.pages.differences import Difference, measure_difference
 
 ADDED = 0.3
 ERROR_RATE_MAX = 0.1

@@ -17,7 +17,7 @@ from replication.cli.commands import MAIN_COMMANDS
 from replication.lab.catalogue import all_labs, read_task
 from replication.plan.load import find_scenario
 from replication.plan.plan import Plan
-from replication.report.run_directory import PAGE, create, write_reports
+from replication.report.storage.run_directory import PAGE, create, write_reports
 from replication.suite.cases import Case
 from tests.support.findings_sample import leader_crash
 

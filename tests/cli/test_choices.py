@@ -11,7 +11,7 @@ from replication.cli import main
 from replication.cli.compare import plan_requested_runs
 from replication.errors import ConfigError
 from replication.protocol import Family
-from replication.report.run_directory import find_run, find_single_run, read_all_findings
+from replication.report.storage.run_directory import find_run, find_single_run, read_all_findings
 
 
 def planned_runs(scenario: str, *overrides: str, **options: Any) -> list[PlannedRun]:

@@ -16,7 +16,7 @@ from click.testing import CliRunner
 from replication.cli import HASH_SEED, ExitCode, LazyGroup, main, run
 from replication.cli.commands import COMMANDS, GROUPS
 from replication.cli.scenarios import FEATURED_SCENARIOS
-from replication.report.run_directory import create, write_reports
+from replication.report.storage.run_directory import create, write_reports
 from tests.support.findings_sample import leader_crash
 
 BASICS = ("commands", "exit_codes")  # the modules that every command line loads

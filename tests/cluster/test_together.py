@@ -17,7 +17,7 @@ from replication.cluster.process import process_stat
 from replication.errors import ReplicationError
 from replication.history.files import read_history
 from replication.host.pidfd import open_pidfd
-from replication.report.run_contents import Kind, read_contents
+from replication.report.storage.run_contents import Kind, read_contents
 from replication.runner.execute import Stage
 from replication.suite.results import read_results
 from tests.support.harness.imitated_drivers import set_cores

@@ -22,7 +22,7 @@ from replication.plan.units import to_toml
 from replication.plan.workload import OpenArrival
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
 from replication.report.outputs import markdown
-from replication.report.run_file import make_header
+from replication.report.storage.run_file import make_header
 from replication.suite.cases import Request, plan_cases
 from replication.suite.load import load_suite
 

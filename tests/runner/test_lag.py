@@ -19,7 +19,7 @@ from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.report.documents.series import Series
-from replication.report.rows import headline_rows
+from replication.report.pages.rows import headline_rows
 from replication.runner.lag import replication_lag_samples
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs

@@ -10,8 +10,8 @@ from replication.analysis.metrics.control import affected_metrics, headline_metr
 from replication.analysis.metrics.lookup import metric_value
 from replication.checker.findings import Verdict
 from replication.plan.load import load_scenario
-from replication.report import variants
-from replication.report.short_summary import LINES_MAX
+from replication.report.pages import variants
+from replication.report.pages.terminal_summary import LINES_MAX
 from tests.support import reports
 from tests.support.harness.shipped_runs import WITH_FAULTS, simulate
 

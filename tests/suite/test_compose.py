@@ -16,14 +16,14 @@ from replication.backends.measured import find_measurement
 from replication.checker.findings import Verdict
 from replication.cli.suites import print_results
 from replication.plan.units import parse_duration_ns
-from replication.report.documents.charts import bar_chart
-from replication.report.documents.failover import phases_chart
-from replication.report.documents.grid import grid_chart
+from replication.report.charts.grid import grid_chart
+from replication.report.charts.metric_charts import bar_chart
+from replication.report.charts.products import products_table
 from replication.report.documents.model import Chart, plain_text
-from replication.report.documents.products import products_table
 from replication.report.documents.series import comparable
 from replication.report.documents.tables import series_by_column, series_by_row
-from replication.report.run_directory import read_findings
+from replication.report.pages.failover_report import phases_chart
+from replication.report.storage.run_directory import read_findings
 from replication.suite.charts import plan_grid
 from replication.suite.compose import compose
 from replication.suite.conditions import evaluate

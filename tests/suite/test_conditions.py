@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from replication.checker.findings import Verdict
-from replication.report.documents.grid import Column, Row, value_cells
+from replication.report.charts.grid import Column, Row, value_cells
 from replication.report.documents.model import plain_text
 from replication.report.documents.series import pair_runs
 from replication.suite.claims import Outcome, judge_claim

@@ -10,7 +10,7 @@ from replication.analysis.metrics.lookup import combine_seeds, format_metric, me
 from replication.errors import ConfigError
 from replication.plan.metrics import METRICS
 from replication.report.documents.model import plain_text
-from replication.report.run_directory import find_run, read_all_findings
+from replication.report.storage.run_directory import find_run, read_all_findings
 from replication.suite.conditions import evaluate
 from replication.suite.load import load_suite
 from replication.suite.results import read_results

@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from replication.report.run_directory import list_runs, read_findings
+from replication.report.storage.run_directory import list_runs, read_findings
 from replication.suite import execute
 from replication.suite.results import read_results
 from tests.support.harness.small_suite import SUITE, invoke

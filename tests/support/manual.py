@@ -51,7 +51,7 @@ from replication.host import store
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.metrics import METRICS, PreferredDirection, Unit
 from replication.protocol import Backend, Family
-from replication.report import old_columns, results_db
+from replication.report.storage import old_columns, results_db
 from tests.support.lab_pages import lab_pages, lab_rows
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -10,8 +10,8 @@ from importlib.resources import files
 from textwrap import wrap
 from threading import Thread
 
-from replication.report import svg
-from replication.report.documents.requests import legend_entries
+from replication.report.charts import svg
+from replication.report.charts.requests import legend_entries
 from tests.support.paths import ROOT
 
 FIGURE, LIVE_PAGE = ROOT / "docs/images/comparison.svg", ROOT / "docs/images/live.png"

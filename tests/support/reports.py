@@ -10,9 +10,9 @@ from replication.report import outputs
 from replication.report.documents.html import to_html
 from replication.report.documents.markdown import to_markdown
 from replication.report.documents.model import lines_of, plain_text
-from replication.report.junit import junit_xml
-from replication.report.run_report import for_display, run_report
-from replication.report.sweep_report import sweep_report
+from replication.report.pages.junit import junit_xml
+from replication.report.pages.run_report import for_display, run_report
+from replication.report.pages.sweep_report import sweep_report
 
 
 def html(*runs):

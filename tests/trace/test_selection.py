@@ -14,8 +14,8 @@ from replication.lab.catalogue import Task
 from replication.lab.checker import check_lab, read_source
 from replication.lab.explanation import explain_failure, write_failure_report
 from replication.lab.failure_time import find_failure_point
-from replication.report.run_directory import read_trace
-from replication.report.trace import trace_page
+from replication.report.charts.trace import trace_page
+from replication.report.storage.run_directory import read_trace
 from tests.support.labs import KnownBug, apply_edits, known_bugs, read_solution
 
 ODD = [  # a student's class that prints HTML

@@ -241,7 +241,7 @@ def _run_command(*arguments: str) -> tuple[int, str]:
 
 
 def _simulate(arguments: Sequence[str]) -> Response:
-    from replication.report.run_directory import PAGE
+    from replication.report.storage.run_directory import PAGE
 
     _, output = _run_command("simulate", *arguments, "--workers=1")
     folder, pages = linked_folder(RUNS / LATEST), _read_reports()

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from replication.ownership import OutputFolder, contains, is_real_file, walk
-from replication.report.run_directory import is_report_page
+from replication.report.storage.run_directory import is_report_page
 
 INDEX = "index.html"
 

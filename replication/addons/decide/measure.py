@@ -32,9 +32,9 @@ from replication.compat import with_old_keywords
 from replication.ownership import OutputFolder
 from replication.plan.units import to_toml
 from replication.portability import shell_join
-from replication.report import run_directory
-from replication.report.jobs import using_run
-from replication.report.run_file import write_json
+from replication.report.storage import run_directory
+from replication.report.storage.jobs import using_run
+from replication.report.storage.run_file import write_json
 
 
 @with_old_keywords

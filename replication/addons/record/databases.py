@@ -17,7 +17,7 @@ from replication.api import load_scenario
 from replication.backends.registry import load_backend
 from replication.plan.plan import Plan
 from replication.protocol import Family
-from replication.report.run_file import installed_versions
+from replication.report.storage.run_file import installed_versions
 
 FILE = Path(__file__).with_suffix(".toml")
 # A run with a failover lasts this much longer than the detection timeout, which gets a margin too.

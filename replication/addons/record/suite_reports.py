@@ -10,7 +10,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from replication.errors import ConfigError, ReplicationError
-from replication.report.run_directory import PAGE, SUITE_FILE
+from replication.report.storage.run_directory import PAGE, SUITE_FILE
 from replication.suite.results import Results, read_results
 
 _PAGE_LINK = re.compile(r'href="([^":#?]+\.html)[#?"]')

@@ -7,7 +7,7 @@ from math import floor, inf, log10
 
 from replication.analysis.intervals import median_interval
 from replication.plan.quantity import LowerBound, bounded_median, upper_limit
-from replication.report.formats import TIMES_SIGN
+from replication.report.documents.formats import TIMES_SIGN
 from replication.wording.amounts import format_significant
 
 _AMOUNT = re.compile(r"(-?[\d,.]+)(\D*)")

@@ -7,6 +7,7 @@ from functools import cache
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
+from replication.report.documents.formats import escape_unprintable, join_units
 from replication.report.documents.model import (
     Block,
     Chart,
@@ -15,7 +16,6 @@ from replication.report.documents.model import (
     plain_text,
     spans_of,
 )
-from replication.report.formats import escape_unprintable, join_units
 
 _RECORDS_EXPANDED_MAX = 16
 

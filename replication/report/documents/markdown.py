@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterable, Iterator
 from urllib.parse import quote
 
+from replication.report.documents.formats import NO_BREAK_SPACE, escape_unprintable
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -20,7 +21,6 @@ from replication.report.documents.model import (
     lines_of,
     spans_of,
 )
-from replication.report.formats import NO_BREAK_SPACE, escape_unprintable
 from replication.wording.phrases import pluralize
 
 RECORDS_MAX = 20  # per table, to keep pull requests short

@@ -11,6 +11,12 @@ import rich.table
 import rich.text
 from rich.console import Console
 
+from replication.report.documents.formats import (
+    NO_BREAK_SPACE,
+    TIMES_SIGN,
+    escape_unprintable,
+    join_units,
+)
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -28,7 +34,6 @@ from replication.report.documents.model import (
     plain_text,
     spans_of,
 )
-from replication.report.formats import NO_BREAK_SPACE, TIMES_SIGN, escape_unprintable, join_units
 from replication.wording.amounts import DASH
 
 WIDTH_MAX = 100  # longer lines are hard to follow across

@@ -49,7 +49,7 @@ from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.errors import ConfigError
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.report import run_directory
+from replication.report.storage import run_directory
 from replication.simulation.execute import simulate
 from tests.support.advice_sample import (
     THREE_CONTINENTS,

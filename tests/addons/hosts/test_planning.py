@@ -9,7 +9,7 @@ from replication.history import DriverReport, HostReport, MachineReport
 from replication.history.files import read_history
 from replication.report.documents.html import to_html
 from replication.report.documents.model import Document
-from replication.report.hosts import describe_hosts, host_blocks
+from replication.report.pages.hosts import describe_hosts, host_blocks
 from replication.suite.cases import Request, plan_cases
 from replication.suite.conditions import Truth, evaluate
 from replication.suite.results import read_results

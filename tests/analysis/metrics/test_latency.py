@@ -8,7 +8,7 @@ from replication.analysis.headline.template import build_headline
 from replication.analysis.metrics.lookup import metric_value, path_segment
 from replication.protocol import Family
 from replication.report.documents.series import Series
-from replication.report.rows import headline_rows
+from replication.report.pages.rows import headline_rows
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs
 

@@ -5,8 +5,8 @@ import pytest
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.records.service import Leadership, Percentiles, SnapshotInstall
-from replication.report.details import failover_blocks
 from replication.report.documents.model import Table
+from replication.report.pages.details import failover_blocks
 from tests.support.histories import LOAD_START_NS, MS, Script, at
 
 

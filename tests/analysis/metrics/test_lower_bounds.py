@@ -13,7 +13,7 @@ from replication.analysis.metrics.lookup import combine_seeds, is_lower_bound, m
 from replication.plan.metrics import Unit
 from replication.plan.quantity import LowerBound, Quantity, bounded_median
 from replication.report.documents.series import estimate_metric
-from replication.report.spreadsheet import as_csv
+from replication.report.pages.spreadsheet import as_csv
 from tests.support.own_scenarios import simulate_text, summary_text
 
 # The standby is promoted 3 s after the primary's crash.

@@ -5,8 +5,8 @@ import pytest
 from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import format_metric, metric_value
-from replication.report import windows
-from replication.report.summary import main_table
+from replication.report.pages import windows
+from replication.report.pages.summary import main_table
 from tests.support import reports
 from tests.support.histories import FAIL, OK, Script, at
 

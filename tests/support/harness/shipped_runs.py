@@ -13,7 +13,7 @@ from replication.batch import sweeps
 from replication.checker.findings import Verdict
 from replication.plan.load import list_scenarios, load_scenario
 from replication.protocol import Family
-from replication.report.verdicts import conclusion
+from replication.report.pages.verdicts import conclusion
 
 BOTH = tuple(Family)
 NAMES = [scenario.name for scenario in list_scenarios()]

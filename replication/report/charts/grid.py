@@ -1,0 +1,252 @@
+"""A table as a chart: each cell has one number, with a bar or with the requests of its run."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import groupby
+from typing import Literal
+
+from markupsafe import Markup
+
+from replication.analysis.intervals import SAMPLES_MIN
+from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.checker.findings import Verdict, worst_verdict
+from replication.plan.metrics import Unit, find_metric
+from replication.report.charts import plot
+from replication.report.charts.requests import load_axis, request_legend, request_marks
+from replication.report.charts.svg import LinearScale
+from replication.report.documents.estimates import estimate
+from replication.report.documents.html import template_environment
+from replication.report.documents.model import Cell, Chart, Span, Table
+from replication.report.documents.series import (
+    RANDOM_NODE,
+    RATIO,
+    Run,
+    Series,
+    base_metric,
+    comparable,
+)
+from replication.report.documents.tables import is_zero, notable_control, source_note, value_cell
+from replication.wording.phrases import pluralize
+
+Drawing = Literal["bar", "requests", "number", "guarantee", "total", "check"]
+_VERDICTS = {
+    Verdict.VALID: Span("passed", "held"),
+    Verdict.UNKNOWN: Span("unknown", "unclear"),
+    Verdict.VIOLATED: Span("violated", "failed"),
+}
+_HEIGHTS = {"bar": 12, "requests": 50}
+
+
+@dataclass(frozen=True, slots=True)
+class Column:
+    """One metric. For the drawing "guarantee", it is the name of a check instead."""
+
+    title: str
+    metric: str
+    draw: Drawing = "bar"
+    group: str = ""  # a heading that adjacent columns share
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """A label, and the series of each column; None leaves a cell empty."""
+
+    label: str
+    series: Sequence[Series | None]
+    note: str = ""
+    group: str = ""  # a heading that adjacent rows share
+    metric: str = ""  # replaces that of each column
+    draw: Drawing | None = None  # likewise; "total" and "check" cover all runs of the column
+    random_node: bool = False  # its values are means over two series, so no run can be drawn
+
+    @property
+    def covers_column(self) -> bool:
+        return self.draw in ("total", "check")
+
+    def apply_to(self, columns: Sequence[Column]) -> list[Column]:
+        """Return the columns with the metric and the drawing that they have in this row."""
+        return [*map(self._apply_to, columns)]
+
+    def _apply_to(self, column: Column) -> Column:
+        metric, draw = self.metric or column.metric, self.draw or column.draw
+        if self.random_node and draw in ("bar", "requests", "number"):
+            metric, draw = RANDOM_NODE + metric, "number"
+        return replace(column, metric=metric, draw=draw)
+
+
+@dataclass(frozen=True, slots=True)
+class GridCell:
+    """What is drawn in one cell."""
+
+    value: Span
+    is_zero: bool = False
+    control: str = ""  # the value without the fault, if it is needed
+    drawing: Markup | None = None
+    interval: str = ""  # the confidence interval of the value, or why it has none
+
+
+@dataclass(frozen=True, slots=True)
+class Grid:
+    """The rows that have results, with their cells."""
+
+    title: str
+    columns: Sequence[Column]
+    rows: Sequence[tuple[Row, Sequence[GridCell]]]
+    caption: str
+
+    @property
+    def column_groups(self) -> list[tuple[str, int]]:
+        """The heading of each group of adjacent columns, and their number."""
+        return [(name, len([*run])) for name, run in groupby(c.group for c in self.columns)]
+
+
+def build_grid(title: str, columns: Sequence[Column], rows: Sequence[Row], caption: str) -> Grid:
+    """Return the cells of a grid. Its caption also gives the source, and any rows of zeros."""
+    rows = comparable_rows(rows)
+    shown = [series for row in rows for series in row.series if series]
+    ran = [row for row in rows if row.covers_column or any(s and s.runs for s in row.series)]
+    zeros = [row for row in ran if _has_only_zeros(columns, row)]
+    ran = [row for row in ran if not any(row is zero for zero in zeros)]
+    cells = [(row, [*_drawn_cells(columns, row, rows)]) for row in ran]
+    source, has_requests = source_note(shown), _draws_requests(columns, rows)
+    # A picture of requests looks like a measurement, so its title names the source.
+    if source == "Simulated." and has_requests:
+        title, source = f"{title} (simulated)", ""
+    notes = [caption, source, describe_repetitions(shown)]
+    if any(len(series.runs) >= SAMPLES_MIN for series in shown):
+        notes.append("Small figures: confidence intervals.")
+    notes += [f"Zero in every run: {'; '.join(row.label for row in zeros)}."] if zeros else []
+    return Grid(title, columns, cells, " ".join(filter(None, notes)))
+
+
+def describe_repetitions(shown: Iterable[Series]) -> str:
+    """Return a sentence with the number of runs behind each cell."""
+    counts = sorted({len(series.runs) for series in shown} - {0})
+    if counts <= [1]:
+        return "One run each." if counts else ""
+    return f"Medians of {' to '.join(map(str, dict.fromkeys([counts[0], counts[-1]])))} runs."
+
+
+def comparable_rows(rows: Sequence[Row]) -> list[Row]:
+    """Return the rows with series that are, if possible, all measured or all simulated."""
+    given = [series for row in rows for series in row.series if series]
+    shown = dict(zip(map(id, given), comparable(given), strict=True))
+    return [replace(row, series=[s and shown[id(s)] for s in row.series]) for row in rows]
+
+
+def _draws_requests(columns: Sequence[Column], rows: Sequence[Row]) -> bool:
+    return any(column.draw == "requests" for row in rows for column in row.apply_to(columns))
+
+
+def _has_only_zeros(columns: Sequence[Column], row: Row) -> bool:
+    """Return whether a row is left out. One with its own metric or drawing never is."""
+    return not (row.metric or row.draw) and all(
+        series is None or (column.draw != "guarantee" and is_zero(series, column.metric))
+        for column, series in zip(columns, row.series, strict=True)
+    )
+
+
+def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Iterator[GridCell]:
+    """Yield the cells of ``row``, which is one of ``rows``, without their drawings."""
+    has_intervals = any(s and len(s.runs) >= SAMPLES_MIN for each in rows for s in each.series)
+    for position, column in enumerate(row.apply_to(columns)):
+        series = row.series[position]
+        if row.covers_column:
+            above = filter(None, (other.series[position] for other in rows))
+            runs = {run.href: run for each in above for run in each.runs}
+            yield _covering_cell(column, [*runs.values()])
+        elif series is None:
+            yield GridCell(Span(""))
+        elif column.draw == "guarantee" and series.runs:
+            finding = series.runs[0].side.findings.get(column.metric)
+            yield GridCell(Span("yes" if finding and finding.promised else "no", "strong"))
+        elif (figure := series.figure(column.metric)) is None:
+            yield GridCell(value_cell(series, column.metric))
+        else:
+            value, number = figure.median.value, figure.number()
+            interval = figure.estimate.interval
+            if _is_share(column.metric):
+                number = replace(number, text=_whole_percent(value))
+                shares = [sample.value for sample in figure.samples]
+                interval = estimate(shares, _whole_percent, is_exact=True).interval
+            elif row.metric:
+                number = replace(number, text=figure.text, style="strong")
+            control = notable_control(series, column.metric)
+            note = f"{_whole_percent(control.median.value)} without the fault" if control else ""
+            if has_intervals and len(figure.samples) < SAMPLES_MIN:
+                interval = pluralize(len(figure.samples), "run")
+            yield GridCell(number, is_zero=not value, control=note, interval=interval)
+
+
+def _covering_cell(column: Column, runs: Sequence[Run]) -> GridCell:
+    """Return the sum of a count, or the worst verdict of a check, over the runs that have it."""
+    if column.draw == "total":
+        values = (metric_value(run.side, column.metric) for run in runs)
+        if counts := [value for value in values if value is not None]:
+            total = Span(format_metric(column.metric, sum(counts)), "strong")
+            return GridCell(total, is_zero=not any(counts))
+    elif checked := [run for run in runs if column.metric in run.side.findings]:
+        verdicts = [run.side.findings[column.metric].verdict for run in checked]
+        worst = worst_verdict(verdicts)
+        run = checked[verdicts.index(worst)]
+        verdict = replace(_VERDICTS[worst], href=run.href, tooltip=run.command)
+        is_guaranteed = run.side.findings[column.metric].promised
+        return GridCell(verdict if is_guaranteed else replace(verdict, style="strong"))
+    return GridCell(Span("does not apply" if runs else "not run", "note"))
+
+
+def _drawn_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Iterator[GridCell]:
+    cells = value_cells(columns, row, rows)
+    for column, series, cell in zip(row.apply_to(columns), row.series, cells, strict=True):
+        if column.draw in _HEIGHTS and series and (figure := series.figure(column.metric)):
+            marks: Iterable[str]
+            if column.draw == "requests":
+                x = load_axis(figure.median.run.side)
+                marks = request_marks(figure.median.run.side, x)
+            else:
+                x = plot.Axis(LinearScale(0, _largest(column.metric, columns, rows), 0, 100))
+                marks = plot.bar_marks(x, series.family, 0, figure.median.value)
+            cell = replace(cell, drawing=Markup(plot.frame(x, None, marks, _HEIGHTS[column.draw])))
+        yield cell
+
+
+def _is_share(metric: str) -> bool:
+    known = None if metric.startswith(RATIO) else find_metric(base_metric(metric))
+    return known is not None and known.unit is Unit.SHARE
+
+
+def _whole_percent(share: float) -> str:
+    """Round a share, but never to 0 % or 100 %."""
+    if 0 < share < 0.005:
+        return "< 1 %"
+    return "> 99 %" if 0.995 <= share < 1 else f"{100 * share:.0f} %"
+
+
+def _largest(metric: str, columns: Sequence[Column], rows: Sequence[Row]) -> float:
+    """Return the end of the scale that all columns with this metric share."""
+    figures = (
+        series.figure(metric)
+        for row in rows
+        for column, series in zip(row.apply_to(columns), row.series, strict=True)
+        if series and column.metric == metric
+    )
+    largest = max(figure.median.value for figure in figures if figure)
+    return 1 if _is_share(metric) else largest or 1
+
+
+def grid_chart(grid: Grid) -> Chart:
+    """Return a grid as a chart, which has only its caption if it has no rows."""
+    has_requests = _draws_requests(grid.columns, [row for row, _ in grid.rows])
+    html = Markup(template_environment().get_template("grid.html").render(grid=grid))
+    html += request_legend() if has_requests and grid.rows else ""
+    heads = [f"{c.group}: {c.title}" if c.group else c.title for c in grid.columns]
+    rows: list[list[Cell]] = []
+    for group, members in groupby(grid.rows, key=lambda row: row[0].group):
+        rows += [[Span(group, "strong"), *[""] * len(heads)]] if group else []
+        for row, cells in members:
+            values = (
+                [[c.value, *(Span(f" ({n})", "note") for n in (c.interval, c.control) if n)]]
+                for c in cells
+            )
+            rows.append([", ".join(filter(None, [row.label, row.note])), *values])
+    return Chart(grid.title, html, Table(["", *heads], rows, content="numbers"), grid.caption)

@@ -1,0 +1,183 @@
+"""Charts that compare metrics across systems. Each returns None if no series has its data."""
+
+from collections.abc import Sequence
+
+from markupsafe import Markup
+
+from replication.analysis.metrics.lookup import format_metric, path_segment
+from replication.analysis.records.windows import DURING, window_name
+from replication.plan.metrics import Unit, find_metric, metric_path
+from replication.report.charts import plot, svg
+from replication.report.charts.svg import LinearScale
+from replication.report.documents.model import Cell, Chart, Span, Table
+from replication.report.documents.series import Figure, Series, comparable
+from replication.report.documents.tables import (
+    Result,
+    is_zero,
+    notable_control,
+    series_by_row,
+    source_note,
+)
+from replication.wording.amounts import MILLISECOND_NS, format_duration_ns, format_exact_ms
+
+LOSS_METRICS = (
+    "lost-or-discarded",
+    "lost-writes",
+    "lost-updates",
+    "lww-discarded",
+    "lost-elements",
+    "lost-increments",
+)
+_SPREAD_MIN = 1.05  # the runs get dots if the highest is this many times the lowest
+_CDF_POINTS = 200
+
+
+def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
+    """Return a bar for each row: the median, with a dot for each run. Data loss is red.
+
+    If all values are 0, the chart has only a caption that says so.
+    """
+    all_series = comparable([series for _, series, _ in rows])
+    present = [
+        (label, series, metric, figure)
+        for (label, _, metric), series in zip(rows, all_series, strict=True)
+        if (figure := series.figure(metric))
+    ]
+    if not present:
+        return None
+    caption = source_note(all_series)
+    data: list[list[Cell]] = [
+        [label, [[*figure.with_interval(), Span(_control_note(series, metric), "note")]]]
+        for label, series, metric, figure in present
+    ]
+    if all(is_zero(series, metric) for _, series, metric, _ in present):
+        return Chart(title, Markup(), Table([], []), f"Zero in every run. {caption}")
+    bars = [
+        plot.Bar(
+            label,
+            "loss" if metric_path(metric) in map(metric_path, LOSS_METRICS) else series.family,
+            figure.median.value,
+            str(figure.estimate if figure.is_estimate else figure.text)
+            + _control_note(series, metric),
+            [sample.value for sample in figure.samples] if _varies(figure) else (),
+            href=figure.median.run.href,
+        )
+        for label, series, metric, figure in present
+    ]
+    known = find_metric(present[0][2])
+    html = plot.draw_bars(bars, 1 if known is not None and known.unit is Unit.SHARE else None)
+    if any(bar.dots for bar in bars):
+        html += plot.draw_legend(
+            [(svg.element("circle", cx=11, cy=6, r=4, class_="sample"), "one run")]
+        )
+    return Chart(title, html, Table(["", "Value"], data, content="numbers"), caption)
+
+
+def _varies(figure: Figure) -> bool:
+    return figure.samples[-1].value > _SPREAD_MIN * figure.samples[0].value
+
+
+def _control_note(series: Series, metric: str) -> str:
+    control = notable_control(series, metric)
+    return "" if control is None else f" (no fault: {control.text})"
+
+
+def availability_results(all_series: Sequence[Series]) -> list[Result]:
+    """Return the writes acknowledged during the fault, for each region or side of a partition."""
+    rows: list[Result] = []
+    for series in all_series:
+        groups = series.runs[0].side.client_groups if series.runs else []
+        for group in groups:
+            metric = f"windows.{path_segment(window_name(DURING, group))}.writes.ok_share"
+            rows.append((f"{series.name}: {group}", series, metric))
+        if not groups:
+            rows.append((series.name, series, "fault-writes-acknowledged"))
+    return rows
+
+
+def nodes_chart(title: str, all_series: Sequence[Series], metric: str) -> Chart | None:
+    """Return a metric as a function of the number of nodes, with one line for each system."""
+    lines: dict[tuple[str, str], list[tuple[float, float]]] = {}
+    all_series = comparable(all_series)
+    for series in all_series:
+        if figure := series.figure(metric):
+            point = (len(figure.median.run.side.nodes), figure.median.value)
+            lines.setdefault((series.family, series.system), []).append(point)
+    if not lines:
+        return None
+    points = [point for line in lines.values() for point in line]
+    sizes = sorted({nodes for nodes, _ in points})
+    x = plot.Axis(
+        LinearScale(sizes[0] - 0.5, sizes[-1] + 0.5, 0, 100), [(n, f"{n:g}") for n in sizes]
+    )
+    y = plot.linear_axis(
+        1.1 * max(value for _, value in points),
+        lambda value: format_metric(metric, value) if value else "0",
+    )
+    styles = line_styles([family for family, _ in lines])
+    marks = []
+    for css, ((family, _), line) in zip(styles, lines.items(), strict=True):
+        marks.append(plot.polyline(x, y, sorted(line), css))
+        for nodes, value in line:
+            is_highest = value == max(other for size, other in points if size == nodes)
+            marks.append(plot.dot(x, y, (nodes, value), family))
+            text = format_metric(metric, value)
+            marks.append(plot.label(x, y, (nodes, value), text, family, below=not is_highest))
+    legend = plot.draw_legend(
+        zip(map(plot.swatch, styles), (system for _, system in lines), strict=True)
+    )
+    html = legend + plot.draw_plot(x, y, marks, x_title="nodes")
+    data = series_by_row(all_series, [(title, metric)])
+    return Chart(title, html, data, source_note(all_series))
+
+
+def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart | None:
+    """Return the cumulative latency distribution of each series; ``kind`` is "read" or "write"."""
+    latencies: list[tuple[Series, list[float]]] = []
+    all_series = comparable(all_series)
+    for series in all_series:
+        if series.runs:
+            side = series.typical_run(f"{kind}-p50").side
+            values = sorted(
+                point.latency_ms
+                for point in side.latency_points
+                if point.outcome == "ok"
+                and point.at_ns >= side.measure_start_ns
+                and (point.kind == "get") == (kind == "read")
+            )
+            latencies += [(series, values)] if values else []
+    if not latencies:
+        return None
+    x = plot.log_axis(
+        [value for _, values in latencies for value in (values[0], values[-1])],
+        format_exact_ms,
+    )
+    y = plot.linear_axis(100, lambda percent: f"{percent:g} %", 2)
+    styles = line_styles([series.family for series, _ in latencies])
+    marks, names = [], []
+    for css, (series, values) in zip(styles, latencies, strict=True):
+        ranks = sorted({*range(0, len(values), len(values) // _CDF_POINTS or 1), len(values) - 1})
+        curve = [(values[rank], 100 * (rank + 1) / len(values)) for rank in ranks]
+        marks.append(plot.polyline(x, y, curve, css))
+        median = series.figure(f"{kind}-p50")
+        middle = (
+            median.text if median else format_duration_ns(values[len(values) // 2] * MILLISECOND_NS)
+        )
+        names.append(f"{series.name}: median {middle}")
+    html = plot.draw_legend(zip(map(plot.swatch, styles), names, strict=True)) + plot.draw_plot(
+        x, y, marks, x_title=f"{kind} latency (logarithmic)"
+    )
+    columns = [("Median", f"{kind}-p50"), ("p90", f"{kind}-p90"), ("p99", f"{kind}-p99")]
+    caption = (
+        f"Percentage of {kind}s that were at least this fast: a curve further left is faster. "
+        f"{source_note(all_series)}"
+    )
+    return Chart(title, html, series_by_row(all_series, columns), caption)
+
+
+def line_styles(families: Sequence[str]) -> list[str]:
+    """Return a CSS class for each line: the colour of its family, dashed after the first."""
+    return [
+        f"line {family} dash{min(families[:index].count(family), 2)}"
+        for index, family in enumerate(families)
+    ]

@@ -1,0 +1,171 @@
+"""Timelines that compare series: one panel for each system, all on the same axes."""
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from math import ceil
+
+from replication.analysis.findings import SideFindings
+from replication.report.charts import plot
+from replication.report.documents.model import Cell, Chart, Span, Table
+from replication.report.documents.series import Run, Series, comparable
+from replication.report.documents.tables import source_note
+from replication.wording.amounts import SECOND_NS
+
+BUCKET_NS = 100_000_000  # of ``Availability.buckets``
+_BARS_MAX = 40
+_HEIGHT = 70
+_LOSS_HEIGHT_MIN = 0.03  # of the frame: a single lost write stays visible among thousands
+Layers = Mapping[str, Counter[int]]  # CSS class -> count in each bucket; stacked in this order
+
+
+def seconds(side: SideFindings, at_ns: int) -> float:
+    """Return a timestamp of the history as seconds after the workload began."""
+    return (at_ns - side.load_start_ns) / SECOND_NS
+
+
+def outcome_layers(side: SideFindings, kinds: Iterable[str]) -> Layers:
+    """Return the outcomes of the "reads" or "writes"; in the warm-up, only the lost writes."""
+    layers: dict[str, Counter[int]] = {css: Counter() for css in ("kept", "fail", "unknown")}
+    warmup_buckets = (side.measure_start_ns - side.load_start_ns) // BUCKET_NS
+    for group in filter(None, map(side.availability.get, kinds)):
+        for index, counts in enumerate(group.buckets, warmup_buckets):
+            for layer, count in zip(layers.values(), counts, strict=True):
+                layer[index] += count
+    lost = _by_bucket(side, side.conflicts.losses_over_time)
+    return {"loss": lost, **layers, "kept": layers["kept"] - lost}
+
+
+def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> Chart | None:
+    """Return the outcomes of writes over time, with the lost ones in red.
+
+    Each panel shows the run that has the median of the metric ``typical_by``.
+    """
+
+    def layers(side: SideFindings) -> Layers:
+        found = outcome_layers(side, ["writes"])
+        return {
+            **{css: found[css] for css in ("loss", "kept")},
+            "unserved": found["fail"] + found["unknown"],
+        }
+
+    def typical(series: Series) -> Run:
+        return series.typical_run(typical_by)
+
+    meanings = {
+        "kept": "acknowledged and kept",
+        "loss": "acknowledged, then lost",
+        "unserved": "refused or timed out",
+    }
+    counted = "Writes (in the warm-up, only lost ones)"
+    return _stacked_chart(title, all_series, typical, layers, meanings, counted)
+
+
+def conflicts_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
+    """Return the conflicts over time: writes that became siblings, and writes that were lost."""
+
+    def layers(side: SideFindings) -> Layers:
+        return {
+            "loss": _by_bucket(side, side.conflicts.losses_over_time),
+            "sibling": _by_bucket(side, side.conflicts.siblings_over_time),
+        }
+
+    meanings = {"sibling": "kept as a sibling", "loss": "acknowledged, then lost"}
+    return _stacked_chart(title, all_series, typical_conflict_run, layers, meanings, "Writes")
+
+
+def typical_conflict_run(series: Series) -> Run:
+    """Return the run with the median loss, or with the median number of siblings if none lost."""
+    for metric in ("lost-elements", "lost-increments", "lww-discarded", "lost-updates"):
+        if (figure := series.figure(metric)) and figure.median.value:
+            return figure.median.run
+    # The median run lost nothing, so the run that is shown must not either.
+    lossless = [run for run in series.runs if not run.side.conflicts.losses_over_time]
+    runs = Series(series.family, series.system, simulated=lossless or series.runs)
+    return runs.typical_run("sibling-sets")
+
+
+def _by_bucket(side: SideFindings, counts: Iterable[tuple[int, int]]) -> Counter[int]:
+    buckets: Counter[int] = Counter()
+    for at_ns, count in counts:
+        buckets[max(at_ns - side.load_start_ns, 0) // BUCKET_NS] += count
+    return buckets
+
+
+def _stacked_chart(
+    title: str,
+    all_series: Sequence[Series],
+    typical: Callable[[Series], Run],
+    layers_of: Callable[[SideFindings], Layers],
+    meanings: Mapping[str, str],
+    counted: str,
+) -> Chart | None:
+    all_series = comparable(all_series)
+    runs = [(series, typical(series)) for series in all_series if series.runs]
+    shown = [(series, run) for series, run in runs if any(layers_of(run.side).values())]
+    if not shown:
+        return None
+    layers = [layers_of(run.side) for _, run in shown]
+    bar_s, stacks = stack_bars([run.side for _, run in shown], layers, _BARS_MAX)
+    x = plot.linear_axis(len(stacks[0]) * bar_s, "{:g} s".format, 7)
+    y = plot.count_axis(max(bar.total() for stack in stacks for bar in stack))
+    has_faults = any(run.side.faults for _, run in shown)
+    legend = [*meanings.items(), *([("fault", "during the fault")] if has_faults else [])]
+    html = plot.draw_legend((plot.swatch(css), meaning) for css, meaning in legend)
+    rows: list[list[Cell]] = []
+    for (series, run), panel, stack in zip(shown, layers, stacks, strict=True):
+        marks = [*fault_bands(run.side, x), *stacked_marks(x, y, stack, bar_s, meanings)]
+        lost = panel["loss"].total()
+        heading = f"{series.name}: {lost or 'none'} lost"
+        html += plot.draw_plot(x, y, marks, title=heading, height=_HEIGHT)
+        totals = (Span(f"{panel[css].total():,}", "", run.href) for css in meanings)
+        rows.append([series.name, *totals])
+    caption = f"{counted} of one run; a bar is {bar_s:g} s. {source_note(all_series)}"
+    if empty := [series.name for series, run in runs if not any(run is r for _, r in shown)]:
+        caption += f" None for {'; '.join(empty)}."
+    columns = ["", *(meaning.capitalize() for meaning in meanings.values())]
+    return Chart(title, html, Table(columns, rows, content="numbers"), caption)
+
+
+def stack_bars(
+    sides: Sequence[SideFindings], all_layers: Sequence[Layers], bars_max: int
+) -> tuple[float, list[list[Counter[str]]]]:
+    """Merge buckets into bars: return a bar's length in seconds, and each side's bars by layer."""
+    buckets = max(
+        1,
+        *(ceil((side.load_end_ns - side.load_start_ns) / BUCKET_NS) for side in sides),
+        *(max(layer, default=0) + 1 for layers in all_layers for layer in layers.values()),
+    )
+    per_bar = ceil(buckets / bars_max)
+    stacks = [[Counter[str]() for _ in range(0, buckets, per_bar)] for _ in all_layers]
+    for stack, layers in zip(stacks, all_layers, strict=True):
+        for css, layer in layers.items():
+            for bucket, count in (+layer).items():
+                stack[bucket // per_bar][css] += count
+    return per_bar * BUCKET_NS / SECOND_NS, stacks
+
+
+def stacked_marks(
+    x: plot.Axis,
+    y: plot.Axis,
+    stack: Sequence[Counter[str]],
+    bar_s: float,
+    meanings: Mapping[str, str],
+    *,
+    rates: bool = False,
+) -> Iterable[str]:
+    """Yield the rectangles of stacked bars, as counts or as ``rates`` per second."""
+    for index, bar in enumerate(stack):
+        across, bottom = (index * bar_s, (index + 0.9) * bar_s), 0.0
+        for css, count in bar.items():
+            height = count / bar_s if rates else count
+            top = bottom + max(height, _LOSS_HEIGHT_MIN * y.scale.high if css == "loss" else 0)
+            tooltip = f"{across[0]:.1f} s: {count:,} {meanings[css]}"
+            yield plot.area(x, y, across, (bottom, top), css, tooltip)
+            bottom = top
+
+
+def fault_bands(side: SideFindings, x: plot.Axis) -> Iterable[str]:
+    for fault in side.faults:
+        if fault.injected_ns is not None:
+            end_ns = fault.healed_ns or side.load_end_ns
+            yield plot.band(x, seconds(side, fault.injected_ns), seconds(side, end_ns), "fault")

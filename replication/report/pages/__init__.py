@@ -1,0 +1,32 @@
+"""What each report says: text, tables and charts, assembled into documents.
+
+Whole reports:
+
+    run_report        the report of one run
+    sweep_report      the report that compares several runs
+    topic_reports     a run's failover report and conflict report
+    junit, spreadsheet   junit.xml and CSV
+
+Their sections:
+
+    summary           what every report begins with: headlines, main metrics and notes
+    terminal_summary  the part of that summary that fits a terminal or a notebook cell
+    failover_report, conflict_report   the blocks of these two reports, which suites use too
+    checks            each check's verdict, coverage and evidence
+    details           conflicts, convergence and failovers in the report of one run
+    differences       by how much the two sides differ
+    rows, variants    the rows and the columns of the table of metrics
+    windows           metrics before, during and after each fault
+    visibility        measured and predicted staleness
+    hosts             the machines of a distributed run
+
+Single sentences and commands:
+
+    verdicts          whether the guarantees and expectations held
+    caveats, scope    how far the results can be trusted, and which question they answer
+    explanations, clients, recovery   the causes of figures that could mislead
+    changes, sharing  the settings in which variants differ, and which runs shared a machine
+    commands, database_check   how to repeat a run, also on a real database
+
+Begin with ``run_report`` and ``summary``.
+"""

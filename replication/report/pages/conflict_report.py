@@ -1,0 +1,112 @@
+"""The blocks of a conflict report for one experiment: counts, resolutions, losses and one key."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from replication.report.charts import series_timelines
+from replication.report.charts.metric_charts import LOSS_METRICS, bar_chart
+from replication.report.documents.formats import format_time
+from replication.report.documents.model import (
+    Block,
+    Bullets,
+    Cell,
+    Heading,
+    Line,
+    Paragraph,
+    Span,
+    Table,
+)
+from replication.report.documents.series import Series, comparable
+from replication.report.documents.tables import metric_label, series_by_column
+
+CONFLICT_METRICS = (
+    ("Updates completed, after any retries", "updates-completed"),
+    ("Update latency with retries, median", "update-p50"),
+    ("Update latency with retries, 99th percentile", "update-p99"),
+    ("Writes sent per completed update", "update-attempts"),
+    ("Writes acknowledged (a retry counts as a write)", "writes-acknowledged"),
+    ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
+    ("Writes that failed or timed out, not because of a conflict", "other-write-failures"),
+    ("Writes that became siblings before the fault", "baseline-conflicts"),
+    ("Writes that became siblings during the fault", "fault-conflicts"),
+    ("Writes that became siblings after the fault", "after-conflicts"),
+    ("Prevented: writes refused because of a conflict", "refused-conflicts"),
+    ("Kept: times that a key had siblings", "sibling-sets"),
+    ("Merged: sibling sets that a client resolved", "sibling-sets-resolved"),
+    ("Unresolved: keys with siblings at the end", "siblings-left"),
+    ("Lost: to a concurrent read-modify-write (lost updates)", "lost-updates"),
+    ("Lost: to last-write-wins, in addition to lost updates", "lww-discarded"),
+    ("Lost: dropped by the store", "lost-writes"),
+    ("Updates acknowledged, including the warm-up", "acknowledged-updates"),
+    ("Result: items missing at the end", "lost-elements"),
+    ("Result: percentage of acknowledged items missing", "lost-elements-share"),
+    ("Result: increments missing at the end", "lost-increments"),
+    ("Result: percentage of acknowledged increments missing", "lost-increments-share"),
+)
+
+_LOSS_NOTE = (
+    "A lost write counts in one row only. If two read-modify-writes overlap in time and the last "
+    "write wins, the other is a lost update, which also happens on a single node. The row for "
+    "last-write-wins counts its other losses, such as writes on opposite sides of a partition."
+)
+
+
+def conflict_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
+    """Yield how many conflicts each series had, how it resolved them, and what it lost."""
+    for metric in ("lost-elements-share", "lost-increments-share", "lost-updates"):
+        if chart := bar_chart(metric_label(metric), [(s.name, s, metric) for s in all_series]):
+            yield chart
+            break
+    yield from filter(None, [series_timelines.conflicts_chart("Conflicts over time", all_series)])
+    yield Bullets(
+        [line for s in comparable(all_series) if s.runs and (line := _losses_by_period(s))]
+    )
+    yield series_by_column(all_series, CONFLICT_METRICS)
+    if any(series.figure("lost-updates") for series in all_series):
+        yield Paragraph([Span(_LOSS_NOTE)], "small")
+
+
+def _losses_by_period(series: Series) -> Line:
+    """Return when the lost writes of the typical run were acknowledged, if it had a fault."""
+    run = series_timelines.typical_conflict_run(series)
+    faults = [fault for fault in run.side.faults if fault.injected_ns is not None]
+    figures = (series.figure(metric) for metric in LOSS_METRICS)
+    has_losses = any(figure and figure.median.value for figure in figures)
+    if not faults or not has_losses or not run.side.conflicts.losses_over_time:
+        return []
+    start_ns = min(fault.injected_ns or 0 for fault in faults)
+    end_ns = max(fault.healed_ns or run.side.load_end_ns for fault in faults)
+    counts: Counter[int] = Counter()
+    for bucket_ns, count in run.side.conflicts.losses_over_time:
+        middle_ns = bucket_ns + series_timelines.BUCKET_NS // 2
+        counts[(middle_ns >= start_ns) + (middle_ns >= end_ns)] += count
+    before, during, after = (
+        Span(f"{counts[i]:,}", "strong", run.href, run.command) for i in range(3)
+    )
+    which = " of one run" if len(series.runs) > 1 else ""
+    return [
+        Span(f"{series.name}: of the lost writes{which}, "),
+        *(before, Span(" were acknowledged before the fault, ")),
+        *(during, Span(" during it and "), after, Span(" after it.")),
+    ]
+
+
+def key_history_blocks(series: Series) -> Iterator[Block]:
+    """Yield the history of one key, from its concurrent writes to their resolution."""
+    for run in series.runs:
+        if (history := run.side.conflicts.example) is None:
+            continue
+        yield Heading(f"{series.name}: the key {history.key}", 3)
+        source = Span(f"{run.provenance}, seed {run.side.seed}", "note", run.href, run.command)
+        yield Paragraph([Span(f"{history.outcome} "), Span("(", "note"), source, Span(")", "note")])
+        rows: list[list[Cell]] = [
+            [
+                format_time(event.at_ns, run.side.load_start_ns).replace(" ", "\N{NBSP}"),
+                event.description,
+                [[Span(value, "code")] for value in event.values],
+                [[Span(version, "code")] for version in event.versions],
+            ]
+            for event in history.events
+        ]
+        yield Table(["Time", "Event", "Value", history.version_kind], rows)
+        return

@@ -1,0 +1,93 @@
+"""Notes that keep a reader from drawing the wrong conclusion from a figure of the summary."""
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import chain, permutations
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.plan.fault_kinds import fault_spec
+from replication.protocol import Family
+from replication.report.documents.formats import format_time
+from replication.wording.amounts import format_duration_ns
+from replication.wording.phrases import pluralize
+
+_NUMBERED_FAULT = re.compile(r"\bfault(\d+)-")
+_COUNTS_DISCARDED = re.compile("discarded|lost-updates|lost-writes")
+_COUNTS_DIVERGENCE = re.compile("converged|differing")
+_WAITS_FOR_NONE = "waits for no standby"
+_LOSSES_ARE_LOWER_BOUNDS = (
+    "Lost writes are lower bounds, and don't rank the systems: an overwritten write can be proved "
+    "lost only from a leader's log order."
+)
+_DISCARDED = "A write counts as discarded only if a single node would not have overwritten it too."
+
+
+def explain_figures(runs: Sequence[RunFindings]) -> list[str]:
+    """Return the notes on all runs. Of several seeds, the first that has a note gives it."""
+    notes: dict[tuple[str, str], str] = {}
+    for run in runs:
+        for side in (side for side in run.sides.values() if not side.problems):
+            for topic, note in chain(
+                _explain_losses(run, side),
+                _explain_durations(run, side),
+                _explain_repair(run, side),
+            ):
+                notes.setdefault((topic, side.title), note)
+    return [*dict.fromkeys(notes.values())]
+
+
+def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
+    conflicts = side.conflicts
+    if conflicts.lost_count and any(fault_spec(fault.kind).loses_data for fault in side.faults):
+        yield "wipe", _LOSSES_ARE_LOWER_BOUNDS
+    for event in side.standbys if conflicts.lost_count else ():
+        if event.words.startswith(_WAITS_FOR_NONE):
+            at = format_time(event.at_ns, side.load_start_ns)
+            yield (
+                "fallback",
+                f"At {at}, the primary {event.node} of {side.title} went on without a standby.",
+            )
+    counted = (conflicts.lww_discarded_count or 0) + (conflicts.lost_update_count or 0)
+    if (
+        conflicts.lww_discarded_count is not None
+        and (side.family == Family.LEADER or _COUNTS_DISCARDED.search(_quoted_metrics(run)))
+        and conflicts.dropped_by_timestamp > len(side.nodes) * counted
+    ):
+        dropped = pluralize(conflicts.dropped_by_timestamp, "conflicting version")
+        yield "lww", f"The nodes of {side.title} dropped {dropped} by last-write-wins. {_DISCARDED}"
+
+
+def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
+    if any(group.lower_bounds for group in side.availability.values()):
+        has_end = all((f.healed_ns or side.load_end_ns) < side.load_end_ns for f in side.faults)
+        advice = "raise run.duration" + ("" if has_end else ", or give the fault an end")
+        yield "open", f"The run ended during an outage. To see the recovery, {advice}."
+    quoted = {*map(int, _NUMBERED_FAULT.findall(_quoted_metrics(run)))}
+    for fault, other in permutations(side.faults if quoted else (), 2):
+        start_ns, end_ns = fault.injected_ns or 0, fault.healed_ns or side.load_end_ns
+        if fault.number in quoted and start_ns < (other.injected_ns or 0) < end_ns:
+            yield (
+                "overlap",
+                (
+                    f"Fault {other.number} began during fault {fault.number}, whose figures "
+                    "therefore include its effect."
+                ),
+            )
+
+
+def _explain_repair(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
+    """Say if the replicas converged only because reading every key back triggered read repair."""
+    report = side.convergence
+    settling = [n for at_ns, n in report.watched if side.heal_ns <= at_ns <= side.settle_end_ns]
+    is_quoted = not run.answer_form or _COUNTS_DIVERGENCE.search(_quoted_metrics(run))
+    if is_quoted and settling and settling[-1] > len(report.differing_at_end):
+        waited = format_duration_ns(side.settle_end_ns - side.load_end_ns)
+        note = (
+            f"{pluralize(settling[-1], 'key')} of {side.title} still differed {waited} after the "
+            "load. The figures at the end include the repairs during our final read of every key."
+        )
+        yield "repair", note
+
+
+def _quoted_metrics(run: RunFindings) -> str:
+    return " ".join([run.answer_form, *run.measures])

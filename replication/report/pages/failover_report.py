@@ -1,0 +1,120 @@
+"""The blocks of a failover report for one fault: what clients saw, downtime and data loss."""
+
+from collections.abc import Iterator, Sequence
+from itertools import accumulate
+
+from markupsafe import Markup
+
+from replication.analysis.records.service import FailoverStep, StepName
+from replication.report.charts import metric_charts, plot, series_timelines
+from replication.report.charts.requests import request_legend, request_marks
+from replication.report.charts.svg import LinearScale
+from replication.report.documents.model import Block, Cell, Chart, Paragraph, Span, Table
+from replication.report.documents.series import Run, Series
+from replication.report.documents.tables import metric_label, series_by_column, source_note
+from replication.wording.amounts import SECOND_NS, format_duration_ns
+
+# The step that ends each phase of a failover, and the name of the phase.
+_PHASES: dict[str, str] = {
+    StepName.DETECTED: "Failure detection",
+    StepName.ELECTED: "Leader election",
+    StepName.REDIRECTED: "Requests reach the new leader",
+    StepName.FIRST_WRITE: "First write on the new leader",
+    StepName.RECOVERED: "Recovery of the request rate",
+}
+_FIRST_PHASES = _PHASES | {StepName.ELECTED: "Failure detection and leader election"}
+_MARGIN = 1.15  # the timeline goes on after the last phase
+MAIN_METRIC = "fault-failed-or-slow"
+CLIENT_METRICS = (
+    *((metric_label(name), name) for name in ("baseline-failed-or-slow", MAIN_METRIC)),
+    (metric_label("after-failed-or-slow"), "after-failed-or-slow"),
+    ("Write downtime (RTO)", "write-outage"),
+    ("Read downtime", "read-outage"),
+    ("Acknowledged writes lost (RPO)", "lost-writes"),
+    ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
+    ("Reads acknowledged during the fault", "fault-reads-acknowledged"),
+    ("Requests that failed", "failed-operations"),
+    ("Requests that timed out (outcome unknown)", "unknown-operations"),
+    ("Stale reads", "stale-reads"),
+    ("Write latency during the fault, median", "fault-write-p50"),
+    ("Write latency during the fault, p99", "fault-write-p99"),
+    ("Log entries that the old leader discarded", "dropped-entries"),
+    ("Time until the old leader rejoined as a follower", "old-leader-back"),
+)
+
+
+def failover_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
+    """Yield the report on one fault, which every series experienced."""
+    availability = []
+    if any(series.runs[0].side.client_groups for series in all_series if series.runs):
+        availability = metric_charts.availability_results(all_series)
+    drawn = [
+        metric_charts.bar_chart(
+            metric_label(MAIN_METRIC), [(s.name, s, MAIN_METRIC) for s in all_series]
+        ),
+        phases_chart("", all_series),
+        metric_charts.bar_chart(
+            "Writes acknowledged during the fault, by the client's location", availability
+        ),
+        series_timelines.writes_chart("Writes over time", all_series, MAIN_METRIC),
+    ]
+    yield from filter(None, drawn)
+    yield series_by_column(all_series, CLIENT_METRICS)
+
+
+def phases_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
+    """Return the phases of one failover above the requests of that time; None if there was none.
+
+    It is the run with the median downtime of the first series whose leader was replaced.
+    """
+    for series in all_series:
+        run = series.typical_run("write-outage") if series.runs else None
+        for failover in run.side.failovers[:1] if run else ():
+            steps = {s.name: s for s in failover.steps if s.at_ns is not None}
+            if run and StepName.ELECTED in steps:
+                return _draw_phases(title, series, run, [steps[n] for n in _PHASES if n in steps])
+    return None
+
+
+def _draw_phases(title: str, series: Series, run: Run, steps: Sequence[FailoverStep]) -> Chart:
+    ends_ns = [*accumulate((step.after_fault_ns or 0 for step in steps), max)]
+    # A database does not report when it detected the failure.
+    names = _PHASES | {steps[0].name: _FIRST_PHASES[steps[0].name]}
+    bars = [
+        plot.Bar(
+            names[step.name],
+            series.family,
+            end_ns,
+            format_duration_ns(end_ns - start_ns),
+            start=start_ns,
+        )
+        for step, start_ns, end_ns in zip(steps, [0, *ends_ns], ends_ns, strict=False)
+        if end_ns > start_ns
+    ]
+    length_ns = max(ends_ns[-1], 1) * _MARGIN
+    fault_s = series_timelines.seconds(run.side, (steps[0].at_ns or 0) - ends_ns[0])
+    x = plot.Axis(LinearScale(fault_s, fault_s + length_ns / SECOND_NS, 0, 100))
+    requests = plot.frame(x, None, request_marks(run.side, x), 80)
+    html = plot.draw_bars(bars, length_ns) + plot.bar_row("Requests that began then", requests, "")
+    rows: list[list[Cell]] = [[bar.label, bar.text] for bar in bars]
+    return Chart(
+        title or f"{series.system}: the phases of one failover",
+        Markup('<div class="phases">{}</div>').format(html) + request_legend(),
+        Table(["Phase", "Duration"], rows, content="numbers"),
+        f"One run, from the moment of the fault. {source_note([series])}",
+    )
+
+
+def timeout_note(series: Series) -> Iterator[Block]:
+    """Yield a paragraph on the setting that determined the downtime, if the run identifies it."""
+    for failover in series.typical_run("write-outage").side.failovers[:1]:
+        if (predicted := failover.prediction) is not None:
+            low, high = map(
+                format_duration_ns, (predicted.timeout_min_ns, predicted.timeout_max_ns)
+            )
+            text = (
+                f"{series.name} waits for its election timeout of {low} to {high} before it "
+                "replaces a leader. A shorter timeout shortens the downtime, and makes unnecessary "
+                "elections more likely on a slow network."
+            )
+            yield Paragraph([Span(text)])

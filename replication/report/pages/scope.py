@@ -1,0 +1,86 @@
+"""Warnings that a run answers a narrower question than the one its scenario asks."""
+
+import re
+from collections.abc import Iterator, Sequence
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.metrics.lookup import metric_value
+from replication.backends.registry import LIKE
+from replication.checker.linearizability import keys as linearizability
+from replication.plan.metrics import Metric, find_metric
+from replication.plan.model import FaultKind
+from replication.report.pages.variants import group_by_variant, split_controls
+from replication.wording.phrases import join_names
+
+_PRODUCT = re.compile(
+    r"\b(Aurora|Cassandra|CockroachDB|Consul|Cosmos ?DB|Couchbase|CouchDB|DynamoDB|Elasticsearch"
+    r"|etcd|Galera|Kafka|MariaDB|MongoDB|MySQL|NATS|OpenSearch|Oracle|Patroni|Postgres(?:QL)?"
+    r"|RabbitMQ|RDS|Redis|Riak|Scylla(?:DB)?|Spanner|SQL Server|TiDB|TiKV|Valkey|Voldemort"
+    r"|YugabyteDB|ZooKeeper)\b",
+    re.IGNORECASE,
+)
+_MORE_CONTENTION = "Fewer keys or a higher rate make them likelier."
+_MORE_LAG = "Replication lag, as from a `delay` fault on one node, makes them likelier."
+# For each metric: what it counts, the check besides linearizability that rules it out, and advice.
+_ANOMALIES = {
+    "lost-writes": ("lost writes", "durability", _MORE_LAG),
+    "stale-reads": ("stale reads", "freshness", _MORE_LAG),
+    "time-travels": ("non-monotonic reads", "monotonic-reads", ""),
+    "causality-violations": ("violations of causality", "causal", ""),
+    "linearizability-violations": ("violations of linearizability", "", ""),
+    "sibling-sets": ("siblings", "", _MORE_CONTENTION),
+    "lww-discarded": ("discarded writes", "", _MORE_CONTENTION),
+    "lost-or-discarded": ("lost or discarded writes", "", _MORE_CONTENTION),
+    "lost-updates": ("lost updates", "conflicts", _MORE_CONTENTION),
+}
+_LEASES = (
+    "Lease reads can be stale if clocks drift by more than `clock_drift_max`: add a `clock` fault."
+)
+
+
+def scope_warnings(runs: Sequence[RunFindings]) -> list[str]:
+    """Return the warnings for a scenario without an answer template."""
+    sides = [side for run in runs for side in run.sides.values() if not side.problems]
+    if not sides or runs[0].answer_form:
+        return []
+    warnings = [*_unmodelled_products(runs[0], sides)]
+    if runs[0].measures and (metric := find_metric(runs[0].measures[0])):
+        warnings += _anomaly_not_excluded(metric, runs)
+    return [*dict.fromkeys(warnings)]
+
+
+def _unmodelled_products(run: RunFindings, sides: Sequence[SideFindings]) -> Iterator[str]:
+    products = [*dict.fromkeys(_PRODUCT.findall(f"{run.title} {run.question}"))]
+    if products and not any(side.is_external or side.backend.startswith(LIKE) for side in sides):
+        protocols = join_names([*dict.fromkeys(side.title for side in sides)], None)
+        yield (
+            f"Warning: this is the textbook behaviour of {protocols}, which was not compared with "
+            f"{join_names(products, None)}. `replication systems` lists the models of products."
+        )
+
+
+def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterator[str]:
+    """Say where a count of zero is only what the runs happened to see."""
+    if metric.name not in _ANOMALIES:
+        return
+    anomalies, check, advice = _ANOMALIES[metric.name]
+    by_name: dict[str, list[SideFindings]] = {}
+    for name, own in group_by_variant(split_controls(runs)[0]).items():
+        label = f" ({name})" if len(own) < len(runs) else ""
+        for side in (side for run in own for side in run.sides.values()):
+            by_name.setdefault(side.title + label, []).append(side)
+    possible = []
+    for name, (side, *others) in by_name.items():
+        if any(each.problems or metric_value(each, metric.name) != 0 for each in (side, *others)):
+            continue
+        findings = filter(None, map(side.findings.get, (linearizability.CHECK.name, check)))
+        if not any(finding.promised for finding in findings):
+            possible.append(name)
+        elif "lease reads" in side.configuration and check == "freshness":
+            yield _LEASES
+    if possible:
+        who = join_names(possible, 2)
+        kinds = {fault.kind for sides in by_name.values() for fault in sides[0].faults}
+        advice = "" if advice == _MORE_LAG and FaultKind.DELAY in kinds else advice
+        warning = f"There were no {anomalies}, but no guarantee of {who} rules them out. {advice}"
+        yield warning.strip()

@@ -1,0 +1,201 @@
+"""The summary of one or more runs: headlines, main metrics, notes and expectations.
+
+The Markdown for sharing and the HTML reports begin with these blocks. ``terminal_summary`` selects
+those that fit a terminal.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from replication.analysis.findings import RunFindings
+from replication.analysis.headline.template import BUSY_MACHINE_WARNING
+from replication.backends.models import load_models
+from replication.backends.registry import LIKE
+from replication.checker.findings import Verdict
+from replication.plan.stretch import stretch_notice
+from replication.report.documents.formats import join_units, sanitize_prose
+from replication.report.documents.model import (
+    Block,
+    Bullets,
+    Cell,
+    Command,
+    Heading,
+    Paragraph,
+    Span,
+    Table,
+)
+from replication.report.documents.series import Series
+from replication.report.pages import rows
+from replication.report.pages.caveats import (
+    queueing_warning,
+    run_caveats,
+    self_reported_power_loss_warning,
+)
+from replication.report.pages.clients import client_remarks
+from replication.report.pages.commands import reproduce_commands, simulate_command
+from replication.report.pages.database_check import database_commands
+from replication.report.pages.differences import difference_blocks
+from replication.report.pages.explanations import explain_figures
+from replication.report.pages.hosts import describe_hosts
+from replication.report.pages.recovery import exclusion_remarks, recovery_remarks
+from replication.report.pages.scope import scope_warnings
+from replication.report.pages.sharing import describe_sharing
+from replication.report.pages.variants import (
+    ANSWERS_MAX,
+    columns_of,
+    split_controls,
+    variant_headlines,
+)
+from replication.report.pages.verdicts import (
+    VERDICT_STYLES,
+    conclusion,
+    describe_verdict,
+    name_expectations,
+    variant_name,
+)
+
+COLUMNS_MAX = 5  # of variants on a page
+
+
+def shared_summary(runs: Sequence[RunFindings]) -> Iterator[Block]:
+    """Yield the summary to paste into an issue or a chat."""
+    yield Heading(sanitize_prose(runs[0].question or runs[0].title))
+    yield from headline_blocks(runs)
+    yield main_table(runs)
+    yield from warning_blocks(runs[0]) if len(runs) == 1 else ()
+    yield from note_blocks(runs)
+    yield Paragraph(describe_source(runs))
+    yield from command_blocks(runs)
+
+
+def headline(run: RunFindings) -> str:
+    return f"{stretch_notice([run.stretch])} {run.answer or describe_verdict(run)}".lstrip()
+
+
+def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX) -> Iterator[Block]:
+    """Yield the headlines; more than ``answers_max`` variants share one. 1 is the shortest form."""
+    if len(runs) == 1:
+        yield Paragraph(Span(headline(runs[0]), "strong"))
+        if is_too_busy(runs) and BUSY_MACHINE_WARNING not in runs[0].answer:
+            yield Paragraph(BUSY_MACHINE_WARNING, "warning")
+        return
+    if notice := stretch_notice(run.stretch for run in runs):
+        factors = {variant_name(run): run.stretch for run in split_controls(runs)[0]}
+        listed = ", ".join(f"{name}: {factor}" for name, factor in factors.items())
+        lists_factors = len({*factors.values()}) > 1 and answers_max > 1
+        yield Paragraph(f"{notice} Factors: {listed}." if lists_factors else notice)
+    for name, text in variant_headlines(runs, answers_max):
+        label = [Span(f"{name}:", "strong"), Span(" ")] if name else []
+        if text:
+            yield Paragraph([*label, Span(join_units(text))])
+    # A single run has these among its caveats.
+    if warning := self_reported_power_loss_warning(s for run in runs for s in run.sides.values()):
+        yield Paragraph(sanitize_prose(warning), "warning")
+    if warning := queueing_warning((s.title, s) for run in runs for s in run.sides.values()):
+        yield Paragraph(sanitize_prose(warning), "warning")
+
+
+def warning_blocks(run: RunFindings) -> Iterator[Block]:
+    return (Paragraph(str(caveat), "warning") for caveat in run_caveats(run) if caveat.serious)
+
+
+def first_metrics(run: RunFindings, columns: Sequence[Series]) -> list[str]:
+    """Return the names of the metrics that the table begins with."""
+    return rows.leading_metrics(columns, run.measures, has_template=bool(run.answer_form))
+
+
+def main_metrics(runs: Sequence[RunFindings]) -> tuple[list[Series], list[list[rows.Row]]]:
+    """Return a column for each system in each variant, and the rows of each main metric."""
+    # The metrics of a single run that failed would describe the failure.
+    columns = [c.series for c in columns_of(runs) if len(runs) > 1 or not c.sides[0].problems]
+    groups = rows.headline_groups(columns, first_metrics(runs[0], columns)) if columns else []
+    if len(runs) > 1 and is_too_busy(runs):
+        groups.insert(0, [rows.busy_row(columns)])
+    return columns, groups
+
+
+def main_table(runs: Sequence[RunFindings]) -> Table:
+    """Return the main metrics, with a column for each system in each variant.
+
+    With more than ``COLUMNS_MAX`` of those, each is a row instead.
+    """
+    columns, groups = main_metrics(runs)
+    metrics = [row for group in groups for row in group]
+    if len(columns) <= COLUMNS_MAX:
+        return rows.metrics_table(columns, metrics)
+    settings = dict.fromkeys((c.system, c.runs[0].side.configuration) for c in columns)
+    is_shared = len(settings) == len({column.system for column in columns}) < len(columns)
+    lines: list[list[Cell]] = [
+        [
+            [column.name, Span("" if is_shared else column.runs[0].side.configuration, "note")],
+            *([row.cells[index]] for row in metrics),
+        ]
+        for index, column in enumerate(columns)
+    ]
+    note = " ".join(f"{system}: {text}." for system, text in settings if text and is_shared)
+    return Table(["", *(row.label for row in metrics)], lines, "", note, "numbers")
+
+
+def note_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
+    """Yield what follows the table: differences, remarks, the conclusion and the expectations."""
+    if len(runs) > 1:
+        yield from difference_blocks(runs, [group[0] for group in main_metrics(runs)[1]])
+    remarks = *setup_remarks(runs), *result_remarks(runs)
+    yield from (Paragraph(sanitize_prose(note)) for note in remarks if note)
+    judged, _ = split_controls(runs)
+    if text := conclusion(judged):
+        yield Paragraph(text)
+    if expectations := name_expectations(judged):
+        lines = [
+            Span(text, "" if verdict is Verdict.VALID else VERDICT_STYLES[verdict])
+            for verdict, text in expectations
+        ]
+        yield Bullets(lines, marked=False)
+
+
+def setup_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:
+    """Yield notes on modelled databases, the scenario and real databases."""
+    sides = [side for run in runs for side in run.sides.values()]
+    if len(runs) > 1 and any(side.is_external for side in sides):
+        known = {f"{LIKE}{name}": model.original for name, model in load_models().items()}
+        results = (
+            f"{side.title}: {known[side.backend]}" for side in sides if known.get(side.backend)
+        )
+        yield from dict.fromkeys(results)
+    yield from dict.fromkeys(run.remark for run in split_controls(runs)[0])
+    yield from dict.fromkeys(side.conditions for side in sides)
+    yield from scope_warnings(runs)
+    yield describe_hosts(sides)
+    yield describe_sharing(sides)
+
+
+def result_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:
+    """Yield notes that explain the results: excluded nodes, clients and recoveries."""
+    yield from dict.fromkeys(exclusion_remarks(runs))
+    yield from explain_figures(runs)
+    yield from client_remarks(runs)
+    yield from recovery_remarks(runs)
+
+
+def is_too_busy(runs: Sequence[RunFindings]) -> bool:
+    return any(side.machine.too_busy for run in runs for side in run.sides.values())
+
+
+def describe_source(runs: Sequence[RunFindings]) -> str:
+    """Return a sentence that says whether these results were measured or simulated."""
+    simulated = {side.simulated for run in runs for side in run.sides.values()}
+    if len(simulated) > 1:
+        return "Partly measured on real processes and partly simulated."
+    if simulated == {True}:
+        return "Simulated: virtual time, network and disk."
+    return "Measured on real processes."
+
+
+def advice_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
+    """Yield the commands that give a better answer: after a busy machine, or a model's warning."""
+    yield from (Command(command, "Check on the database") for command in database_commands(runs))
+    if is_too_busy(runs) and (command := simulate_command(runs)):
+        yield Command(command, "Try")
+
+
+def command_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
+    return (Command(command, "Reproduce") for command in reproduce_commands(runs))

@@ -1,0 +1,81 @@
+"""The report that compares several runs of a scenario, and links to each run's own report."""
+
+from collections.abc import Mapping, Sequence
+
+from replication.analysis.findings import RunFindings
+from replication.analysis.headline.template import BUSY_MACHINE_WARNING
+from replication.analysis.metrics.control import headline_metrics
+from replication.analysis.metrics.lookup import have_mixed_disks, metric_value
+from replication.plan.metrics import Metric
+from replication.report.charts import series_timelines, sweep
+from replication.report.documents.formats import sanitize_prose
+from replication.report.documents.model import (
+    Block,
+    Cell,
+    Document,
+    Heading,
+    Paragraph,
+    Span,
+    Table,
+    join_lines,
+)
+from replication.report.pages import summary
+from replication.report.pages.changes import DEFAULT, changed_settings
+from replication.report.pages.variants import columns_of, group_by_variant, report_link
+from replication.wording.phrases import pluralize
+
+CHARTS_MAX = 4  # of metrics on a page
+_AVAILABILITY = "fault-writes-acknowledged"
+_DEFAULT_METRICS = ("throughput", "write-p50", "read-p50")  # for a scenario that names none
+
+
+def sweep_report(runs: Sequence[RunFindings]) -> Document:
+    """Return headlines, charts, the table, expectations, and what each variant changes."""
+    groups = group_by_variant(runs)
+    changes = changed_settings({name: group[0] for name, group in groups.items()})
+    columns = columns_of(runs)
+    variants = [sweep.Variant(c.series, changes[c.variant], c.is_control) for c in columns]
+    blocks: list[Block] = [*summary.headline_blocks(runs)]
+    blocks += [Paragraph(BUSY_MACHINE_WARNING, "warning")] if summary.is_too_busy(runs) else []
+    blocks += summary.advice_blocks(runs)
+    source = f"{summary.describe_source(runs)} {pluralize(len(runs), 'run')}."
+    blocks += [Paragraph(source, "small"), *summary.command_blocks(runs)]
+    metrics = _main_metrics(runs)
+    blocks += filter(None, (sweep.metric_chart(metric, variants) for metric in metrics))
+    blocks += [Heading("Results"), summary.main_table(runs), *summary.note_blocks(runs)]
+    blocks += [Heading("Variants and runs"), _runs_table(groups, changes)]
+    with_writes = [c.series for c in columns if all("writes" in s.availability for s in c.sides)]
+    typical_by = metrics[0].path if metrics else "acknowledged-writes"
+    if chart := series_timelines.writes_chart("", with_writes, typical_by):
+        blocks += [Heading("Writes over time"), chart]
+    return Document(sanitize_prose(runs[0].question or runs[0].title), blocks)
+
+
+def _main_metrics(runs: Sequence[RunFindings]) -> list[Metric]:
+    """Return the metrics to chart: those of the headline, then the scenario's other main ones."""
+    metrics = [*headline_metrics(runs[0].answer_form), *headline_metrics("", runs[0].measures)]
+    metrics = metrics or headline_metrics("", _DEFAULT_METRICS)
+    sides = [side for run in runs for side in run.sides.values()]
+    # Without this chart, a variant that refuses writes but has no outage would look unaffected.
+    if any(metric_value(side, _AVAILABILITY) not in (None, 1) for side in sides):
+        metrics += headline_metrics("", [_AVAILABILITY])
+    mixed = have_mixed_disks(sides)
+    comparable = (metric for metric in metrics if not (mixed and metric.is_latency))
+    return list(dict.fromkeys(comparable))[:CHARTS_MAX]
+
+
+def _runs_table(
+    groups: Mapping[str, Sequence[RunFindings]], changes: Mapping[str, Mapping[str, str]]
+) -> Table:
+    """Return a row for each variant, with the settings that it changes and links to its runs."""
+    has_changes = any(changes.values())
+    rows: list[list[Cell]] = []
+    for name, runs in groups.items():
+        settings = [
+            Span(sanitize_prose(f"{path}={value}"), "code")
+            for path, value in changes[name].items()
+            if value != DEFAULT
+        ] or [Span("none", "note")]
+        links = (Span(f"seed {run.seed}", "", report_link(run), run.again) for run in runs)
+        rows.append([name, *([settings] if has_changes else []), [join_lines(links, ", ")]])
+    return Table(["Variant", *(["Changes"] if has_changes else []), "Reports"], rows)

@@ -1,0 +1,121 @@
+"""Sentences on whether runs passed: the guarantees of each system, and the expectations."""
+
+from collections.abc import Sequence
+
+from replication.analysis.findings import ExpectationResult, RunFindings, SideFindings
+from replication.checker.findings import Verdict, worst_verdict
+from replication.report.documents.formats import SYMBOLS, sanitize_prose
+from replication.report.documents.model import Style
+from replication.wording.phrases import pluralize
+
+VERDICT_STYLES: dict[Verdict, Style] = {
+    Verdict.VALID: "held",
+    Verdict.VIOLATED: "failed",
+    Verdict.UNKNOWN: "unclear",
+}
+_OUTCOMES = {Verdict.VALID: "Passed", Verdict.VIOLATED: "Failed", Verdict.UNKNOWN: "Inconclusive"}
+
+
+def describe_side_verdict(side: SideFindings) -> str:
+    """Return a clause that says whether a system met its guarantees, or why that is unknown."""
+    if side.verdict is Verdict.VIOLATED:
+        return f"{side.title} violated its guarantees"
+    if side.problems:
+        return f"{side.title} could not be checked: {side.problems[0]}"
+    if side.beyond_tolerance and side.verdict is Verdict.VALID:
+        return f"{side.title} had a fault beyond what it tolerates"
+    if side.has_no_guarantees and side.inconclusive_reason is None:
+        return f"{side.title} makes no guarantees and is checked against the expectations only"
+    if side.has_no_guarantees:
+        return f"{side.title} makes no guarantees that can be checked" + _advice_without_guarantees(
+            side
+        )
+    if side.verdict is Verdict.VALID:
+        doubt = f", but {side.inconclusive_reason}" if side.inconclusive_reason else ""
+        return f"{side.title} met its guarantees{doubt}"
+    unknown = (finding for finding in side.findings.values() if finding.verdict is Verdict.UNKNOWN)
+    reason = next(finding.reason or finding.summary for finding in unknown if finding.promised)
+    return f"{side.title} could not be checked: {reason}"
+
+
+def _advice_without_guarantees(side: SideFindings) -> str:
+    has_other_doubt = side.interrupted or side.machine.too_busy or side.unserved
+    return (
+        "" if has_other_doubt else ", so the verdict is unknown without an [[expect]] on its data"
+    )
+
+
+def describe_verdict(run: RunFindings) -> str:
+    """Return a sentence on which systems met their guarantees and on the expectations met."""
+    clauses = [*map(describe_side_verdict, run.sides.values())]
+    clauses += [_count_met([run])] if run.expectations else []
+    return f"{'; '.join(clauses) or 'Nothing was checked'}."
+
+
+def _count_met(runs: Sequence[RunFindings]) -> str:
+    results = [result.verdict for run in runs for result in run.expectations]
+    return f"{results.count(Verdict.VALID):,} of {pluralize(len(results), 'expectation')} met"
+
+
+def conclusion(runs: Sequence[RunFindings]) -> str:
+    """Return the closing sentence: the overall verdict, and why the worst run did not pass.
+
+    It is "" if it would only repeat the headlines.
+    """
+    verdict = worst_verdict(run.verdict for run in runs)
+    worst = next(run for run in runs if run.verdict is verdict)
+    unmet = [result for result in worst.expectations if result.verdict is not Verdict.VALID]
+    counted = f" ({_count_met(runs)})" if any(run.expectations for run in runs) else ""
+    if verdict is Verdict.VALID and counted:
+        return f"{_OUTCOMES[verdict]}{counted}."
+    if len(runs) == 1 and not unmet:
+        return describe_verdict(worst) if worst.answer else ""
+    if verdict is Verdict.VALID:
+        return ""
+    reason = describe_verdict(worst)
+    for result in unmet[:1]:
+        observed = result.observed or "nothing"
+        reason = f"{result.side}: expected: {result.words}; observed: {observed}."
+    variant = f"{variant_name(worst)}: " if len(runs) > 1 else ""
+    return f"{_OUTCOMES[verdict]}{counted}: {variant}{reason}"
+
+
+def variant_name(run: RunFindings) -> str:
+    """Return the name of the run's scenario variant, or the scenario's name if it has none."""
+    scenario, _, name = run.name.partition(":")  # "like:etcd" has a colon of its own
+    return sanitize_prose(name or scenario)
+
+
+def name_expectations(runs: Sequence[RunFindings]) -> list[tuple[Verdict, str]]:
+    """Return the verdict and a line such as "✔ Raft, Dynamo: durability is valid" for each.
+
+    Systems share a line if an expectation had the same result for them. Unmet ones come first.
+    """
+    results: dict[tuple[str, str], list[ExpectationResult]] = {}
+    for run in runs:
+        for result in run.expectations:
+            side = run.sides.get(result.side)
+            results.setdefault((result.words, side.title if side else result.side), []).append(
+                result
+            )
+    systems: dict[tuple[Verdict, str], list[str]] = {}
+    for (expected, system), group in results.items():
+        verdict = worst_verdict(result.verdict for result in group)
+        systems.setdefault((verdict, expected + _describe_outcome(group)), []).append(system)
+    lines = [
+        (verdict, sanitize_prose(f"{SYMBOLS[verdict]} {', '.join(names)}: {text}"))
+        for (verdict, text), names in systems.items()
+    ]
+    return sorted(lines, key=lambda line: line[0] is Verdict.VALID)
+
+
+def _describe_outcome(group: Sequence[ExpectationResult]) -> str:
+    """Return how often an expectation was met, or its metric's value if there was one run."""
+    if len(group) > 1:
+        met = sum(result.verdict is Verdict.VALID for result in group)
+        return "" if met == len(group) else f" (met in {met} of {len(group)} runs)"
+    (result,) = group
+    is_news = (
+        result.measure and result.observed and not result.words.endswith(f" {result.observed}")
+    )
+    return f" (observed: {result.observed})" if is_news else ""

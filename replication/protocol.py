@@ -507,6 +507,7 @@ def _validate_command(body: control_pb2.CommandRequest) -> str | None:
 
 
 def _validate_write(body: _WriteRequest) -> str | None:
+    """Return why the id, values or context of a write are invalid, or None if they are valid."""
     client_id, last_sequence = body.write_id.client_id, body.write_id.sequence
     if not client_id or last_sequence < 1:
         return "write_id needs a client_id and a sequence number of at least 1"

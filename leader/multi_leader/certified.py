@@ -137,6 +137,7 @@ class CertifiedCore:
         return self._collect_effects(now, self.raft.start(now, saved))
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
+        """Pass a read or an operator's command to Raft, or propose a write to the Raft leader."""
         body = request.body
         if isinstance(body, control_pb2.CommandRequest) or is_read(body):
             number = next(self._request_numbers)

@@ -157,6 +157,10 @@ class AsyncCore:
         return min((self._heartbeat_due_ns, *deadlines)) if self.peers else None
 
     def flush(self, now: Instant) -> list[Effect]:
+        """Send pending records, snapshot pages and heartbeats to the peers.
+
+        A peer gets no records while it is receiving a snapshot.
+        """
         self._now_ns = now.monotonic_ns
         self._changed_keys, self.keys.changed_keys = self.keys.changed_keys, {}
         heartbeat = self._now_ns >= self._heartbeat_due_ns
@@ -181,6 +185,7 @@ class AsyncCore:
         return self._collect_effects()
 
     def status(self) -> control_pb2.NodeStatus:
+        """Return this leader's status, including how many of its writes each peer has applied."""
         silent_ns = self._now_ns - self._settings.relay_after_ns
         peers = [
             control_pb2.PeerStatus(
@@ -261,6 +266,10 @@ class AsyncCore:
         return result
 
     def _apply_local_write(self, now: Instant, body: SingleKeyWrite) -> StorageResponse:
+        """Apply a client's write locally, and append it to the log for replication.
+
+        A retry of a write whose version this node still has is acknowledged, but not logged again.
+        """
         made = self.keys.prepare_write(now.wall_ns, body)
         dot = (made.version.dot.actor, made.version.dot.counter)
         is_retry = dot in self.keys.siblings_of(body.key).versions

@@ -199,6 +199,10 @@ class PrimaryBackupCore:
     def _handle_command(
         self, body: control_pb2.CommandRequest
     ) -> control_pb2.CommandResponse | OperationError:
+        """Handle an operator's command for a manual failover, and return the response.
+
+        Only a failed primary can be replaced, and the successor must still win the votes.
+        """
         self._check_lease()  # it may have been replaced while it was paused
         node, state = self.replica.node, self.replica.state
         if body.WhichOneof("command") != "transfer_leadership":

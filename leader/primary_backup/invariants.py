@@ -77,6 +77,12 @@ class PrimaryBackupInvariants(Invariants[PrimaryBackupCore]):
         return (core.replica.state.epoch, 0 if primary is None else primary.epoch)
 
     def released(self, node: NodeId, core: PrimaryBackupCore, token: Token) -> None:
+        """Check that a node's epoch never decreases, and that each epoch has only one primary.
+
+        This is called with the ``token`` that ``stepped`` returned, once the writes of that turn
+        are durable. If the settings are lossless, a new primary must also have every acknowledged
+        write.
+        """
         if self._disk_wiped:
             return
         epoch, leads = token
@@ -94,6 +100,10 @@ class PrimaryBackupInvariants(Invariants[PrimaryBackupCore]):
             self._check_has_acknowledged_writes(node, core, leads)
 
     def replied(self, node: NodeId, body: RequestBody, result: Result) -> None:
+        """Record an acknowledged write, or check that a read at the primary is not stale.
+
+        The checks apply only to lossless settings, and only until a disk is wiped.
+        """
         if self._disk_wiped or isinstance(result, OperationError) or not self._lossless:
             return
         if isinstance(body, control_pb2.CommandRequest):

@@ -134,6 +134,10 @@ class Standby:
         return 0 if self.match_index >= last_index else now_ns - self.caught_up_ns
 
     def report_state(self, replica: Replica, now_ns: int) -> None:
+        """Emit an event if the standby has changed between streaming, lagging and resyncing.
+
+        It counts as lagging once its lag reaches the detection timeout.
+        """
         last_index = replica.log.last_index
         lag_ns = self.lag_ns(now_ns, last_index)
         if self.match_index >= last_index:

@@ -15,6 +15,11 @@ from replication.protocol import NodeId
 def handle_replicate(
     replica: Replica, primary: NodeId, message: primary_backup_pb2.Replicate
 ) -> None:
+    """Append the primary's records if the logs match before them, and respond.
+
+    A rejection has a hint of where the logs may match. It asks for a resync if they diverge before
+    the checkpoint, because the standby cannot rewind that far.
+    """
     answer = replica.new_message()
     result = answer.replicated
     result.sent_ns = message.sent_ns

@@ -31,6 +31,7 @@ class Candidacy:
         self.repeat_due_ns = now_ns
 
     def request_votes(self, now_ns: int) -> None:
+        """Send a vote request to every voter that has not responded yet."""
         log = self._replica.log
         request = raft_pb2.RaftMessage(
             term=self._replica.term,

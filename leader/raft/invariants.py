@@ -90,6 +90,7 @@ class CommittedState:
         return versions[-1] if versions else None
 
     def check_snapshot(self, node: NodeId, snapshot: CompleteSnapshot) -> None:
+        """Check a snapshot's keys, session count and configuration against the committed log."""
         index = snapshot.header.index
         machine = StateMachine(RaftSettings())
         for data in snapshot.chunks:

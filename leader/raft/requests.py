@@ -48,6 +48,7 @@ class NodeRequests:
             self._replica.reply(request_id, NotLeader(leader, self._replica.term))
 
     def process_follower_reads(self, leader: NodeId) -> None:
+        """Send ``leader`` a ReadIndex request if one is due, and serve the reads that are ready."""
         if self.reads.idle:
             return
         replica = self._replica

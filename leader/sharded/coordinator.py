@@ -151,6 +151,11 @@ class Coordinator:
         self._groups.collect_effects(group, [Reply(request_id, _not_leader_error(group))])
 
     def _advance_transaction(self, attempt: PendingTransaction, broadcast: bool = False) -> None:
+        """Request a transaction's missing locks or, once it needs no more, submit its decision.
+
+        The decision is a commit, or a refusal if a key had a conflict. A read-only transaction
+        needs no decision in the log.
+        """
         request_id, body = attempt.name[2], attempt.body
         if attempt.is_submitted:
             return
@@ -271,6 +276,7 @@ class Coordinator:
             self._outbox.append_to_log(group, step)
 
     def on_heartbeat(self) -> None:
+        """Expire transactions that are close to their deadline; resend prepares and decisions."""
         late_ns = self._groups.now.monotonic_ns + self._heartbeat_ns
         for request_id, attempt in [*self._pending.items()]:
             if attempt.is_submitted:

@@ -108,6 +108,10 @@ class ShardedCore:
         return []
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
+        """Dispatch the parts of a peer's message to the Raft groups.
+
+        The resulting effects are returned by the next ``flush``.
+        """
         assert isinstance(message, sharded_pb2.ShardedMessage), "expected a ShardedMessage"
         groups = self.groups
         groups.now = now
@@ -151,6 +155,10 @@ class ShardedCore:
         return []
 
     def wake(self, now: Instant) -> list[Effect]:
+        """Run the timers that are due: group timers, lock retries and periodic maintenance.
+
+        The resulting effects are returned by the next ``flush``.
+        """
         self.groups.now = now
         self.groups.run_due_timers()
         for step in self._transaction_outbox.take_local_steps():

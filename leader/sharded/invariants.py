@@ -104,6 +104,10 @@ class RangeState(CommittedState):
         return ranges[-1] if ranges else None
 
     def commit(self, index: Index, data: bytes) -> None:
+        """Apply the serialised committed entry at ``index`` to the expected state.
+
+        Check the locks, transaction outcomes and splits that result from it.
+        """
         transactions = self._machine.transactions
         prepared, decided = dict(transactions.prepared), dict(transactions.decided)
         versions = self._machine._versions  # a split replaces the dictionary

@@ -52,6 +52,10 @@ class GroupMaintenance:
         return sleeps
 
     def on_heartbeat(self) -> None:
+        """For each awake group that this node leads, send a heartbeat or put the group to sleep.
+
+        This also splits overloaded ranges and balances the leaders, when that is due.
+        """
         now_ns = self._groups.now.monotonic_ns
         self.due_ns = now_ns + self._settings.heartbeat_ns
         for group in self._groups.awake_groups:

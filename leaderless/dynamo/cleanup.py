@@ -65,6 +65,11 @@ class UnownedKeyCleanup:
         return 0 if may_check else None
 
     def wake(self, now: Instant) -> None:
+        """Process the queued keys that this node does not own.
+
+        Each key is first compared with its owners' copies. If tombstones are purged, it is dropped
+        without that comparison, because an old copy could resurrect a deleted key.
+        """
         node, unwritten = self._node, []
         while node.cleanup_queue and self._checks_in_flight < CHECKS_IN_FLIGHT_MAX:
             key, _ = node.cleanup_queue.popitem()

@@ -127,6 +127,7 @@ class PaxosProposer:
     # Time.
 
     def wake(self, now: Instant) -> None:
+        """Start the Paxos attempts that are due, resend requests, and time out late operations."""
         now_ns = now.monotonic_ns
         waiting, self._waiting = self._waiting, []
         for round_ in waiting:
@@ -275,6 +276,12 @@ class PaxosProposer:
         return len(possible) >= round_.majority_size
 
     def _on_majority_promised(self, now: Instant, round_: _ProposerState) -> None:
+        """Continue a Paxos attempt after a majority of the acceptors has promised (phase 1).
+
+        An unfinished proposal, accepted with a higher ballot than the last chosen one, is completed
+        first, because a majority may have accepted it. Otherwise the client's operation is
+        evaluated against the merged versions of that majority.
+        """
         promises = [round_.promises[replica] for replica in round_.granted_by]
         chosen = _latest_proposal(promise.committed for promise in promises)
         unfinished = _latest_proposal(promise.accepted for promise in promises)

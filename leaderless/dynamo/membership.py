@@ -534,6 +534,7 @@ class RingManager:
         self._complete_change_if_transferred(now)
 
     def _complete_change_if_transferred(self, now: Instant) -> None:
+        """Propose the final ring of a membership change once all new owners have their data."""
         state, ring = self.state, self._node.ring
         gaining = {
             owner

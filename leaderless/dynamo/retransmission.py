@@ -40,6 +40,10 @@ class Retransmitter:
         return timers[0][0] if timers else None
 
     def wake(self, now: Instant) -> None:
+        """Retransmit the requests that are overdue, unless this node is overloaded.
+
+        A request is not overdue before twice the shortest round trip to the peers that it awaits.
+        """
         node, now_ns = self._node, now.monotonic_ns
         timers = node.retransmit_timers
         while timers and timers[0][0] <= now_ns:

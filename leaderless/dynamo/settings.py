@@ -354,6 +354,7 @@ class DynamoSettings:
         return phrases
 
     def unused(self) -> dict[str, str]:
+        """Return the settings that have no effect in this configuration, each with the reason."""
         swim = (
             "probe probe_timeout indirect_probes suspicion_multiplier local_health gossip push_pull"
         )

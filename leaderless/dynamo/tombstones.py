@@ -55,6 +55,10 @@ class TombstoneCollector:
         return self._due_heap[0][0] if self._due_heap else None
 
     def wake(self, now: Instant) -> None:
+        """Purge tombstones whose grace period has ended, or start a vote on purging them.
+
+        Only the first node of a key's preference list starts the vote.
+        """
         node = self._node
         for key in node.new_tombstone_keys:
             self._schedule_if_deleted(now, key)

@@ -92,6 +92,11 @@ class Requests:
         self._pending_commands = self._pending_bytes = 0  # answered or not
 
     def submit(self, request_id: RequestId, body: StorageRequest, deadline_ns: int) -> None:
+        """Queue a request for the next flush, or refuse it.
+
+        It is refused if it is invalid or past its deadline, if this node has no quorum, or if too
+        many commands are pending.
+        """
         replica, settings = self._replica, self._replica.settings
         refusal: OperationError
         if _names_replica_count(body):

@@ -55,6 +55,7 @@ def _event_entries(history: History) -> Iterator[TimelineEntry]:
 
 
 def _belongs_in_timeline(event: NodeEvent) -> bool:
+    """Return whether a node event is significant enough to show in the timeline."""
     fields = event.fields
     match event.name:
         case "node_started":

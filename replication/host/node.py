@@ -283,6 +283,11 @@ class HostNode:
             self._loop.call_soon(self._run_turn)
 
     def _run_turn(self) -> None:
+        """Pass all queued messages and requests to the core, and perform its effects.
+
+        Messages come first. A request that fails admission control is refused without reaching the
+        core.
+        """
         if self._halted:
             return
         self._is_turn_scheduled = False

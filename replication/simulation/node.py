@@ -290,6 +290,10 @@ class VirtualNode:
     # Inputs.
 
     def receive_frame(self, frame: Frame) -> None:
+        """Queue a frame (batch) of messages from a peer for processing.
+
+        The frame is dropped if the node is down, has been paused for too long, or has a full inbox.
+        """
         if not self.alive:
             return
         now_ns = self.timeline.now_ns
@@ -312,6 +316,7 @@ class VirtualNode:
             )
 
     def receive_call(self, call: ClientCall) -> None:
+        """Queue a client's request, or reject it if the node is down, stopping or overloaded."""
         now_ns = self.timeline.now_ns
         if not self.alive:
             call.answer(call, now_ns, Unreachable(self.name))
@@ -335,6 +340,10 @@ class VirtualNode:
         self.timeline.schedule_at(self.next_turn_ns, self._run_turn, self.incarnation)
 
     def _run_turn(self, incarnation: int) -> None:
+        """Run one event loop iteration: pass the queued inputs and a due timer to the protocol.
+
+        A turn that was scheduled for an earlier ``incarnation`` of the process does nothing.
+        """
         if incarnation != self.incarnation or not self.alive:
             return
         self._turn_due = False

@@ -238,6 +238,10 @@ class _StepSelector:
         return None
 
     def _follow_operation(self, operation: Operation) -> None:
+        """Add an operation's request and response steps to the trace, and follow its messages.
+
+        Of an operation that was answered, only the last attempt is added.
+        """
         end_ns = operation.complete_ns or self.focus.until_ns
         answer = self._find_answer(operation)
         request_steps = [
@@ -285,6 +289,7 @@ class _StepSelector:
                 stored[step.node] = {*versions}
 
     def _keep_contributing_steps(self, by_number: dict[int, Step]) -> None:
+        """Add to the trace the steps that a request caused and that contributed to its response."""
         delivered: set[tuple[str, str, bytes]] = set()
         counted = set()
         for number in sorted(self.followed):

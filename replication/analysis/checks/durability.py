@@ -313,6 +313,7 @@ def _reads_of_write(view: View, key: str, write_id: str | None) -> list[Operatio
 
 
 def _durability_witnesses(view: View, outcomes: _WriteOutcomes) -> Iterator[Witness]:
+    """Yield the first ``WITNESSES_MAX`` witnesses of each kind of violation."""
     # The final state is the most direct proof, so those writes are preferred.
     lost = sorted(outcomes.lost, key=lambda loss: (loss[1] is None, by_completion(loss[0])))
     for write, finals in lost[:WITNESSES_MAX]:
@@ -376,6 +377,7 @@ def _describe_truncation(view: View, write: Operation) -> str:
 
 
 def _failed_write_witness(view: View, write: Operation) -> Witness:
+    """Return a witness for a write that was reported as failed but was read or stored."""
     readers = _reads_of_write(view, write.key, write.write_id)
     if readers:
         seen = (version for version in readers[0].seen if version.write_id == write.write_id)

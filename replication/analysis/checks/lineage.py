@@ -371,6 +371,11 @@ _SiblingObservation = tuple[int, str | None, str, Sequence[SeenVersion], str | N
 
 
 def _sibling_observations(view: View) -> list[_SiblingObservation]:
+    """List every time that siblings were observed or resolved, in time order.
+
+    Each entry is (time, node, key, versions, id of the resolving write). The id is None for a mere
+    observation.
+    """
     sightings: list[_SiblingObservation] = []
     for event in view.events:
         key = event.fields.get("key", "")

@@ -266,6 +266,7 @@ def _concurrent_until_ns(view: View, write: Operation) -> int:
 
 
 def _earliest_concurrent_pairs(view: View) -> list[ConcurrentPair]:
+    """Return the earliest pairs of concurrent writes, and how each conflict was resolved."""
     episode_of: dict[str, SiblingSet] = {}
     for episode in view.cached(find_sibling_sets).sets:
         for write_id in episode.versions:

@@ -452,6 +452,10 @@ def returned_write_id(read: Operation) -> str | None:
 
 
 def impossible_read_witness(view: View, read: Operation, version: SeenVersion | None) -> Witness:
+    """Return the witness for a read that no register could have returned.
+
+    ``version`` is the impossible version, or None if the read returned several siblings.
+    """
     at = phrases.describe_completion(view, read)
     if version is None:
         text = (

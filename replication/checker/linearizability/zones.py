@@ -120,6 +120,10 @@ class ZoneViolations:
 
 
 def find_zone_violations(columns: RegisterColumns) -> ZoneViolations:
+    """Return the linearizability violations among the register operations in ``columns``.
+
+    If there are none and no value was written twice, the history is linearizable.
+    """
     values = int(columns.value.max(initial=-1)) + 1
     write_rows = np.flatnonzero(columns.write)
     writer = np.full(values, -1, dtype=np.int64)  # the row that wrote each value

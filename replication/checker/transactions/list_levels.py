@@ -169,6 +169,7 @@ def _with_write_order(
 def _acknowledged_write_graph(
     history: TransactionHistory, versions: VersionOrder, graph: DependencyGraph
 ) -> DependencyGraph:
+    """Return the graph of write dependencies between acknowledged transactions only."""
     committed = np.array([txn.outcome is Outcome.OK for txn in history.all])
     of_key = np.repeat(np.arange(len(versions.count)), versions.count)[committed[versions.writer]]
     later = {

@@ -144,6 +144,7 @@ class _DiagramLayout:
         yield from self._draw_version_labels()
 
     def _draw_fault_bands(self) -> Iterable[str]:
+        """Yield a shaded band for each fault, covering the events that occurred during it."""
         for fault in self.side.faults:
             if fault.injected_ns is None:
                 continue

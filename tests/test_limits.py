@@ -106,7 +106,7 @@ def test_each_row_states_its_constant() -> None:
         (r"a latency of (\S+ ms)", "plan.run_size:CLOSED_LOOP_LATENCY_NS"),
         (r"at most (\S+) operations per second", "plan.run_size:CLOSED_LOOP_RATE_PER_S_MAX"),
         (r"less than (\S+ bytes) per written", "plan.run_size:MEMORY_PER_WRITTEN_BYTE"),
-        (r"A run needs (\S+ MB)", "report.run_directory:RUN_BYTES"),
+        (r"A run needs (\S+ MB)", "report.storage.run_directory:RUN_BYTES"),
     ],
 )
 def test_the_text_states_its_constants(pattern: str, name: str) -> None:

@@ -81,7 +81,8 @@ def _experiment_section(row: Row, experiment: Experiment, results: Results) -> I
     runs = results.runs(row, experiment)
     seeds = [run.seed for run in runs]
     if experiment.awaits_failover and not all(map(is_unsampled, runs)):
-        yield Command("\n".join(f"{row.command(experiment, s)} --seed {s}" for s in seeds))
+        for seed in seeds:
+            yield Command(f"{row.command(experiment, seed)} --seed {seed}")
     else:
         yield Command(f"{row.command(experiment, 1)} --seeds {min(seeds)}-{max(seeds)}")
 

@@ -1,13 +1,12 @@
 """The manual is complete and current, and its examples work.
 
-Fenced examples in ``docs/``, README and CONTRIBUTING are tested where that is cheap: commands
-are parsed but not run, scenarios and suites are validated, SQL runs on the results of a short run,
-and Python must compile and resolve its imports.
+Fenced examples in ``docs/``, README and CONTRIBUTING are tested where that is cheap: scenarios and
+suites are validated, SQL runs on the results of a short run, and Python must compile and resolve
+its imports. ``test_docs_commands.py`` tests the commands, and ``test_docs_links.py`` the links.
 """
 
 import ast
 import re
-import shlex
 import sqlite3
 import tomllib
 from collections.abc import Iterator
@@ -15,7 +14,6 @@ from contextlib import closing
 from importlib import import_module
 from pathlib import Path
 
-import click
 import pytest
 from click.testing import CliRunner
 
@@ -23,9 +21,7 @@ from replication import api
 from replication.addons.decide.needs import make_needs
 from replication.addons.engines.attach.system import attached
 from replication.analysis.checks import CHECKS
-from replication.cli import expand_aliases, main
-from replication.cli.arguments import resolve_arguments
-from replication.plan.load import find_scenario, find_suite
+from replication.cli import main
 from replication.plan.metrics import METRICS
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from replication.suite import schema
@@ -54,19 +50,6 @@ def examples(language: str) -> list[object]:
         for number, found in enumerate(FENCED.finditer(page.read_text(encoding="utf-8")))
         if found[1] == language
     ]
-
-
-def command_lines() -> list[object]:
-    """Return each line of an example that calls ``replication``, up to a comment."""
-    lines = [
-        # Some help texts set a remark apart by spaces alone.
-        (page, re.split(" {3,}", line[line.index("replication ") :])[0])
-        for page in TEXTS
-        for found in FENCED.finditer(page.read_text(encoding="utf-8"))
-        for line in found[2].splitlines()
-        if re.match(r"(\$ |.*uv run )?replication [a-z]", line) and found[1] == ""
-    ]
-    return [pytest.param(line, id=f"{page.stem}: {line[:60]}") for page, line in lines]
 
 
 @pytest.fixture(scope="module")
@@ -172,28 +155,6 @@ def test_python_examples_compile_and_resolve_their_imports(text: str) -> None:
             found = import_module(module)
             __import__(found.__name__, fromlist=names)  # a name may be a submodule
             assert [name for name in names if not hasattr(found, name)] == []
-
-
-@pytest.mark.parametrize("line", command_lines())
-def test_command_examples_parse(line: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "submissions").mkdir()  # one command checks this path while parsing
-    argv = shlex.split(line, comments=True)
-    argv = argv[1 : next((at for at, word in enumerate(argv) if word in "|>&&"), None)]
-    argv = [word for word in expand_aliases(argv) if word not in ("--help", "--all")]
-    context = click.Context(main, info_name="replication")
-    while isinstance(context.command, click.Group) and argv:
-        _, command, argv = context.command.resolve_command(context, argv)
-        assert command is not None
-        name = command.name or ""
-        context = command.make_context(name, [*argv], parent=context)
-        argv = [*context._protected_args, *context.args]
-    if "scenarios" in context.params:
-        with context:
-            resolve_arguments(context.params)
-    for name in context.params.get("scenarios") or [context.params.get("scenario")]:
-        if name and not name.endswith(".toml") and not find_suite(name):
-            find_scenario(name.partition(":")[0])
 
 
 @pytest.mark.parametrize("page", TEXTS, ids=lambda page: page.stem)

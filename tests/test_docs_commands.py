@@ -1,0 +1,196 @@
+"""The real command line accepts every command of every page, and the tutorial's commands run."""
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator
+from itertools import groupby
+from pathlib import Path
+
+import click
+import pytest
+
+from replication.cli import expand_aliases, main
+from replication.cli.arguments import resolve_arguments
+from replication.errors import ConfigError
+from replication.plan.load import find_scenario, find_suite
+from tests.support.manual import DOCS, ROOT, all_pages, page_id
+
+FENCED = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.DOTALL | re.MULTILINE)
+INDENTED = re.compile(r"^ {4,}(\S.*)$", re.MULTILINE)
+INLINE = re.compile(r"`([^`]+)`")
+SHELL_LANGUAGES = {"", "sh", "bash", "shell", "console", "yaml"}
+# The program's name, where a shell would take it for a command.
+CALL = re.compile(r"(?:^\s*|\$ |&& |; |\| |run: |uv run (?:--\S+ \S+ )*)(replication [a-z-].*)")
+PLACEHOLDER = re.compile(r"\b[A-Z]+\b|\.\.\.|…")
+
+
+def calls(line: str) -> Iterator[list[str]]:
+    """Yield the arguments of each call of ``replication`` in a line of a shell."""
+    if found := CALL.search(line):
+        # Some help texts set a remark apart by spaces alone.
+        words = shlex.split(re.split(" {3,}(?=[a-z(])", found[1])[0], comments=True)
+        for _, group in groupby(words, key=lambda word: word in ("&&", "||", "|", ";", ">")):
+            command = list(group)
+            command = command[2:] if command[:2] == ["uv", "run"] else command
+            if command[:1] == ["replication"]:
+                yield command[1:]
+
+
+def block_commands(text: str) -> list[list[str]]:
+    """Return the commands in the fenced and the indented blocks of a page."""
+    blocks = [block for language, block in FENCED.findall(text) if language in SHELL_LANGUAGES]
+    blocks += INDENTED.findall(FENCED.sub("", text))
+    lines = "\n".join(blocks).replace("\\\n", " ").replace("SEED", "1").splitlines()
+    return [command for line in lines for command in calls(line)]
+
+
+def inline_commands(text: str) -> list[list[str]]:
+    """Return the commands within the sentences and tables of a page, unless they are patterns."""
+    spans = [" ".join(span.split()) for span in INLINE.findall(FENCED.sub("", text))]
+    return [command for span in spans if not PLACEHOLDER.search(span) for command in calls(span)]
+
+
+def parse(arguments: list[str]) -> None:
+    """Parse a command without running it, and look up its scenarios and systems."""
+    rest = [word for word in expand_aliases(arguments) if word not in ("--help", "--all")]
+    if rest == ["--version"]:
+        return
+    context = click.Context(main, info_name="replication")
+    while isinstance(context.command, click.Group) and rest:
+        with context:
+            _, command, rest = context.command.resolve_command(context, rest)
+        assert command is not None
+        context = command.make_context(command.name or "", [*rest], parent=context)
+        rest = [*context._protected_args, *context.args]
+    if "scenarios" in context.params:
+        with context:
+            resolve_arguments(context.params)
+    for name in context.params.get("scenarios") or [context.params.get("scenario")]:
+        if name and ".toml" not in name and not find_suite(name):
+            find_scenario(name.partition(":")[0])
+
+
+def rejected(text: str) -> list[str]:
+    """Return each command of a page that the command line rejects, with the reason."""
+    problems = []
+    in_blocks = block_commands(text)
+    for command in [*in_blocks, *inline_commands(text)]:
+        # Some commands check while parsing that the reader's own files exist.
+        for word in command:
+            if re.fullmatch(r"submissions/?|[\w-]+/", word):
+                Path(word).mkdir(exist_ok=True)
+            elif re.fullmatch(r"[\w-]+\.(toml|zip|sql|csv)", word):
+                Path(word).touch()
+        try:
+            parse(command)
+        except (click.ClickException, ConfigError) as error:
+            # A sentence may name a command or an option without its arguments.
+            omits = (click.MissingParameter, click.BadOptionUsage)
+            if command in in_blocks or not isinstance(error, omits):
+                problems.append(f"replication {shlex.join(command)}: {error}")
+    return problems
+
+
+@pytest.fixture
+def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.usefixtures("empty_folder")
+@pytest.mark.parametrize("page", all_pages(), ids=page_id)
+def test_every_command_of_a_page_parses(page: Path) -> None:
+    text = page.read_text(encoding="utf-8")
+    if page.name == "CHANGELOG.md":
+        text = text.split("\n## ")[1]  # earlier releases had other commands
+    assert rejected(text) == []
+
+
+@pytest.mark.usefixtures("empty_folder")
+@pytest.mark.parametrize(
+    "text",
+    [
+        "```\nreplication simulate --wrong\n```",
+        "```sh\n$ replication simulate no-such-scenario\n```",
+        "```\nreplication run steady --seed 1\\nreplication run steady --seed 2\n```",
+        "```\ncd lab && uv run --group test replication simulate --wrong\n```",
+        "```\nreplication scenarios && uv run replication wrong\n```",
+        "```\nreplication simulate \\\n  --wrong\n```",
+        "```\nreplication show\n```",
+        "1. Run:\n\n   ```\n   replication wrong\n   ```",
+        "Run:\n\n    replication lab check --wrong\n",
+        "Run `replication simulate\n--wrong` now.",
+    ],
+)
+def test_a_wrong_command_is_noticed(text: str) -> None:
+    assert len(rejected(text)) == 1
+
+
+# The tutorial.
+
+TUTORIAL = block_commands((DOCS / "start.md").read_text(encoding="utf-8"))
+# The first word of the commands that each test executes. The gate itself runs `compare quick`.
+SIMULATIONS, CLUSTER = {"simulate"}, {"up", "status", "kv", "fault", "down"}
+PROGRAM = [sys.executable, "-m", "replication"]
+ENVIRONMENT = {**os.environ, "PYTHONPATH": str(ROOT), "BROWSER": "true"}
+
+
+def tutorial_commands(*names: str) -> list[list[str]]:
+    return [command for command in TUTORIAL if command[0] in names]
+
+
+def execute(command: list[str], folder: Path, exit_code: int = 0) -> str:
+    done = subprocess.run(
+        [*PROGRAM, *command], cwd=folder, env=ENVIRONMENT, capture_output=True, encoding="utf-8"
+    )
+    assert done.returncode == exit_code, f"{command}: {done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def test_every_command_of_the_tutorial_is_executed() -> None:
+    executed = tutorial_commands(*SIMULATIONS, *CLUSTER, "live", "lab")
+    assert [command for command in TUTORIAL if command not in executed] == [["compare", "quick"]]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("command", tutorial_commands(*SIMULATIONS), ids=" ".join)
+def test_the_tutorials_simulations_pass(command: list[str], tmp_path: Path) -> None:
+    execute(command, tmp_path)
+    assert (tmp_path / "runs/latest/report.html").is_file()
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_the_tutorials_cluster_keeps_its_value_when_the_leader_is_killed(tmp_path: Path) -> None:
+    *steps, down = tutorial_commands(*CLUSTER)
+    try:
+        outputs = [execute(command, tmp_path) for command in steps]
+    finally:
+        execute(down, tmp_path)
+    assert "blue" in outputs[-1]
+
+
+@pytest.mark.long
+def test_the_tutorials_live_page_is_served(tmp_path: Path) -> None:
+    [command] = tutorial_commands("live")
+    with subprocess.Popen(
+        [*PROGRAM, *command],
+        cwd=tmp_path,
+        env=ENVIRONMENT,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        encoding="utf-8",
+    ) as server:
+        try:
+            assert any("http://" in line for line in server.stdout or ())
+        finally:
+            server.terminate()
+
+
+@pytest.mark.long
+def test_the_tutorials_lab_starts_and_its_starter_code_fails_the_check(tmp_path: Path) -> None:
+    start, check = tutorial_commands("lab")
+    execute(start, tmp_path)
+    execute(check, tmp_path / start[-1], exit_code=1)

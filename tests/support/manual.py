@@ -38,7 +38,6 @@ from replication.addons.engines.host import Host
 from replication.addons.service import state as cluster_state
 from replication.analysis import findings
 from replication.analysis.checks import CHECKS
-from replication.analysis.headline import template
 from replication.backends import measured
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE, installed_backends, load_backend
@@ -49,7 +48,7 @@ from replication.cli.commands import GROUPS
 from replication.fuzz import campaign
 from replication.host import store
 from replication.plan.fault_kinds import FaultKind
-from replication.plan.metrics import METRICS, PreferredDirection, Unit
+from replication.plan.metrics import METRICS, Metric, PreferredDirection, Unit, find_metric
 from replication.protocol import Backend, Family
 from replication.report.storage import old_columns, results_db
 from tests.support.lab_pages import lab_pages, lab_rows
@@ -94,11 +93,16 @@ ROWS = {
     "conflict_report": "side, with the metrics of conflicts and data loss",
     "failover_report": "side, with the failover metrics",
 }
-QUESTIONS = (
-    *("split-brain", "async-loses-writes", "leader-partition", "split-writers"),
-    *("concurrent-writers", "wan-three-regions", "shopping-cart"),
-    *("transfers", "write-skew", "long-fork"),
-)
+# The scenarios whose simulated results the manual shows, each with the metric that answers it.
+QUESTIONS = {
+    "split-brain": "lost-writes",
+    "async-loses-writes": "lost-writes",
+    "leader-partition": "fault-writes-acknowledged",
+    "split-writers": "fault-writes-acknowledged",
+    "concurrent-writers": "lost-updates",
+    "shopping-cart": "lost-elements",
+    "wan-three-regions": "write-p50",
+}
 SMALL_RUN = ("run.duration=3s", "fault[1].at=1s", "fault[1].for=1s")
 
 
@@ -285,16 +289,12 @@ def model_rows() -> Iterator[str]:
         backend = load_backend(model.backend)
         leads = backend.family is Family.LEADER
         option = f"`--{backend.family} {LIKE}{name}`"
-        return [
-            option,
-            model.system,
-            backend.title,
-            model.outage_description if leads else "no leader",
-        ]
+        outage = model.outage_description if leads else "no leader"
+        expected, _, worst_run = outage.partition("; measured up to ")
+        return [option, model.system, backend.title, expected, worst_run]
 
-    return table(
-        ("option", "modelled on", "built on", "outage after a crash"), map(row, load_models())
-    )
+    heading = ("option", "modelled on", "built on", "outage", "worst run in the database results")
+    return table(heading, map(row, load_models()))
 
 
 def product_figure_rows() -> Iterator[str]:
@@ -459,23 +459,25 @@ def first_answer() -> Iterator[str]:
 
 
 def answers() -> Iterator[str]:
+    def values(source: str, metric: Metric, overrides: Sequence[str]) -> Iterator[str]:
+        for row in api.sweep(api.load_scenario(source, overrides), seeds=[1], workers=1):
+            value = row[metric.name]
+            if metric.unit is Unit.SHARE:
+                yield f"{value * 100:.3g} %"
+            else:
+                yield f"{value:.3g} ms" if metric.is_latency else f"{value:.0f}"
+
     rows = []
-    for name in QUESTIONS:
-        scenario = api.load_scenario(name)
-        for source in [f"{name}:{variant}" for variant in scenario.variants] or [name]:
-            overrides = [[], [CONTROL_OVERRIDE]] if scenario.plan.faults else [[]]
-            wanted = [
-                api.SimulationRequest(api.load_scenario(source, changes), 1)
-                for changes in overrides
-            ]
-            run, *controls = api.simulate_each(wanted, runs=None)
-            control = (
-                controls[0].answer.removeprefix(template.CONTROL_RUN_PREFIX)
-                if controls
-                else "no fault"
-            )
-            rows.append((f"`{source}`", run.answer, control.strip()))
-    return table(("scenario", "headline", "control run, without the faults"), rows)
+    for name, metric_name in QUESTIONS.items():
+        metric = find_metric(metric_name)
+        assert metric is not None
+        variants = api.load_scenario(name).variants
+        for source in [f"{name}:{variant}" for variant in variants] or [name]:
+            has_faults = api.load_scenario(source).plan.faults
+            control = values(source, metric, [CONTROL_OVERRIDE]) if has_faults else ("", "")
+            rows.append((f"`{source}`", metric.label, *values(source, metric, []), *control))
+    sides = ("leader-based", "leaderless")
+    return table(("scenario", "metric", *sides, *(f"control: {side}" for side in sides)), rows)
 
 
 def log_column_rows() -> Iterator[str]:

@@ -58,7 +58,8 @@ def parse(arguments: list[str]) -> None:
     rest = [word for word in expand_aliases(arguments) if word not in ("--help", "--all")]
     if rest == ["--version"]:
         return
-    context = click.Context(main, info_name="replication")
+    context = main.make_context("replication", rest)
+    rest = [*context._protected_args, *context.args]
     while isinstance(context.command, click.Group) and rest:
         with context:
             _, command, rest = context.command.resolve_command(context, rest)
@@ -88,8 +89,9 @@ def rejected(text: str) -> list[str]:
             parse(command)
         except (click.ClickException, ConfigError) as error:
             # A sentence may name a command or an option without its arguments.
-            omits = (click.MissingParameter, click.BadOptionUsage)
-            if command in in_blocks or not isinstance(error, omits):
+            lacks_value = isinstance(error, click.MissingParameter | click.BadOptionUsage)
+            lacks_subcommand = str(error).startswith("Usage:")
+            if command in in_blocks or not (lacks_value or lacks_subcommand):
                 problems.append(f"replication {shlex.join(command)}: {error}")
     return problems
 

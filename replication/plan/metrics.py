@@ -393,9 +393,9 @@ METRICS: tuple[Metric, ...] = (
         ("update-p99", "update latency with retries, 99th percentile", "updates.p99_ms"),
         ("acknowledged-updates", "acknowledged updates, including the warm-up",
          "updates.acknowledged", _NEITHER),
-        ("lost-elements-share", "elements lost, percentage of acknowledged",
+        ("lost-elements-share", "percentage of acknowledged elements lost",
          "updates.lost_elements_share"),
-        ("lost-increments-share", "increments lost, percentage of acknowledged",
+        ("lost-increments-share", "percentage of acknowledged increments lost",
          "updates.lost_increments_share"),
     ),
     *_define_metrics(
@@ -457,11 +457,22 @@ def find_metric(name: str) -> Metric | None:
         )
     window = None if name in _BY_PATH else _WINDOW.match(name)
     if window and (template := _BY_PATH.get(_WINDOW.sub(DURING_FAULTS, name))):
-        when = window[0].removeprefix("windows.").replace("_", " ")
+        when = _describe_window(window[0])
         return replace(template, label=template.label_for(window=when), path=name)
     path = _POSITION.sub("*", name, count=1)
     other = path.removesuffix("_ms") + "_ns" if path.endswith("_ms") else path
     return _BY_NAME.get(name) or _BY_PATH.get(path) or _BY_PATH.get(other)
+
+
+def _describe_window(path: str) -> str:
+    """Return a phrase for a window's path, such as "during fault 2 on the minority side"."""
+    period, _, rest = path.removeprefix("windows.").replace("_", " ").partition(" ")
+    numbered = re.match(r"fault \d+", rest)
+    when = f"{period} {numbered[0] if numbered else 'the fault'}"
+    clients = rest[numbered.end() :].strip() if numbered else rest
+    if not clients:
+        return when
+    return f"{when} on the {clients}" if clients.endswith(" side") else f"{when} in {clients}"
 
 
 def metric_path(name: str) -> str:

@@ -4,6 +4,7 @@ A section shows its finding and one chart. All else is collapsed, and ends with 
 that the numbers link to, so the page needs no other file.
 """
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
@@ -58,7 +59,7 @@ _REPORT_METRICS = {
 }
 _SOURCES = (
     '"Measured" means real processes on {machines}, and "simulated" the deterministic simulator. '
-    "A number is the median of its runs, and links to the command of the run that has it. "
+    "A number is the median of its runs, and links to the command of the median run. "
     "A range after it is the confidence interval of that median, which needs five runs."
 )
 
@@ -71,7 +72,7 @@ def compose(results: Results) -> Document:
     blocks += filter(None, [main_figure(results)])
     blocks += _paragraphs([StatementTable(text=suite.introduction)], results)
     if suite.figure:
-        ranges = ranges_table(metrics_shown(suite.figure, results))
+        ranges = _ranges(metrics_shown(suite.figure, results), results)
         blocks.append(Details("Method and ranges", [*_paragraphs(suite.note, results), ranges]))
     else:
         blocks += _paragraphs(suite.note, results)
@@ -95,6 +96,18 @@ def compose(results: Results) -> Document:
     blocks.append(Details("Every run and its command", runs, RUNS_ANCHOR))
     blocks += see_also_commands(results)
     return Document(suite.title, [*blocks, Command(results.command, REPRODUCE)])
+
+
+def _ranges(shown: Iterable[tuple[Series, str]], results: Results) -> Table:
+    """Return the table of ranges. Variants with the same name also name their experiment."""
+    shown = [*shown]
+    name_counts = Counter({id(series): series.name for series, _ in shown}.values())
+    renamed: dict[int, Series] = {}
+    for case_id, series in results.series.items():
+        if name_counts[series.name] > 1:
+            parts = series.label, f"experiment {case_id.partition('.')[0]}"
+            renamed[id(series)] = replace(series, label=", ".join(filter(None, parts)))
+    return ranges_table((renamed.get(id(series), series), metric) for series, metric in shown)
 
 
 def repeat_blocks(results: Results, section: SectionTable | None = None) -> Iterator[Block]:
@@ -155,7 +168,7 @@ def _setup(results: Results) -> Iterator[Block]:
             for s in results.series.values()
             if s.runs and s.redundancy == leader.redundancy
         )
-        caption = f"{leader.system} and {leaderless.system}: {leader.redundancy}."
+        caption = f"Each cluster ({leader.system} and {leaderless.system}): {leader.redundancy}."
         if leader.redundancy != leaderless.redundancy:
             caption = " ".join(f"{c.system}: {c.redundancy}." for c in (leader, leaderless))
         if run := next(ran, None):
@@ -195,7 +208,7 @@ def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
         *(Bullets([*evidence_lines(each, results)]) for each in judged),
         *repeat_blocks(results, section),
         *content[first + 1 :],
-        ranges_table(_metrics_of(section, results)),
+        _ranges(_metrics_of(section, results), results),
     ]
     yield Details("Method and more results", details)
 

@@ -21,7 +21,7 @@ from replication.suite.references import Reference, references_in
 from replication.suite.results import Results
 from replication.suite.schema import SEEDS_MAX, ClaimTable, SectionTable
 from replication.suite.text import fill_text, statement_trial
-from replication.wording.phrases import join_names, lower_first, pluralize
+from replication.wording.phrases import join_names, pluralize
 
 # In the order of the table: the surprises come first.
 _LABELS: dict[Outcome, tuple[str, Style, str]] = {
@@ -34,9 +34,9 @@ _LABELS: dict[Outcome, tuple[str, Style, str]] = {
 }
 _COUNTER_LEADS = {
     Truth.FALSE: "Only if {}. ",
-    Truth.TRUE: 'Not needed: "only if {}". ',
-    Truth.INCONCLUSIVE: 'Inconclusive: "only if {}". ',
-    Truth.UNTESTED: 'Not tested: "only if {}". ',
+    Truth.TRUE: 'The claim also held without the condition "{}". ',
+    Truth.INCONCLUSIVE: 'The runs leave open whether the claim needs the condition "{}". ',
+    Truth.UNTESTED: 'It was not tested whether the claim needs the condition "{}". ',
 }
 
 
@@ -87,7 +87,7 @@ def claims_table(judged: Sequence[JudgedClaim], results: Results) -> Table:
 def _reason_lines(judged: JudgedClaim, results: Results) -> Iterator[Line]:
     verdict = judged.verdict
     if verdict.outcome is Outcome.ONLY_IF:
-        yield verdict_reason(judged, results)
+        yield [*verdict_reason(judged, results), Span(".")]
     yield _evidence(judged.claim.evidence, verdict.own, results, with_source=False)
     if verdict.own.truth is Truth.TRUE and verdict.undecided:
         yield [Span(describe_undecided(verdict), "note")]
@@ -102,8 +102,8 @@ def _reason_lines(judged: JudgedClaim, results: Results) -> Iterator[Line]:
 
 def describe_undecided(verdict: ClaimVerdict) -> str:
     """Return a sentence with the conditions that a claim may also need."""
-    conditions = "; ".join(counter.only_if for counter, _ in verdict.undecided)
-    return conditions and f"Undecided: only if {conditions}."
+    conditions = join_names([counter.only_if for counter, _ in verdict.undecided], None)
+    return conditions and f"The runs leave open whether it holds only if {conditions}."
 
 
 def verdict_reason(judged: JudgedClaim, results: Results) -> Line:
@@ -121,7 +121,8 @@ def evidence_lines(judged: JudgedClaim, results: Results) -> Iterator[Line]:
     if verdict.outcome is Outcome.ONLY_IF:
         label = "Held in its own setup"
     evidence = _evidence(claim.evidence, verdict.own, results)
-    yield [Span(f"{claim.text} ", "strong"), Span(f"{label}. ", style), *evidence]
+    # Markdown does not recognise emphasis that ends with a space.
+    yield [Span(claim.text, "strong"), Span(" "), Span(f"{label}.", style), Span(" "), *evidence]
     for counter, trial in () if verdict.outcome is Outcome.NOT_TESTED else verdict.counters:
         # Only a claim that is true in its own setup can have a condition.
         lead = _COUNTER_LEADS[trial.truth] if verdict.own.truth is Truth.TRUE else ""
@@ -153,8 +154,8 @@ def _value(reference: Reference, results: Results, simulated: bool) -> Line:
     figure = results.figure(reference, simulated=simulated)
     assert figure is not None, "a condition that was tested has its values"
     name = results.series[reference.case_id].name + (", control run" if reference.control else "")
-    label = lower_first(metric_label(reference.metric))
-    return [Span(f"{name}: {label} "), *figure.with_interval(), Span(f"{figure.denominator()}.")]
+    label = metric_label(reference.metric)
+    return [Span(f"{label} ({name}): "), *figure.with_interval(), Span(f"{figure.denominator()}.")]
 
 
 def repeat_command(results: Results, section: SectionTable | None = None) -> str:

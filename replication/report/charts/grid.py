@@ -25,7 +25,13 @@ from replication.report.documents.series import (
     base_metric,
     comparable,
 )
-from replication.report.documents.tables import is_zero, notable_control, source_note, value_cell
+from replication.report.documents.tables import (
+    describe_zero_rows,
+    is_zero,
+    notable_control,
+    source_note,
+    value_cell,
+)
 from replication.wording.phrases import pluralize
 
 Drawing = Literal["bar", "requests", "number", "guarantee", "total", "check"]
@@ -114,8 +120,8 @@ def build_grid(title: str, columns: Sequence[Column], rows: Sequence[Row], capti
         title, source = f"{title} (simulated)", ""
     notes = [caption, source, describe_repetitions(shown)]
     if any(len(series.runs) >= SAMPLES_MIN for series in shown):
-        notes.append("Small figures: confidence intervals.")
-    notes += [f"Zero in every run: {'; '.join(row.label for row in zeros)}."] if zeros else []
+        notes.append("Ranges are confidence intervals.")
+    notes += [describe_zero_rows(row.label for row in zeros)] if zeros else []
     return Grid(title, columns, cells, " ".join(filter(None, notes)))
 
 

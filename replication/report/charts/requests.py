@@ -46,7 +46,7 @@ def request_marks(side: SideFindings, x: plot.Axis) -> Iterator[str]:
 def legend_entries() -> list[tuple[str, str]]:
     """Return the symbols of ``request_marks`` with their meanings."""
     return [
-        (plot.swatch("dots key"), "a request: later is right, slower is higher"),
+        (plot.swatch("dots key"), "a request over time; higher means slower"),
         (plot.swatch("dots key slow"), "slow"),
         (plot.swatch("line threshold"), f"{_SLOW_MS:g} ms"),
         (svg.path(["M11 0v12"], "line loss"), "failed"),

@@ -56,7 +56,7 @@ def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> C
         "loss": "acknowledged, then lost",
         "unserved": "refused or timed out",
     }
-    counted = "Writes (in the warm-up, only lost ones)"
+    counted = "The counts are writes of one run, and include lost writes of its warm-up."
     return _stacked_chart(title, all_series, typical, layers, meanings, counted)
 
 
@@ -70,7 +70,8 @@ def conflicts_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
         }
 
     meanings = {"sibling": "kept as a sibling", "loss": "acknowledged, then lost"}
-    return _stacked_chart(title, all_series, typical_conflict_run, layers, meanings, "Writes")
+    counted = "The counts are writes of one run."
+    return _stacked_chart(title, all_series, typical_conflict_run, layers, meanings, counted)
 
 
 def typical_conflict_run(series: Series) -> Run:
@@ -119,9 +120,9 @@ def _stacked_chart(
         html += plot.draw_plot(x, y, marks, title=heading, height=_HEIGHT)
         totals = (Span(f"{panel[css].total():,}", "", run.href) for css in meanings)
         rows.append([series.name, *totals])
-    caption = f"{counted} of one run; a bar is {bar_s:g} s. {source_note(all_series)}"
+    caption = f"{counted} A bar covers {bar_s:g} s. {source_note(all_series)}"
     if empty := [series.name for series, run in runs if not any(run is r for _, r in shown)]:
-        caption += f" None for {'; '.join(empty)}."
+        caption += f" There were no such writes for {'; '.join(empty)}."
     columns = ["", *(meaning.capitalize() for meaning in meanings.values())]
     return Chart(title, html, Table(columns, rows, content="numbers"), caption)
 

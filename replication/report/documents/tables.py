@@ -73,6 +73,11 @@ def is_zero(series: Series, metric: str) -> bool:
     return figure is None or not any(sample.value for sample in figure.samples)
 
 
+def describe_zero_rows(labels: Iterable[str]) -> str:
+    """Return the sentence that names the rows which a table omits because they are all zero."""
+    return f"These rows are omitted because they were zero in every run: {'; '.join(labels)}."
+
+
 def series_by_row(all_series: Sequence[Series], metrics: Sequence[LabelledMetric]) -> Table:
     """Return a table with a row for each series and a column for each metric."""
     shown = comparable(all_series)
@@ -104,7 +109,7 @@ def _table_of_values(
         if label not in zeros
     ]
     note = source_note(all_series)
-    note += f" Zero in every run: {'; '.join(zeros)}." if zeros else ""
+    note += f" {describe_zero_rows(zeros)}" if zeros else ""
     return Table(columns, shown, note=note, content="numbers")
 
 
@@ -127,7 +132,9 @@ def ranges_table(results: Iterable[tuple[Series, str]]) -> Table:
                 continue
             rows.append(_range_row(label, figure, control))
     columns = ["", "Source", "Median", "Out of", "Runs", "Lowest", "Highest", "Without the fault"]
-    note = " ".join(f"{m}, zero in every run: {'; '.join(names)}." for m, names in zeros.items())
+    note = " ".join(
+        f'"{m}" was zero in every run of: {"; ".join(names)}.' for m, names in zeros.items()
+    )
     return Table(columns, rows, "Ranges and control runs", note, "numbers")
 
 

@@ -186,9 +186,9 @@ def queueing_warning(sides: Iterable[tuple[str, SideFindings]]) -> str:
     bound = [(name, side.driver) for name, side in sides if is_client_bound(side)]
     if not bound:
         return ""
-    names = join_names([*dict.fromkeys(name for name, _ in bound)])
+    names = "; ".join(dict.fromkeys(name for name, _ in bound))
     share = format_percentage(max(driver.queued / driver.planned for _, driver in bound))
-    return f"{names}: up to {share} of the requests waited for a busy client. {_QUEUE_EFFECT}"
+    return f"Up to {share} of the requests waited for a busy client ({names}). {_QUEUE_EFFECT}"
 
 
 def _client_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:

@@ -45,9 +45,10 @@ CONFLICT_METRICS = (
 )
 
 _LOSS_NOTE = (
-    "A lost write counts in one row only. If two read-modify-writes overlap in time and the last "
-    "write wins, the other is a lost update, which also happens on a single node. The row for "
-    "last-write-wins counts its other losses, such as writes on opposite sides of a partition."
+    "A lost write counts in one row only. If two read-modify-writes overlap in time and one "
+    "overwrites the other, that is a lost update, which also happens on a single node. The row "
+    "for last-write-wins counts the other writes that it discarded, such as those from opposite "
+    "sides of a partition."
 )
 
 

@@ -95,7 +95,7 @@ def _draw_phases(title: str, series: Series, run: Run, steps: Sequence[FailoverS
     fault_s = series_timelines.seconds(run.side, (steps[0].at_ns or 0) - ends_ns[0])
     x = plot.Axis(LinearScale(fault_s, fault_s + length_ns / SECOND_NS, 0, 100))
     requests = plot.frame(x, None, request_marks(run.side, x), 80)
-    html = plot.draw_bars(bars, length_ns) + plot.bar_row("Requests that began then", requests, "")
+    html = plot.draw_bars(bars, length_ns) + plot.bar_row("Requests in this time", requests, "")
     rows: list[list[Cell]] = [[bar.label, bar.text] for bar in bars]
     return Chart(
         title or f"{series.system}: the phases of one failover",

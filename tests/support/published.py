@@ -33,15 +33,13 @@ MINORITY = "windows.during_minority_side.writes.ok_share"
 ROWS = (
     ("Write bottleneck: throughput with 7 nodes, relative to 3",
      "ratio.throughput", "scaling.leader7", "scaling.leaderless7"),
-    ("The same with a leader for each key range (sharded Raft)",
-     "ratio.throughput", "scaling.sharded7", ""),
-    ("Read performance: latency from one copy, relative to a majority",
+    ("Read performance: latency of reading one copy, relative to a majority",
      "ratio.read-p50", "reads.local", "reads.one"),
-    ("Consistency: stale reads in a partition, without a majority",
+    ("Consistency: stale reads in a partition, if a read asks one copy",
      "fault-stale-share", "partition.local", "partition.one"),
     ("Conflict handling: items lost when concurrent clients overwrite",
      "lost-elements-share", "writers.put", "writers.lww"),
-    ("Failover: downtime per client if the leader, or any node, fails silently",
+    ("Failover: downtime per client if the leader or a Dynamo node fails silently",
      "fault-client-downtime", "pause.leader", "pause.leaderless"),
     ("Complexity: messages per write (simulated)",
      "messages", "traffic.leader", "traffic.leaderless"),
@@ -85,7 +83,7 @@ def published_references(results):
     for conclusion in results.suite.conclusion:
         quoted = (r for each in (conclusion, *conclusion.clause) for r in references_in(each.text))
         yield from (reference for reference in quoted if not reference.is_setup)
-    yield from (Reference(case, metric) for _, metric, *cases in ROWS for case in cases if case)
+    yield from (Reference(case, metric) for _, metric, *cases in ROWS for case in cases)
     yield from (parse_reference(case + end) for _, case in SCALING for end in SCALING_COLUMNS)
 
 
@@ -128,9 +126,7 @@ def render_pages(stored):
         simulated = stored["simulated_verdicts"][claim]
         return [claim, verdict, "the same" if simulated == verdict else simulated]
 
-    rows = [
-        [label, *(c and cell(f"{c}.{metric}") for c in cases)] for label, metric, *cases in ROWS
-    ]
+    rows = [[label, *(cell(f"{c}.{metric}") for c in cases)] for label, metric, *cases in ROWS]
     scaling = [[label, *(cell(case + end) for end in SCALING_COLUMNS)] for label, case in SCALING]
     wrap = textwrap.TextWrapper(120, "- ", "  ", break_on_hyphens=False).fill
     readme = {

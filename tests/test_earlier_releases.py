@@ -28,7 +28,8 @@ from replication.errors import ConfigError, CorruptStore
 from replication.history.files import read_history
 from replication.host.store import MAGIC, recover_log
 from replication.lab.answers import check_answer
-from replication.lab.catalogue import Task, find_lab, read_task
+from replication.lab.catalogue import Task, read_task
+from replication.lab.courses import find_lab
 from replication.lab.grader import Grade, write_grades
 from replication.lab.legacy.metrics import value_by_earlier_definition
 from replication.plan.load import read_plan
@@ -211,11 +212,7 @@ def answer_problems(folder: Path, task: Task | None = None) -> list[str]:
         for part in task.parts(lab)
         for question in part.question
         if question.since <= task.format
-        and (
-            problem := check_answer(
-                question, answers, lab.folder, task.experiment_seed, task.format
-            )
-        )
+        and (problem := check_answer(question, answers, lab, task.experiment_seed, task.format))
     ]
 
 
@@ -261,7 +258,7 @@ def test_the_tolerance_for_earlier_runs_accepts_only_plausible_answers(
     task = read_task(SUBMISSIONS / submission)
     lab = find_lab(task.lab)
     [question] = [asked for part in lab.part for asked in part.question if asked.name == name]
-    problem = check_answer(question, {name: answer}, lab.folder, task.experiment_seed, lock_format)
+    problem = check_answer(question, {name: answer}, lab, task.experiment_seed, lock_format)
     assert (problem is None) is accepted, problem
 
 
@@ -298,8 +295,8 @@ def test_answers_of_format_3_get_no_tolerance() -> None:
         "proof": [answers["proof"][0], "c1:9999"],
     }
     for name in wrong:
-        assert check_answer(questions[name], answers, lab.folder, task.experiment_seed, 3) is None
-        assert check_answer(questions[name], wrong, lab.folder, task.experiment_seed, 3)
+        assert check_answer(questions[name], answers, lab, task.experiment_seed, 3) is None
+        assert check_answer(questions[name], wrong, lab, task.experiment_seed, 3)
 
 
 @pytest.mark.parametrize(("release", "count"), [(UNFITTED, 2), (FITTED, 1)])
@@ -318,17 +315,20 @@ def test_the_earlier_count_of_stale_reads_is_accepted_only_for_an_earlier_lock()
 
     def is_accepted(count: int, lock_format: int) -> bool:
         answers = {question.name: count}
-        return not check_answer(question, answers, lab.folder, task.experiment_seed, lock_format)
+        return not check_answer(question, answers, lab, task.experiment_seed, lock_format)
 
     assert [count for count in range(50, 58) if is_accepted(count, 3)] == [52, 53, 56]
     assert [count for count in range(50, 58) if is_accepted(count, 4)] == [56]
 
 
 @pytest.mark.extended
-def test_submitted_code_of_d679dd64_keeps_its_points(tmp_path: Path) -> None:
-    folder = copytree(FITTED / "labs/04-primary-eve", tmp_path / "lab")
-    (folder / "primary.py.txt").rename(folder / "primary.py")
-    assert run_command("lab", "check", folder).startswith("10 of 10 points")
+@pytest.mark.parametrize(("name", "points"), [("04-primary-eve", 10), ("03-log-eve", 20)])
+def test_submitted_code_of_d679dd64_keeps_its_points(name, points, tmp_path: Path) -> None:
+    """The solution to lab 3 takes three replicas for a majority."""
+    folder = copytree(FITTED / "labs" / name, tmp_path / "lab")
+    [code] = folder.glob("*.py.txt")
+    code.rename(code.with_suffix(""))
+    assert run_command("lab", "check", folder).startswith(f"{points} of {points} points")
 
 
 def test_protocol_and_suite_of_d679dd64_run(

@@ -1,19 +1,17 @@
-"""The ``replication lab`` commands, with which students work on labs and lecturers grade them."""
+"""The ``replication lab`` commands with which students work on labs."""
 
 import json
-import shutil
 from functools import partial
 from pathlib import Path
 from secrets import token_hex
-from textwrap import fill
 from typing import TYPE_CHECKING
 
 import click
-from click.core import ParameterSource
 
 from replication.backends.registry import has_addons, load_addon
+from replication.cli import lab_teaching
 from replication.cli.exit_codes import ExitCode, exit_with_error
-from replication.cli.options import WorkersType, format_option
+from replication.cli.lab_teaching import INDENT, course_option, echo_wrapped, warn_of_weak_isolation
 from replication.errors import ConfigError
 from replication.ownership import require_own, write_atomically, write_new_file
 from replication.portability import require_linux, shell_quote
@@ -23,11 +21,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from typing import TextIO
 
-    from replication.lab.catalogue import Lab, Question, Task
+    from replication.lab.catalogue import Lab, Question
     from replication.lab.checker import PartResult
+    from replication.lab.courses import Course
 
-WIDTH_MAX = 100
-INDENT = "     "
 PRINTED_LINES = 20
 folder_argument = click.argument(
     "folder", type=click.Path(file_okay=False, path_type=Path), default=Path()
@@ -48,8 +45,9 @@ class LabGroup(click.Group):
 
 
 @click.group("lab", cls=LabGroup, invoke_without_command=True)
+@course_option("List the labs of this course.")
 @click.pass_context
-def lab_command(context: click.Context) -> None:
+def lab_command(context: click.Context, course: str | None) -> None:
     """Ten labs about replication, checked by the simulator.
 
     \b
@@ -58,30 +56,38 @@ def lab_command(context: click.Context) -> None:
     $ cd quorums && replication lab check
     """
     if context.invoked_subcommand is None:
-        _print_labs()
+        _print_labs(course)
+    elif course is not None:
+        name = context.invoked_subcommand
+        raise click.UsageError(f"--course goes after the command: replication lab {name} --course")
 
 
+for _name in ("new", "verify", "grade", "gradescope", "guide"):
+    lab_command.add_command(getattr(lab_teaching, f"{_name}_command"))
 if has_addons():
     lab_command.add_command(load_addon("cli.lab_watch:watch_command"))
 
 
-def _print_labs() -> None:
+def _print_labs(folder_or_code: str | None) -> None:
     from rich.console import Console
     from rich.table import Table
 
-    from replication.lab.catalogue import Task, all_labs
+    from replication.lab.catalogue import Task
+    from replication.lab.courses import open_course
 
-    scores = _read_lab_scores()
+    course, scores = open_course(folder_or_code), _read_lab_scores()
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
     for name in ("", "Lab", "Hours", "Points"):
         table.add_column(name, justify="left" if name == "Lab" else "right")
-    for lab in all_labs():
-        points_max = str(sum(part.points for part in Task(lab.name).parts(lab)))
+    for lab in course.labs:
+        points_max = str(sum(part.points for part in course.lab_of(Task(lab.name)).part))
         kind = "  (experiment)" if lab.is_experiment else ""
         points = f"{scores[lab.name]} of {points_max}" if lab.name in scores else points_max
         table.add_row(str(lab.number), f"{lab.title}{kind}", lab.hours, points)
-    Console().print(table)
-    click.echo("\nStart one: replication lab start 5 quorums")
+    Console(markup=False).print(table)
+    example = "5 quorums" if course.is_built_in else str(course.labs[0].number)
+    option = f" --course {shell_quote(folder_or_code)}" if folder_or_code else ""
+    click.echo(f"\nStart one: replication lab start {example}{option}")
 
 
 def _read_lab_scores() -> dict[str, int]:
@@ -102,60 +108,51 @@ def _read_lab_scores() -> dict[str, int]:
 @click.argument("lab")
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path), required=False)
 @click.option("--student", help="Your student id. It determines the seeds of your runs.")
-@click.option("--course", default="", help="The course code from your lecturer, if any.")
-def start_command(lab: str, folder: Path | None, student: str | None, course: str) -> None:
+@course_option("The course folder or the course code from your lecturer, if any.")
+def start_command(lab: str, folder: Path | None, student: str | None, course: str | None) -> None:
     """Write the instructions and starter code of LAB to FOLDER.
 
     No file is overwritten. If FOLDER has a README.md, the instructions are README-2.md.
 
     \b
     $ replication lab start 5 quorums --student ada
+    $ replication lab start 5 --student ada --course autumn26
     """
-    from msgspec.structs import asdict
+    from replication.lab.catalogue import LOCK, Task
+    from replication.lab.courses import open_course, short_name
+    from replication.lab.handout import student_files
+    from replication.lab.sheets import SEED, render_sheet
 
-    from replication.lab.catalogue import ANSWERS, LOCK, LOCK_COPY_KEY, Task, find_lab
-    from replication.plan.units import to_toml, toml_value
-
-    definition = find_lab(lab)
-    for option, text in (("--student", student or ""), ("--course", course)):
+    for option, text in (("--student", student or ""), ("--course", course or "")):
         if any("\ud800" <= character <= "\udfff" for character in text):
             raise ConfigError([f"{option} is not valid UTF-8; check your terminal's encoding"])
+    chosen = open_course(course)
     # A student without an id still gets individual seeds.
-    task = Task(definition.name, student or f"guest-{token_hex(3)}", course)
-    folder = folder or Path(definition.name.partition("-")[2])
-    if any((folder / name).exists() for name in (LOCK, *definition.files)):
+    student = student or f"guest-{token_hex(3)}"
+    name, is_own = chosen.find(lab).name, not chosen.is_built_in
+    task = Task(name, student, chosen.code or "", course_folder=is_own)
+    assigned = chosen.lab_of(task)
+    folder = folder or Path(short_name(assigned))
+    if any((folder / name).exists() for name in (LOCK, *assigned.files)):
         check = f"replication lab check {shell_quote(str(folder))}"
         raise ConfigError([f"{folder} already contains a lab; choose another folder, or: {check}"])
-    files = {}
-    for part in task.parts(definition):
-        for name in (part.scenario, *(question.scenario for question in part.question)):
-            scenario = definition.folder / name.partition(":")[0]
-            if scenario.is_file():  # the others are installed
-                files[scenario.name] = scenario.read_bytes()
-    lock, comment = asdict(task), "Identifies the lab and the student. Submit it unchanged."
-    for name, template in definition.files.items():
-        text = template.read_text(encoding="utf-8")
-        if name == ANSWERS:
-            text += f"\n# {comment}\n{LOCK_COPY_KEY} = {toml_value(lock)}\n"
-        files[name] = text.encode()
-    files[LOCK] = to_toml(lock, comment).encode()
-    require_own(folder, files, lambda path: path.read_bytes() == files[path.name])
+    if folder.resolve().is_relative_to(assigned.folder.resolve()):
+        raise ConfigError([f"{folder} is the course's own folder of this lab; choose another"])
+    files = student_files(chosen, task)
+    sheet = render_sheet(assigned).replace(SEED, str(task.experiment_seed))
+    require_own(folder, files, lambda path: path.read_bytes() == files[_relative(path, folder)])
     folder.mkdir(parents=True, exist_ok=True)
     # The folder may be a repository, which has a README of its own.
-    instructions = write_new_file(folder / "README.md", render_instructions(definition, task))
+    instructions = write_new_file(folder / "README.md", sheet)
     for name, content in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
         write_atomically(folder / name, content)
-    click.echo(f"Read {folder}/{instructions.name}, write {' and '.join(definition.files)}, then:")
+    click.echo(f"Read {folder}/{instructions.name}, write {' and '.join(assigned.files)}, then:")
     click.echo(f"cd {shell_quote(str(folder))}\nreplication lab check")
 
 
-def render_instructions(lab: "Lab", task: "Task") -> str:
-    """Return the instructions of ``lab``, including the task variation and seed from ``task``."""
-    text = (lab.folder / "README.md").read_text(encoding="utf-8")
-    twist = task.twist(lab)
-    if twist is not None:
-        text = f"{text}\n## Your task\n\n{twist.task.strip()}\n"
-    return text.replace("{seed}", str(task.experiment_seed))
+def _relative(path: Path, folder: Path) -> str:
+    return path.relative_to(folder).as_posix()
 
 
 @lab_command.command("check")
@@ -167,7 +164,7 @@ def render_instructions(lab: "Lab", task: "Task") -> str:
     type=click.File(encoding="utf-8"),
     help="For graders: also check the hidden seeds, using the seeds.key file from `lab grade`.",
 )
-@click.option("--course", help="For graders: the course code that you gave to students.")
+@course_option("The course folder, with any private checks in it, or the course code.")
 @click.option("--lab", "wanted", help="For graders: check the submission as this lab.")
 @click.option(
     "--time-limit",
@@ -202,7 +199,7 @@ def check_command(
     $ replication lab check quorums --part 2 --seed 7
     $ replication lab check 5 --node ./my-node
     """
-    from replication.lab.catalogue import LOCK, Task, find_lab, find_task, read_task
+    from replication.lab.catalogue import LOCK, Task, find_task, read_task
     from replication.lab.checker import (
         RESULTS,
         check_lab,
@@ -210,24 +207,28 @@ def check_command(
         total_points,
         write_results,
     )
+    from replication.lab.courses import course_of_student, open_course
 
     if node is not None:
         require_linux("external programs", "omit --node to check a solution in Python")
     if node is not None and time_limit_s is not None:
         raise ConfigError(["--time-limit applies only to Python submissions; omit it with --node"])
+    chosen = open_course(course)
     if key is not None:
-        _warn_of_weak_isolation()
+        warn_of_weak_isolation()
         results = results or folder / RESULTS
-        folder = _unpack_submission(folder, results)
+        folder = _unpack_submission(folder, results, chosen)
     started_task = find_task(folder)
+    if course is None:
+        chosen = course_of_student(folder, started_task)
     if node is not None and started_task is None and folder != Path():
-        wanted, folder = find_lab(str(folder)).name, Path()
+        wanted, folder = chosen.find(str(folder)).name, Path()
     # A solution file uploaded alone has no task, and thus no student's seeds.
     known = started_task if wanted else read_task(folder)
-    task = (known or Task(wanted or "")).with_course(course)
-    lab = find_lab(wanted or task.lab)
-    if part is not None and part > len(task.parts(lab)):
-        raise ConfigError([f"{lab.name} has no part {part}, only 1 to {len(task.parts(lab))}"])
+    task = (known or Task(wanted or "")).with_course(chosen.code)
+    lab = task.assigned(chosen.find(wanted)) if wanted else chosen.lab_of(task)
+    if part is not None and part > len(lab.part):
+        raise ConfigError([f"{lab.name} has no part {part}, only 1 to {len(lab.part)}"])
     if results is None and part is None and seed is None:
         require_own(folder, [RESULTS], is_results_file)
 
@@ -256,12 +257,15 @@ def check_command(
             on_results=keep,
         )
     shown = [result for result in found if part in (None, result.number)]
-    score, score_max = total_points(shown)
+    score, score_max = total_points([result for result in shown if not result.part.is_withheld])
+    private = sum(result.part.points for result in shown if result.part.is_withheld)
     if key is not None:  # checked one at a time, so print the id for a lecturer to compare
         click.echo(f"{lab.name} of {task.student or f'an unknown student: {LOCK} is missing'}")
-    click.echo(f"{score} of {score_max} points")
+    more = f", and {private} more for private checks" if private else ""
+    click.echo(f"{score} of {score_max} points{more}")
+    option = f" --course {shell_quote(course)}" if course else ""
     for result in shown:
-        _print_result(result, folder, lab, node, graded=key is not None)
+        _print_result(result, folder, lab, node, option, graded=key is not None)
     # Parts that cannot test an external program do not fail it, but zero points is no pass.
     if not score or any(
         result.score < result.part.points and not result.skip_reason for result in shown
@@ -269,14 +273,7 @@ def check_command(
         raise SystemExit(int(ExitCode.VIOLATED))
 
 
-def _warn_of_weak_isolation() -> None:
-    from replication.lab.sandbox import isolation_warning
-
-    if warning := isolation_warning():
-        click.echo(warning, err=True)
-
-
-def _unpack_submission(submission: Path, results: Path) -> Path:
+def _unpack_submission(submission: Path, results: Path, course: "Course") -> Path:
     """Unpack a submission into a temporary folder, under the file names that the lab expects.
 
     If it cannot be read, write the reason and 0 points to ``results``, and exit.
@@ -289,7 +286,7 @@ def _unpack_submission(submission: Path, results: Path) -> Path:
     if not submission.is_dir():
         raise ConfigError([f"{submission}: no such folder"])
     folder = Path(click.get_current_context().with_resource(TemporaryDirectory()))
-    problem = unpack(submission, folder)
+    problem = unpack(submission, folder, course)
     try:
         find_task(folder)
     except ConfigError as error:
@@ -303,11 +300,12 @@ def _unpack_submission(submission: Path, results: Path) -> Path:
 
 
 def _print_result(
-    result: "PartResult", folder: Path, lab: "Lab", node: Path | None, graded: bool
+    result: "PartResult", folder: Path, lab: "Lab", node: Path | None, option: str, graded: bool
 ) -> None:
     """Print the score of one part of a lab and, if the part failed, the reasons.
 
-    With ``graded``, the failure is not replayed for an explanation and no report is written.
+    ``option`` selects the course in the commands that are suggested. With ``graded``, the failure
+    is not replayed for an explanation and no report is written.
     """
     from replication.lab.checker import failure_reasons, read_source
     from replication.lab.explanation import explain_failure, write_failure_report
@@ -316,11 +314,10 @@ def _print_result(
     if result.failure is not None and not result.part.question and node is None and not graded:
         result.failure, trace = explain_failure(lab, result, read_source(folder / lab.file)[0])
     mark = "✔" if result.score else "✘" if result.ran else "-"
-    points = f"{result.score} of {result.part.points}"
+    points = f"{'?' if result.part.is_withheld else result.score} of {result.part.points}"
     click.secho(f"\n{mark} {result.number}  {result.part.name}: {points}", bold=True)
-    width = min(shutil.get_terminal_size().columns, WIDTH_MAX)
     for line in failure_reasons(result):
-        click.echo(fill(line, width, initial_indent=INDENT, subsequent_indent=INDENT))
+        echo_wrapped(line)
     if result.failure is None:
         return
     for command in _simulate_commands(result, lab):
@@ -328,11 +325,11 @@ def _print_result(
     if result.seed is not None and not result.part.question:
         program = "" if node is None else f"{lab.number} --node {node} "
         again = f"replication lab check {program}--part {result.number} --seed {result.seed}"
-        click.echo(f"{INDENT}Reproduce: {again}")
+        click.echo(f"{INDENT}Reproduce: {again}{option}")
         if result.part.scenario and not (node or graded or result.failure.schedule):
             click.echo(f"{INDENT}Debug:     {_debug_command(result, lab)}")
             watched = f"{result.number} --seed {result.seed}"
-            click.echo(f"{INDENT}Watch:     replication lab watch {watched}")
+            click.echo(f"{INDENT}Watch:     replication lab watch {watched}{option}")
     page = None
     if not graded:
         page = write_failure_report(folder / "runs", result.number, result.failure, trace)
@@ -351,12 +348,13 @@ def _simulate_commands(result: "PartResult", lab: "Lab") -> "Iterator[str]":
     ]
     for scenario in dict.fromkeys(map(_scenario_file, result.part.question)):
         sides = {side for other, side in runs if other == scenario}
-        side = f" --side {sides.pop()}" if len(sides) == 1 else ""
+        is_choice = any(question.needs for question in result.part.question)
+        side = f" --side {sides.pop()}" if len(sides) == 1 and not is_choice else ""
         yield f"replication simulate {scenario}{side} --seed {result.seed}"
 
 
 def _scenario_file(question: "Question") -> str:
-    return question.scenario.partition(":")[0]
+    return Path(question.scenario.partition(":")[0]).name
 
 
 def _debug_command(result: "PartResult", lab: "Lab") -> str:
@@ -397,101 +395,3 @@ def submit_command(folder: Path) -> None:
 
     path, names = submit(folder)
     click.echo(f"Submit {path}, which contains {' and '.join(names)}")
-
-
-@lab_command.command("grade")
-@click.argument("submissions", type=click.Path(exists=True, file_okay=False, path_type=Path))
-@click.option(
-    "--out",
-    type=click.Path(file_okay=False, path_type=Path),
-    default=Path("grades"),
-    show_default=True,
-    help="The folder to write the results to.",
-)
-@click.option("--course", help="The course code that you gave to your students.")
-@click.option(
-    "--workers",
-    type=WorkersType(cluster=False),
-    metavar="N",
-    help="Submissions to grade in parallel; by default one per core.",
-)
-def grade_command(submissions: Path, out: Path, course: str | None, workers: int | None) -> None:
-    """Grade the zips, folders and files in SUBMISSIONS.
-
-    Each submission is also checked on hidden seeds. Grades are printed and written to grades.csv.
-    Progress is saved in --out: after an interruption, the same command resumes. A submission is
-    graded again if it, --course or the version of this tool has changed. Student code runs in
-    sandboxes, on this machine only. Files that you added to --out or edited there, such as
-    grades.csv, are never overwritten.
-
-    \b
-    $ replication lab grade submissions
-    """
-    from replication.lab.grader import grade, write_grades
-
-    _warn_of_weak_isolation()
-    grades = []
-    try:
-        for result in grade(submissions, out, course, workers):
-            grades.append(result)
-            remarks = "; ".join(filter(None, (result.words.rstrip("."), result.note)))
-            click.echo(f"{sum(result.points):3}  {result.name}{remarks and ': '}{remarks}")
-    finally:
-        if grades:
-            path = write_grades(out, sorted(grades, key=lambda result: result.name))
-            click.echo(f"{len(grades)} graded: {path}")
-    if grader_errors := sum(result.broke for result in grades):
-        exit_with_error(
-            f"{grader_errors} not graded: internal error in the grader. Try again.", ExitCode.BROKEN
-        )
-
-
-@lab_command.command("gradescope")
-@click.argument("lab")
-@click.option("--course", default="", help="The course code that you gave to your students.")
-@click.option(
-    "--out",
-    type=click.Path(dir_okay=False, path_type=Path),
-    default="autograder.zip",
-    show_default=True,
-    help="The zip file to write.",
-)
-@click.option(
-    "--timeout",
-    "timeout_minutes",
-    type=click.IntRange(2, 24 * 60),
-    default=10,
-    show_default=True,
-    metavar="MINUTES",
-    help="The autograder timeout in the assignment's settings. Grading stops a minute earlier.",
-)
-def gradescope_command(lab: str, course: str, out: Path, timeout_minutes: int) -> None:
-    """Pack the autograder of LAB for Gradescope.
-
-    \b
-    $ replication lab gradescope 5
-    """
-    from replication.lab.catalogue import find_lab
-    from replication.lab.grader import is_autograder, pack_autograder
-
-    if click.get_current_context().get_parameter_source("out") is ParameterSource.DEFAULT:
-        require_own(out.parent, [out.name], is_autograder)
-    pack_autograder(out, find_lab(lab), course, timeout_minutes)
-    click.echo(f"{out}: upload it under Configure Autograder")
-
-
-@lab_command.command("guide")
-@format_option("text", "md")
-def guide_command(output: str) -> None:
-    """Show how to teach with the labs, and what grading costs.
-
-    \b
-    $ replication lab guide --format md
-    """
-    from replication.cli.markdown import print_markdown
-    from replication.lab.catalogue import render_guide
-
-    if output == "md":
-        click.echo(render_guide(), nl=False)
-    else:
-        print_markdown(render_guide())

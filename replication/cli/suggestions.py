@@ -58,7 +58,7 @@ def corrected_command(changes: Mapping[str, str], command: str | None = None) ->
 
 def _command_for_name(word: str) -> tuple[str, str] | None:
     """Return what kind of thing ``word`` names, and the command for it; None if it is unknown."""
-    from replication.lab.catalogue import all_labs
+    from replication.lab.courses import all_labs
     from replication.plan.load import find_suite, shipped_files
 
     command = _arguments()[0]

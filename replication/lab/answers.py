@@ -9,7 +9,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from math import isfinite
-from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -25,7 +24,7 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.errors import ConfigError
 from replication.history import History
-from replication.lab.catalogue import FORMAT, Question
+from replication.lab.catalogue import FORMAT, Lab, Question
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_WITH_TOLERANCE,
     metric_range_in_earlier_release,
@@ -38,7 +37,7 @@ from replication.lab.legacy.releases import (
     equivalent_release,
     overrides_of_release,
 )
-from replication.plan.load import load_scenario
+from replication.plan.load import load_scenario, split_variant
 from replication.plan.metrics import find_metric, is_fraction, metric_label, unit_ns
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
@@ -61,7 +60,7 @@ _PREDICTION_KEYS = ("above", "below", "equals", "verdict")
 def check_answer(
     question: Question,
     answers: Mapping[str, Any],
-    folder: Path,
+    lab: Lab,
     seed: int,
     lock_format: int = FORMAT,
 ) -> str | None:
@@ -70,12 +69,11 @@ def check_answer(
     The answer is compared with a simulated run on the student's ``seed``. ``lock_format`` is the
     format version of the student's ``lab.lock``.
 
-    ``folder`` is the lab's directory, which may have its own scenarios. Labs of format 1 ask for
-    predictions, so an answer may also be a table with a range or a verdict. With an earlier format,
-    an answer may also be a value that its release, or a later one, could have shown.
+    No message depends on the correct answer. Labs of format 1 ask for predictions, so an answer may
+    also be a table with a range or a verdict. With an earlier format, an answer may also be a value
+    that its release, or a later one, could have shown.
     """
-    if (folder / question.scenario.partition(":")[0]).is_file():
-        question = msgspec.structs.replace(question, scenario=str(folder / question.scenario))
+    question = _with_scenario_path(question, lab)
     answer = answers.get(question.name)
     if isinstance(answer, str):
         answer = answer.strip()
@@ -93,6 +91,32 @@ def check_answer(
     ):
         return None
     return problem
+
+
+def correct_answer(question: Question, lab: Lab, seed: int) -> str | list[str]:
+    """Return the answer to a question, as the run with ``seed`` reports it.
+
+    Raises ConfigError if the run has no such result.
+    """
+    if question.needs:
+        return question.side
+    name = _metric_name(question)
+    if problem := measure_problem(name):
+        raise ConfigError([f'{lab.name}: the question "{question.name}": {problem}'])
+    side, history = analyse_side(_with_scenario_path(question, lab).scenario, question.side, seed)
+    if not question.write:
+        return format_metric(name, metric_value(side, name))
+    write_ids = {operation.index: operation.write_id for operation in history.operations}
+    witnesses = side.findings[question.check].witnesses
+    return [*filter(None, map(write_ids.get, witnesses[0].operations if witnesses else ()))][:2]
+
+
+def _with_scenario_path(question: Question, lab: Lab) -> Question:
+    """Return ``question`` with the path of its scenario, if that is a file of the lab."""
+    name, colon, variant = question.scenario.partition(":")
+    path = lab.find(name)
+    scenario = question.scenario if path is None else f"{path}{colon}{variant}"
+    return msgspec.structs.replace(question, scenario=scenario)
 
 
 def _check_against_run(
@@ -142,6 +166,7 @@ def _matches_earlier_release(
 
 
 def _check_measurement(question: Question, answer: object, seed: int, release: int) -> str | None:
+    """Compare a measured answer with the run; return an error, or None if it matches."""
     name = _metric_name(question)
     side, history = analyse_side(question.scenario, question.side, seed, release)
     reported = format_metric(name, metric_value(side, name))
@@ -162,8 +187,8 @@ def _check_measurement(question: Question, answer: object, seed: int, release: i
             return f"{question.name}: {error}"
     elif not isinstance(answer, int | float | str):
         given = format_for_message(answer)
-        return f'{question.name} is {given}, expected one value, such as "{reported}"'
-    row, variant = metric_label(name), question.scenario.partition(":")[2]
+        return f'{question.name} is {given}, expected one value, such as 12 or "345 ms"'
+    row, variant = metric_label(name), split_variant(question.scenario)[1]
     where = ", ".join(filter(None, (f'"{upper_first(row)}"', variant, side.title)))
     mismatch = f"Your run with seed {seed} shows another value: {where}"
     return f"{question.name} is {format_for_message(answer)}. {mismatch}"
@@ -215,7 +240,7 @@ def _check_prediction(
             and (expected.equals is None or least <= expected.equals <= greatest)
         ):
             return None
-    return f"{question.name}: you predicted that {result.words}; observed: {result.observed}"
+    return f"{question.name}: you predicted that {result.words}, but your run shows otherwise"
 
 
 def _typo_hint(name: str, answers: Mapping[str, Any]) -> str:
@@ -245,7 +270,7 @@ def _check_chosen_side(question: Question, answer: object, seed: int, release: i
     for result in judge(plan.expectations, {family: side}):
         if result.verdict is not Verdict.VALID:
             requirement = f"the service requires that {result.words}"
-            return f"{question.name}: {requirement}; observed: {result.observed}"
+            return f"{question.name}: {requirement}, which that cluster does not meet"
     return None
 
 

@@ -1,29 +1,41 @@
-"""The catalogue of labs, read from their directories."""
+"""What a lab consists of, and which variant of it a student gets.
+
+The fields of ``LabDefinition`` and of the structures in it are the keys of ``lab.toml``, which
+``docs/teaching.md`` describes for lecturers.
+"""
 
 import hashlib
+import re
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 
 import msgspec
 
-from replication.errors import ConfigError, UnknownName, check_format
+from replication.errors import ConfigError, check_format
 from replication.lab.student_toml import read_student_toml
-from replication.plan.files import read_toml
-from replication.plan.problems import did_you_mean
+from replication.lab.system_model import Freedom, Model
+from replication.plan.files import read_text
 from replication.wording.phrases import join_names
-from replication.wording.suggestions import same_name
 
-T = TypeVar("T")
-COURSE = Path(__file__).parent / "course"
 LOCK = "lab.lock"
 ANSWERS = "answers.toml"
+SHEET = "README.md"
+STARTER = "starter.py"
 LOCK_COPY_KEY = "whose"  # copy of the lock inside the answers file, which may be submitted alone
 # Format 1 asks for predictions. Runs of formats 1 to 4 gave other numbers (``legacy``).
 FORMAT = 5
 COMMON_SEED = 0
 
+Positive = Annotated[int, msgspec.Meta(ge=1, le=10_000)]
+Count = Annotated[int, msgspec.Meta(ge=0, le=1_000)]
 
-class Question(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+
+class _Table(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    """A table of ``lab.toml``."""
+
+
+class Question(_Table, frozen=True):
     """A question that a student answers from the results of a run."""
 
     name: str  # key in the answers file
@@ -37,79 +49,96 @@ class Question(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     since: int = 1  # the first lock format that includes this question
 
 
-class Schedules(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Random message-level schedules of a whole cluster, and the invariants that they must keep.
+class Schedules(_Table, frozen=True):
+    """Random schedules of a whole cluster in the lab's system model, and their invariants."""
 
-    Each schedule draws one of the values of ``nodes`` and ``keys``.
-    """
-
-    invariants: tuple[str, ...]  # files in the lab's directory
-    count: int
-    actions: int  # per schedule
-    nodes: tuple[int, ...] = (5,)
-    keys: tuple[int, ...] = (1, 2)  # empty: there are no clients
-    deletes: bool = False
-    retries: bool = False  # clients retry their writes, and an attempt may arrive late
-    contexts: bool = False  # a write may carry the causal context of an earlier read
-    clock_jumps: bool = False  # one replica's clock may jump ahead, so its timer fires first
-    heal_ms: int = 0  # at the end, run without faults for at most this long
-    paused: int = 0  # further schedules, in which the whole cluster sometimes pauses for years
+    invariants: tuple[str, ...]  # files
+    count: Positive = 40  # for each seed
+    actions: Positive = 250  # per schedule
+    hidden: Count = 3  # number of additional seeds used in grading
+    # At the end of a schedule, run without faults for at most this long.
+    heal_ms: Annotated[int, msgspec.Meta(ge=0, le=60_000)] = 0
 
 
-class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Part(_Table, frozen=True):
     """One graded part of a lab. It awards its points only if every seed passes."""
 
     name: str
-    points: int
+    points: Positive
+    description: str = ""  # for the sheet
     hint: str = ""  # default for failures that have no entry in ``hints``
     hints: dict[str, str] = {}  # by the check or metric that failed
-    scenario: str = ""  # scenario, swarm and script each name a file in the lab's directory
+    scenario: str = ""  # scenario, swarm and script each name a file
     swarm: str = ""
     script: str = ""  # may accompany a scenario, for bugs that only some seeds would find
     schedules: Schedules | None = None  # may accompany any of those three
     question: tuple[Question, ...] = ()  # instead of all those; every answer must be correct
     rule: str = ""  # a file of additional checks on the history of a scenario or a swarm
-    seeds: int = 1  # number of seeds that a student sees
-    hidden: int = 0  # number of additional seeds used in grading
-    long_outages: bool = True  # if false, years pass neither in the script nor in the schedules
+    seeds: Positive = 1  # number of seeds that a student sees
+    hidden: Count = 0  # number of additional seeds used in grading
+    private: bool = False  # students get only its name and its points
+
+    @property
+    def checks_code(self) -> bool:
+        """Whether the part runs a student's protocol."""
+        return bool(self.scenario or self.swarm or self.script or self.schedules)
+
+    @property
+    def is_withheld(self) -> bool:
+        """Whether this is a private part in a student's copy of the course."""
+        return self.private and not (self.checks_code or self.question)
+
+    @property
+    def file_names(self) -> list[str]:
+        """The files that the part's checks of code need."""
+        invariants = self.schedules.invariants if self.schedules else ()
+        return [*filter(None, (self.scenario, self.swarm, self.script, self.rule)), *invariants]
 
 
-class Twist(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An extra requirement that varies a lab, so that solutions cannot be copied.
+class Twist(_Table, frozen=True):
+    """An extra requirement that varies a lab.
 
-    A coding lab picks one per course, which makes last year's solutions fail. An experiment picks
-    one per student, which makes another student's answers wrong.
+    A coding lab picks one per course code. An experiment picks one per student, which makes another
+    student's answers wrong.
     """
 
     name: str
     task: str  # added to the sheet
     part: Part  # checked in addition to the lab's own parts
-    expires: bool = False  # the task asks for a time limit, so no part has long outages
+    assumes: tuple[Freedom, ...] = ()  # in addition to those of the lab
+    constants: dict[str, int] = {}  # new values for constants at the top of the starter
 
 
-class Lab(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The definition of one lab, from its ``lab.toml``."""
+class LabDefinition(_Table, frozen=True):
+    """The contents of a ``lab.toml``."""
 
     title: str
-    lesson: str
-    hours: str
     file: str  # name of the file that a student writes
     part: tuple[Part, ...]
-    cost_s: float = 0  # CPU time to grade one solution, including the hidden seeds
+    number: Count  # by default that of the folder's name, or the next one
+    lesson: str = ""  # one sentence for lists of labs, which students see too
+    hours: str = ""
     side: Literal["", "leader", "leaderless"] = ""  # "": no protocol is written
-    no_program: str = ""  # why the lab cannot check a program in another language (--node)
+    model: Model = Model()
     twist: tuple[Twist, ...] = ()
-    folder: Path = COURSE
+    watch: str = ""  # the scenario in which students watch their protocol; by default the first
+    solves: str = ""  # the lab whose solution this lab's starter contains
+    no_program: str = ""  # why the lab cannot check a program in another language (--node)
+    cost_s: float = 0  # CPU time to grade one solution, including the hidden seeds
+
+
+class Lab(LabDefinition, frozen=True, kw_only=True):
+    """A lab of a course. ``Task.assigned`` returns it with a student's twist applied."""
+
+    name: str  # of its folder, such as "05-quorums"
+    folders: tuple[Path, ...]  # in which its files are looked up, in this order
+    course_folder: Path
+    applied_twist: Twist | None = None
 
     @property
-    def name(self) -> str:
-        """The name of the lab's directory, such as "05-quorums"."""
-        return self.folder.name
-
-    @property
-    def number(self) -> int:
-        """The position of the lab in the course, from 1."""
-        return int(self.name.partition("-")[0])
+    def folder(self) -> Path:
+        """The lab's own folder."""
+        return self.folders[0]
 
     @property
     def is_experiment(self) -> bool:
@@ -119,13 +148,45 @@ class Lab(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def starter(self) -> Path:
         """The starter file that a student edits."""
-        return self.folder / (ANSWERS if self.is_experiment else "starter.py")
+        return self.path(ANSWERS if self.is_experiment else STARTER)
 
     @property
     def files(self) -> dict[str, Path]:
         """The names of the files that a student submits, each mapped to its starter file's path."""
-        asks = any(part.question for part in self.part)
-        return {self.file: self.starter} | ({ANSWERS: self.folder / ANSWERS} if asks else {})
+        asks = any(part.question for part in self.all_parts()) or self.find(ANSWERS)
+        return {self.file: self.starter} | ({ANSWERS: self.path(ANSWERS)} if asks else {})
+
+    @property
+    def watched_scenario(self) -> str:
+        """The scenario in which students watch their protocol, or "" if there is none."""
+        public = [part.scenario for part in self.part if part.scenario and not part.private]
+        return Path(self.watch if self.watch in public else next(iter(public), "")).name
+
+    def all_parts(self) -> Iterator[Part]:
+        """Yield the parts of the lab, and those of its twists."""
+        yield from self.part
+        yield from (twist.part for twist in self.twist)
+
+    def find(self, name: str) -> Path | None:
+        """Return the path of the lab's file ``name``, or None if it has none."""
+        return next((path for folder in self.folders if (path := folder / name).is_file()), None)
+
+    def path(self, name: str) -> Path:
+        """Return the path of a file that the lab must have."""
+        return self.find(name) or self.folder / name
+
+    def starter_text(self, name: str = "") -> str:
+        """Return what a student starts with in the file ``name``, with the twist's constants."""
+        text = read_text(self.files[name or self.file])
+        if self.applied_twist is not None and name != ANSWERS:
+            for constant, value in self.applied_twist.constants.items():
+                text = constant_pattern(constant).sub(rf"\g<1>{value}", text, count=1)
+        return text
+
+
+def constant_pattern(name: str) -> re.Pattern[str]:
+    """Return the pattern of a line that defines ``name`` as an integer, which is group 2."""
+    return re.compile(rf"^({re.escape(name)} *= *)([\d_]+)\b", re.MULTILINE)
 
 
 class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -138,11 +199,19 @@ class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     student: str = ""
     course: str = ""  # the course code from the lecturer; it selects the twist
     format: int = FORMAT
+    course_folder: bool = False  # the lab is from a lecturer's folder, not a built-in one
 
     @property
     def accepts_predictions(self) -> bool:
         """Whether the student may answer with predictions, as labs of lock format 1 allowed."""
         return self.format == 1
+
+    def to_table(self) -> dict[str, Any]:
+        """Return the contents of ``lab.lock``."""
+        table = msgspec.structs.asdict(self)
+        if not self.course_folder:
+            del table["course_folder"]
+        return table
 
     def with_course(self, course: str | None) -> "Task":
         """Return a copy with the course code ``course``, or this task if ``course`` is None.
@@ -155,16 +224,17 @@ class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         """Return the extra requirement that this student must meet in ``lab``, or None if none."""
         chosen_by = (self.course, self.student) if lab.is_experiment else (self.course,)
         if not lab.twist or not (self.course or lab.is_experiment):
-            return None
+            return lab.applied_twist
         return lab.twist[_hash_to_seed(*chosen_by, lab.name) % len(lab.twist)]
+
+    def assigned(self, lab: Lab) -> Lab:
+        """Return ``lab`` as this student gets it: with the part and the assumptions of a twist."""
+        twist = self.twist(lab)
+        return lab if twist is None or twist is lab.applied_twist else apply_twist(lab, twist)
 
     def parts(self, lab: Lab) -> list[Part]:
         """Return the graded parts of ``lab``, plus the part for the extra requirement, if any."""
-        twist = self.twist(lab)
-        parts = [*lab.part] if twist is None else [*lab.part, twist.part]
-        if twist is not None and twist.expires:
-            return [msgspec.structs.replace(part, long_outages=False) for part in parts]
-        return parts
+        return [*self.assigned(lab).part]
 
     @property
     def experiment_seed(self) -> int:
@@ -183,46 +253,26 @@ class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             _hash_to_seed(*identity, "hidden", key or "", str(index)) for index in hidden
         ]
 
-    def schedule_seeds(self, number: int, key: str | None = None) -> list[int]:
-        """Return the seeds of the random schedules of part ``number``.
+    def schedule_seeds(self, number: int, part: Part, key: str | None = None) -> list[int]:
+        """Return the seeds of the random schedules of ``part``, which is part ``number``.
 
-        The first seed is the same for all students. The grader's ``key`` adds a hidden one.
+        The first seed is the same for all students. The grader's ``key`` adds the hidden ones.
         """
-        if key is None:
-            return [COMMON_SEED]
-        identity = (self.course, self.student, self.lab, str(number))
-        return [COMMON_SEED, _hash_to_seed(*identity, "schedules", key)]
+        identity = (self.course, self.student, self.lab, str(number), "schedules", key or "")
+        hidden = range(0 if key is None or part.schedules is None else part.schedules.hidden)
+        return [COMMON_SEED, *(_hash_to_seed(*identity, str(index)) for index in hidden)]
+
+
+def apply_twist(lab: Lab, twist: Twist) -> Lab:
+    """Return ``lab`` with the part, the assumptions and the constants of ``twist``."""
+    model = msgspec.structs.replace(lab.model, assumes=(*lab.model.assumes, *twist.assumes))
+    parts = (*lab.part, twist.part)
+    return msgspec.structs.replace(lab, part=parts, model=model, twist=(), applied_twist=twist)
 
 
 def _hash_to_seed(*words: str) -> int:
     digest = hashlib.sha256("\0".join(words).encode()).digest()
     return int.from_bytes(digest[:4], "big") % 1_000_000
-
-
-def all_labs() -> list[Lab]:
-    """Return the labs in the order of the course."""
-    return [read_lab(path.parent) for path in sorted(COURSE.glob("*/lab.toml"))]
-
-
-def find_lab(name_or_number: str) -> Lab:
-    """Return a lab by its number or name; raise UnknownName if there is none."""
-    labs = {
-        name: lab
-        for lab in all_labs()
-        for name in (lab.name.partition("-")[2], lab.name, str(lab.number), f"{lab.number:02}")
-    }
-    if name := same_name(name_or_number, labs):
-        return labs[name]
-    hint = did_you_mean(name_or_number, filter(str.isalpha, labs))
-    problem = f"unknown lab {name_or_number!r}"
-    raise UnknownName(name_or_number, problem, hint or "; `replication lab` lists them")
-
-
-def read_lab(folder: Path) -> Lab:
-    """Return the lab in a directory; raise ConfigError if its lab.toml is invalid."""
-    path = folder / "lab.toml"
-    lab = _convert_struct(path, read_toml(path), Lab)
-    return msgspec.structs.replace(lab, folder=folder)
 
 
 def read_task(folder: Path) -> Task:
@@ -249,19 +299,7 @@ def find_task(folder: Path) -> Task | None:
     if not isinstance(table, dict):
         return None
     check_format(path.name, table.setdefault("format", 1), FORMAT)
-    return _convert_struct(Path(path.name), table, Task)
-
-
-def _convert_struct(path: Path, table: object, kind: type[T]) -> T:
     try:
-        return msgspec.convert(table, kind)
+        return msgspec.convert(table, Task)
     except msgspec.ValidationError as error:
-        raise ConfigError([f"{path}: {error}"]) from None
-
-
-def render_guide() -> str:
-    """Return the lecturer's guide as Markdown."""
-    from jinja2 import Template
-
-    text = Path(__file__).with_name("guide.md").read_text(encoding="utf-8")
-    return str(Template(text).render(labs={lab.number: lab for lab in all_labs()}))
+        raise ConfigError([f"{path.name}: {error}"]) from None

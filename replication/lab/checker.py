@@ -4,13 +4,10 @@ import ast
 import json
 import re
 import sys
-import tomllib
 import warnings
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from importlib.util import module_from_spec, spec_from_file_location
-from inspect import isfunction
 from pathlib import Path
 from types import FrameType, ModuleType
 from typing import Any, NoReturn
@@ -21,18 +18,28 @@ from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.fuzz.seeds import draw_scenario
 from replication.history import History, Phase
-from replication.lab import scheduler, submission
+from replication.lab import submission
 from replication.lab.answers import check_answer
 from replication.lab.catalogue import ANSWERS, COMMON_SEED, Lab, Part, Task
+from replication.lab.check_files import (
+    describe_check_error,
+    import_starter,
+    load_check_functions,
+    reporting_errors,
+    starter_backend,
+)
+from replication.lab.crash_points import CRASH_HINT
 from replication.lab.diagnosis import PartFailure, diagnose_history
-from replication.lab.fault_model import CRASH_HINT
-from replication.lab.sandbox import SubmissionError, sandbox
-from replication.lab.schedules import ScheduleChecker, draw_schedules
+from replication.lab.legacy.releases import with_model_of_release
+from replication.lab.sandbox import PrintedCallback, SubmissionError, sandbox
+from replication.lab.schedules import ScheduleChecker
+from replication.lab.scheduling import scheduler
+from replication.lab.scheduling.search import Search
 from replication.lab.scripted import MEMBERS, HintedFailure, ScriptedNode
 from replication.lab.student_toml import parse_student_toml
-from replication.lab.submission import OUT_OF_TIME, SeedResult, Source
+from replication.lab.submission import OUT_OF_TIME, PRINTED_MAX, SeedResult, Source
 from replication.ownership import contains, write_atomically
-from replication.plan.files import read_text
+from replication.plan.files import read_text, read_toml
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.plan.triggers import StepEffects
@@ -40,6 +47,8 @@ from replication.portability import interval_timer
 from replication.protocol import Backend
 
 RESULTS = "results.json"
+PRIVATE_REASON = "This part is private: it runs only in grading."
+SCHEDULE_ACTIONS_PER_S = 1_000  # sets the CPU limit; a typical solution is twenty times as fast
 is_results_file = contains('"stdout_visibility": "hidden"', '"tests": []')
 _LINE_OF_CODE = re.compile(r"\.py, line \d+")  # hints are about protocols, and not about Python
 ALLOWED_IMPORTS = {
@@ -58,7 +67,8 @@ class PartResult(msgspec.Struct):
     seed: int | None = None  # the first that failed; None if no seed of the student matters
     failure: PartFailure | None = None
     ran: bool = False
-    skip_reason: str = ""  # why this part cannot check an external program
+    skip_reason: str = ""  # why this check leaves the part out, which is no failure
+    printed: str = ""  # the beginning of what the code printed, even if the part passed
     unfinished: bool = False  # the time limit of the whole check ended before this part did
 
 
@@ -89,7 +99,11 @@ def check_lab(
     After ``time_limit_s`` the check stops, and the finished parts keep their points. A time limit
     works only in the main thread.
     """
-    results = [PartResult(number, part) for number, part in enumerate(task.parts(lab), 1)]
+    lab = with_model_of_release(task.assigned(lab), task)
+    results = [
+        PartResult(number, part, skip_reason=PRIVATE_REASON if part.is_withheld else "")
+        for number, part in enumerate(lab.part, 1)
+    ]
     on_results(results)
     try:
         with _time_limit(time_limit_s):
@@ -97,7 +111,7 @@ def check_lab(
                 on_results(results)
     except _TimeLimitReached:
         for result in results:
-            if not result.score and result.failure is None:
+            if not (result.score or result.failure or result.skip_reason):
                 result.ran, result.unfinished = False, True
         on_results(results)
     return results
@@ -131,9 +145,9 @@ def _check_parts(
 ) -> Iterator[PartResult]:
     """Check the parts in order, and yield each of ``results`` once it is filled in."""
     sources = {name: read_source(folder / name) for name in lab.files}
-    first = next((result for result in results if not result.part.question), None)
+    first = next((result for result in results if result.part.checks_code), None)
     for result in results:
-        if only not in (None, result.number):
+        if only not in (None, result.number) or result.skip_reason:
             continue
         result.ran = True
         source, errors = sources[ANSWERS if result.part.question else lab.file]
@@ -146,7 +160,8 @@ def _check_parts(
             _check_part(lab, result, source, [seed], [seed])
         else:
             seeds = task.seeds(result.number, result.part, key)
-            _check_part(lab, result, source, seeds, task.schedule_seeds(result.number, key))
+            schedule_seeds = task.schedule_seeds(result.number, result.part, key)
+            _check_part(lab, result, source, seeds, schedule_seeds)
         yield result
         if result.failure is not None and result is first:
             break
@@ -211,12 +226,12 @@ def _find_forbidden_code(tree: ast.AST) -> Iterator[tuple[int, str]]:
 
 def _check_answers(lab: Lab, result: PartResult, source: Source, task: Task, seed: int) -> None:
     answers, result.seed = parse_student_toml(source.text, source.name), seed
-    errors = [
-        error
-        for question in result.part.question
-        if question.since <= task.format
-        and (error := check_answer(question, answers, lab.folder, seed, task.format))
-    ]
+    errors = []
+    for question in (each for each in result.part.question if each.since <= task.format):
+        if error := check_answer(question, answers, lab, seed, task.format):
+            errors.append(error)
+            if question.needs:  # the next questions are about the right side, and would name it
+                break
     if errors:
         result.failure = PartFailure(errors[0], errors[1:])
     else:
@@ -230,7 +245,10 @@ def _check_part(
     seeds: Sequence[int],
     schedule_seeds: Sequence[int],
 ) -> None:
-    for seed, failure in _find_failures(lab, result.part, source, seeds, schedule_seeds):
+    def keep(printed: str) -> None:
+        result.printed += printed[: PRINTED_MAX - len(result.printed)]
+
+    for seed, failure in _find_failures(lab, result.part, source, seeds, schedule_seeds, keep):
         # A run that timed out does not show the root cause. A shorter check may reveal it.
         if result.failure is None or failure.message != OUT_OF_TIME:
             result.failure, result.seed = failure, seed
@@ -241,7 +259,12 @@ def _check_part(
 
 
 def _find_failures(
-    lab: Lab, part: Part, source: Source, seeds: Sequence[int], schedule_seeds: Sequence[int]
+    lab: Lab,
+    part: Part,
+    source: Source,
+    seeds: Sequence[int],
+    schedule_seeds: Sequence[int],
+    on_printed: PrintedCallback,
 ) -> Iterator[tuple[int | None, PartFailure]]:
     """Yield the first failure of each kind of check in ``part``, with the seed that reproduces it.
 
@@ -249,16 +272,16 @@ def _find_failures(
     """
 
     def first_failure(
-        check: Callable[[Lab, Part, Source, int], PartFailure | None], seeds: Sequence[int]
+        check: Callable[..., PartFailure | None], seeds: Sequence[int]
     ) -> Iterator[tuple[int, PartFailure]]:
         for seed in seeds:
-            if (failure := check(lab, part, source, seed)) is not None:
+            if (failure := check(lab, part, source, seed, on_printed)) is not None:
                 yield seed, failure
                 return
 
     if part.scenario:
         yield from first_failure(run_simulation, seeds)
-    if part.script and (failure := run_script(lab, part, source)) is not None:
+    if part.script and (failure := run_script(lab, part, source, on_printed)) is not None:
         yield None, failure
     if part.schedules:
         for seed, failure in first_failure(run_schedules, schedule_seeds):
@@ -267,12 +290,15 @@ def _find_failures(
         yield from first_failure(run_simulation, seeds)
 
 
-def run_simulation(lab: Lab, part: Part, source: Source, seed: int) -> PartFailure | None:
+def run_simulation(
+    lab: Lab, part: Part, source: Source, seed: int, on_printed: PrintedCallback | None = None
+) -> PartFailure | None:
     """Simulate the scenario or the swarm of ``part``; return why it failed, or None."""
     tables = scenario_tables(lab, part, source.module, seed)
     starter = starter_backend(lab)
     plan = read_plan(tables, part, source, starter)
-    with sandbox(submission.run_seed, source, lab.side, tables, seed) as process:
+    work = submission.run_seed, source, lab.side, tables, seed
+    with sandbox(*work, course=lab.course_folder, on_printed=on_printed) as process:
         try:
             ran = process.receive(SeedResult)
         except SubmissionError as error:
@@ -281,14 +307,20 @@ def run_simulation(lab: Lab, part: Part, source: Source, seed: int) -> PartFailu
         return PartFailure(ran.error, printed=ran.printed)
     # The lab defines the guarantees to check, whatever the submission declares.
     choice = plan.backends[starter.family]
-    ran.history.promises = starter.promises(choice.settings, len(plan.nodes))
+    promises = starter.promises(choice.settings, len(plan.nodes))
+    declared, ran.history.promises = ran.history.promises, promises
     if ran.history.operations and not _history_matches_plan(plan, ran.history):
         message = "the history does not match its seed: the submission tampered with the run"
         return PartFailure(message, tampered_history=ran.history)
-    rules = load_check_functions(lab.folder / part.rule) if part.rule else []
+    rules = load_check_functions(lab.path(part.rule)) if part.rule else []
     miss = diagnose_history(plan, part, lab.side, ran.history, rules, raised=ran.raised)
     if miss is None:
         return None
+    notes = [*ran.warnings]
+    if (declared.r, declared.w) != (promises.r, promises.w):
+        sizes = f"R = {declared.r} and W = {declared.w}"
+        required = f"R = {promises.r} and W = {promises.w}"
+        notes.append(f"your code sets {sizes}. These messages assume your task's {required}")
     if ran.shared_state_error:
         causes = [miss.message, *miss.causes]
         miss = msgspec.structs.replace(
@@ -299,7 +331,7 @@ def run_simulation(lab: Lab, part: Part, source: Source, seed: int) -> PartFailu
             witness_hint="",
             is_shared_state=True,
         )
-    return msgspec.structs.replace(miss, printed=ran.printed, warnings=ran.warnings)
+    return msgspec.structs.replace(miss, printed=ran.printed, warnings=notes)
 
 
 def scenario_tables(lab: Lab, part: Part, module: str, seed: int) -> dict[str, Any]:
@@ -307,7 +339,7 @@ def scenario_tables(lab: Lab, part: Part, module: str, seed: int) -> dict[str, A
 
     The cluster under test uses the backend of the student's ``module``.
     """
-    tables = tomllib.loads((lab.folder / (part.scenario or part.swarm)).read_text(encoding="utf-8"))
+    tables = read_toml(lab.path(part.scenario or part.swarm))
     cluster = {**tables.get("cluster", {}), lab.side: f"{module}:backend"}
     tables |= {"cluster": cluster, "run": {**tables.get("run", {}), "seed": seed, "side": lab.side}}
     if part.swarm:
@@ -357,33 +389,40 @@ def _history_matches_plan(plan: Plan, history: History) -> bool:
     return not by_client
 
 
-def run_schedules(lab: Lab, part: Part, source: Source, seed: int) -> PartFailure | None:
+def run_schedules(
+    lab: Lab, part: Part, source: Source, seed: int, on_printed: PrintedCallback | None = None
+) -> PartFailure | None:
     """Run the random schedules of ``part``; return the first violation, or None."""
     assert part.schedules is not None, f"{part.name} has no schedules"
-    with open_schedule_checker(lab, part, source) as checker:
-        drawn = draw_schedules(part.schedules, seed, part.long_outages)
-        return next(filter(None, map(checker.check, drawn)), None)
+    with open_schedule_checker(lab, part, source, on_printed) as checker:
+        return checker.explore(Search(lab, part.schedules, seed))
 
 
 @contextmanager
-def open_schedule_checker(lab: Lab, part: Part, source: Source) -> Iterator[ScheduleChecker]:
+def open_schedule_checker(
+    lab: Lab, part: Part, source: Source, on_printed: PrintedCallback | None = None
+) -> Iterator[ScheduleChecker]:
     """Return a checker of the invariants of ``part``, for use in a ``with`` block."""
-    assert part.schedules is not None, f"{part.name} has no schedules"
-    files = [lab.folder / name for name in part.schedules.invariants]
+    options = part.schedules
+    assert options is not None, f"{part.name} has no schedules"
+    files = map(lab.path, options.invariants)
     invariants = [invariant for path in files for invariant in load_check_functions(path)]
-    starter, work = import_course_file(lab.starter), scheduler.serve_schedules
-    with sandbox(work, source, part.schedules, cpu_s=scheduler.CPU_S) as process:
+    starter, work = import_starter(lab), (scheduler.serve_schedules, source)
+    cpu_s = submission.CPU_S + max(10, options.count * options.actions // SCHEDULE_ACTIONS_PER_S)
+    with sandbox(*work, cpu_s=cpu_s, course=lab.course_folder, on_printed=on_printed) as process:
         yield ScheduleChecker(process, invariants, starter)
 
 
-def run_script(lab: Lab, part: Part, source: Source) -> PartFailure | None:
+def run_script(
+    lab: Lab, part: Part, source: Source, on_printed: PrintedCallback | None = None
+) -> PartFailure | None:
     """Run the cases of the script of ``part``; return why the first one failed, or None."""
-    starter = import_course_file(lab.starter)
-    with sandbox(submission.serve_script_steps, source, MEMBERS) as process:
-        cases = load_check_functions(lab.folder / part.script)
+    starter, work = import_starter(lab), (submission.serve_script_steps, source, MEMBERS)
+    has_outages = "long-outages" not in lab.model.assumes
+    with sandbox(*work, course=lab.course_folder, on_printed=on_printed) as process:
         misses = (
-            _run_script_case(ScriptedNode(process, starter, part.long_outages), case, starter)
-            for case in cases
+            _run_script_case(ScriptedNode(process, starter, has_outages), case, starter)
+            for case in load_check_functions(lab.path(part.script))
         )
         return next(filter(None, misses), None)
 
@@ -391,11 +430,14 @@ def run_script(lab: Lab, part: Part, source: Source) -> PartFailure | None:
 def _run_script_case(
     node: ScriptedNode, case: ScriptCase, starter: ModuleType
 ) -> PartFailure | None:
+    title = case.__name__.replace("_", " ")
+    missing_message = (LookupError, ValueError, AttributeError, StopIteration)
     try:
-        node.reset()
-        case(node, starter)
+        with reporting_errors(case, (AssertionError, SubmissionError, *missing_message)):
+            node.reset()
+            case(node, starter)
     except (AssertionError, SubmissionError) as error:
-        message, hint = str(error), " ".join((case.__doc__ or "").split())
+        message, hint = str(error) or title, " ".join((case.__doc__ or "").split())
         if isinstance(error, HintedFailure):
             hint = error.hint
         if node.crash:  # the same case has passed with a crash after the step
@@ -403,35 +445,12 @@ def _run_script_case(
         return PartFailure(
             message, hint=hint, printed=node.printed, script_steps=node.applied_steps
         )
-    except (LookupError, ValueError, AttributeError, StopIteration):
+    except missing_message as error:
         # The test case depends on a message that the replica did not send.
-        title = case.__name__.replace("_", " ")
         message = f"{title}: n1 did not send the message that this check needs"
-        return PartFailure(message, script_steps=node.applied_steps)
+        check_error = describe_check_error(case, error)
+        return PartFailure(message, script_steps=node.applied_steps, check_error=check_error)
     return None
-
-
-def load_check_functions(path: Path) -> list[Callable[..., None]]:
-    """Import a file of rules, script cases or invariants; return its public functions in order."""
-    module = import_course_file(path)
-    public = [value for name, value in vars(module).items() if not name.startswith("_")]
-    return [value for value in public if isfunction(value) and value.__module__ == module.__name__]
-
-
-def starter_backend(lab: Lab) -> Backend:
-    backend = import_course_file(lab.starter).backend
-    assert isinstance(backend, Backend), f"{lab.starter} has no backend"
-    return backend
-
-
-def import_course_file(path: Path) -> ModuleType:
-    """Import a trusted file of the course by its path."""
-    spec = spec_from_file_location(f"{path.parent.name}/{path.stem}", path)
-    assert spec is not None, f"{path} must be a Python file"
-    assert spec.loader is not None, f"{path} must be a Python file"
-    module = sys.modules[spec.name] = module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
 
 
 def total_points(results: Sequence[PartResult]) -> tuple[int, int]:
@@ -468,6 +487,8 @@ def write_results(path: Path, results: Sequence[PartResult]) -> None:
             "max_score": result.part.points,
             "status": "passed" if result.score else "failed",
             "output": "\n".join(failure_reasons(result)),
+            # Gradescope shows such a test only once the lecturer has published the grades.
+            **({"visibility": "after_published"} if result.part.private else {}),
         }
         for result in results
     ]

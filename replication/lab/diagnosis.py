@@ -10,7 +10,8 @@ from replication.analysis.metrics.lookup import format_metric
 from replication.checker.findings import Verdict, Witness
 from replication.history import History, Outcome, Phase
 from replication.lab.catalogue import Part
-from replication.lab.scheduler import Schedule
+from replication.lab.check_files import reporting_errors
+from replication.lab.scheduling.stepped_cluster import Schedule
 from replication.plan.metrics import metric_label, metric_path
 from replication.plan.model import Expectation
 from replication.plan.plan import Plan
@@ -61,6 +62,7 @@ class PartFailure(msgspec.Struct, frozen=True):
     schedule: Schedule | None = None  # the actions of a random schedule, up to the failure
     witness_hint: str = ""  # derived from the incorrect response; takes precedence over ``hint``
     warnings: Sequence[str] = ()  # about the submission's code, such as a hook's wrong signature
+    check_error: str = ""  # for the lecturer: the exception in a check that was blamed on the code
 
 
 def diagnose_history(
@@ -119,7 +121,8 @@ def first_rule_violation(rules: Sequence[Rule], history: History) -> str:
     """Return the message of the first rule that a history violates, or "" if there is none."""
     for rule in rules:
         try:
-            rule(history)
+            with reporting_errors(rule, except_for=(AssertionError,)):
+                rule(history)
         except AssertionError as error:
             return str(error)
     return ""

@@ -12,7 +12,7 @@ the hint for students who violate it::
 Every message in a run was sent by the student's own code, so no input is impossible.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from types import ModuleType
@@ -21,10 +21,11 @@ from typing import Any, TypeVar
 import msgspec
 
 from replication.lab.sandbox import SubmissionError
-from replication.lab.scheduler import ScheduleOutput
+from replication.lab.scheduling.scheduler import ScheduleOutput
+from replication.lab.scheduling.stepped_cluster import RawEvent, RequestKind
 from replication.lab.scripted import message_decoder
-from replication.lab.stepped_cluster import RawEvent, RequestKind
-from replication.replica import Record, Value
+from replication.lab.system_model import REACTION_MS
+from replication.replica import MS, Record, Value
 from replication.wording import phrases
 
 R = TypeVar("R", bound=Record)
@@ -51,7 +52,9 @@ class Event:
     index: int
     node: str
     kind: str  # "start", "receive", "timer" or "request"
-    at_ns: int  # on the clock of ``node``
+    at_ns: int  # true time, which no replica knows
+    now_ns: int  # on the monotonic clock of ``node``
+    is_late: bool  # a timer of the replica was overdue
     role: str
     leader: str
     values: Mapping[str, list[Value]]  # the same object as before if they did not change
@@ -91,6 +94,7 @@ class Run:
     members: tuple[str, ...]
     events: list[Event]
     healed: list[Event]  # the last events, after all faults ended; empty if the run did not heal
+    has_healed: bool = False  # also true if nothing was left to do then
 
     @property
     def majority(self) -> int:
@@ -102,6 +106,21 @@ class Run:
         """The last event of each replica."""
         return {event.node: event for event in self.events}
 
+    def missed_deadline(self, since: Event, is_done: Callable[[Event], bool]) -> Event | None:
+        """Return the event that shows that a replica took too long to react to ``since``, or None.
+
+        ``is_done`` gets the replica's steps in order, beginning with ``since``. The replica has
+        ``REACTION_MS``, unless it crashes or pauses in that time.
+        """
+        for index in range(since.index, len(self.events)):
+            if (event := self.events[index]).node != since.node:
+                continue
+            if event.crash or event.kind == "start" or is_done(event) or event.is_late:
+                return None
+            if event.now_ns > since.now_ns + REACTION_MS * MS:
+                return event
+        return self.events[-1] if self.has_healed else None
+
 
 class Violation(Exception):
     """An invariant does not hold after ``event``. ``hint`` replaces the invariant's docstring."""
@@ -112,10 +131,22 @@ class Violation(Exception):
 
 
 def describe(values: Value | Iterable[Value] | None) -> str:
-    """Return values as a message shows them, such as "'v1' and 'v3'" or "nothing"."""
+    """Return values as a message shows them, such as "'on' (c2:1)" or "nothing".
+
+    Different writes may have the same data, so each is followed by its writer and its number.
+    """
     listed = [values] if isinstance(values, Value) else [*(values or ())]
-    texts = ["a delete" if value.data is None else repr(value.data)[1:] for value in listed]
+    texts = [describe_write(value.data, value.writer, value.number) for value in listed]
     return join_names(texts) if texts else "nothing"
+
+
+def describe_write(data: bytes | None, writer: str, number: int) -> str:
+    return f"{'a delete' if data is None else repr(data)[1:]} ({writer}:{number})"
+
+
+def write_id(value: Value | None) -> tuple[str, int] | None:
+    """Return what identifies a write. Its data does not, and a retry has another timestamp."""
+    return None if value is None else (value.writer, value.number)
 
 
 def join_names(names: Iterable[str]) -> str:
@@ -137,9 +168,10 @@ def read_run(output: ScheduleOutput, size: int, starter: ModuleType) -> Run:
     reader = _Reader(starter)
     for raw in output.events[:-1] if output.error else output.events:
         reader.add(raw)
-    is_healed = output.healed_from is not None and not output.error
+    has_healed = output.healed_from is not None and not output.error
     members = tuple(f"n{number}" for number in range(1, size + 1))
-    return Run(members, reader.events, reader.events[output.healed_from :] if is_healed else [])
+    healed = reader.events[output.healed_from :] if has_healed else []
+    return Run(members, reader.events, healed, has_healed)
 
 
 class _Reader:
@@ -159,6 +191,8 @@ class _Reader:
             raw.node,
             raw.kind,
             raw.at_ns,
+            raw.now_ns,
+            raw.is_late,
             raw.role,
             raw.leader,
             self._values[raw.node],
@@ -172,7 +206,7 @@ class _Reader:
         if (request := raw.request) is not None:
             value = None
             if request.kind != "read":
-                value = Value(request.data, request.writer, request.number, raw.at_ns)
+                value = Value(request.data, request.writer, request.number, raw.wall_ns)
                 value = self._writes.setdefault((request.writer, request.number), value)
             after = self._operations.get(request.after)
             event.request = Operation(
@@ -182,18 +216,18 @@ class _Reader:
         for request_id, error, write_ids in raw.responses:
             operation = self._operations[request_id]
             if not error:
-                operation.returned = [self._find_write(write_id) for write_id in write_ids]
+                operation.returned = [*map(self._find_write, write_ids)]
                 event.answered.append(operation)
             elif error == "NotLeader":
                 event.refused.append(operation)
         self.events.append(event)
 
-    def _find_write(self, write_id: tuple[str, int]) -> Value:
-        if write_id not in self._writes:
+    def _find_write(self, identity: tuple[str, int]) -> Value:
+        if identity not in self._writes:
             raise SubmissionError(
                 "a read returned a value that no client wrote: store request.value unchanged"
             )
-        return self._writes[write_id]
+        return self._writes[identity]
 
     def _decode_message(self, packed: bytes) -> Record | None:
         try:

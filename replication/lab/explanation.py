@@ -14,17 +14,17 @@ import msgspec
 
 from replication.history.files import write_history
 from replication.history.steps import Trace
-from replication.lab.catalogue import Lab, Part, Schedules
+from replication.lab.catalogue import Lab, Part
+from replication.lab.check_files import load_check_functions
 from replication.lab.checker import (
     PartResult,
-    load_check_functions,
     open_schedule_checker,
     scenario_tables,
 )
 from replication.lab.diagnosis import RULE, PartFailure, first_rule_violation, hint_from_witness
 from replication.lab.replay import replay_schedule, replay_script
 from replication.lab.sandbox import SubmissionError, sandbox
-from replication.lab.scheduler import Schedule
+from replication.lab.scheduling.stepped_cluster import Schedule
 from replication.lab.scripted import MEMBERS, TRACE_PREFIX
 from replication.lab.submission import OUT_OF_TIME, ReplicaHost, Source, load_submission, send
 from replication.ownership import writable_path, write_atomically
@@ -86,10 +86,10 @@ def rerun_script(
 
 
 def rerun_schedule(
-    connection: Connection, source: Source, options: Schedules, schedule: Schedule, message: str
+    connection: Connection, source: Source, schedule: Schedule, message: str
 ) -> None:
     """Replay a failed schedule on the student's replicas; send the trace to the parent."""
-    trace = replay_schedule(load_submission(source).backend, options, schedule, message)
+    trace = replay_schedule(load_submission(source).backend, schedule, message)
     send(connection, TraceResult(0, trace))
 
 
@@ -99,7 +99,7 @@ def _explain_schedule(
     """Shrink a failed schedule and trace it. If few steps remain, the failure lists them."""
     with open_schedule_checker(lab, part, source) as checker:
         miss = checker.shrink(miss)
-    rerun = _trace_in_sandbox(rerun_schedule, source, part.schedules, miss.schedule, miss.message)
+    rerun = _trace_in_sandbox(lab, rerun_schedule, source, miss.schedule, miss.message)
     trace = rerun.trace
     if trace is not None and not trace.note and len(trace.rows) <= LISTED_STEPS_MAX:
         steps = TRACE_PREFIX + ". ".join(row.words for row in trace.rows)
@@ -107,9 +107,9 @@ def _explain_schedule(
     return miss, trace
 
 
-def _trace_in_sandbox(work: Callable[..., None], *arguments: Any) -> TraceResult:
+def _trace_in_sandbox(lab: Lab, work: Callable[..., None], *arguments: Any) -> TraceResult:
     """Return the trace that ``work`` sends; none if the student's code crashes or hangs."""
-    with sandbox(work, *arguments, cpu_s=CPU_S) as process:
+    with sandbox(work, *arguments, cpu_s=CPU_S, course=lab.course_folder) as process:
         try:
             return process.receive(TraceResult)
         except SubmissionError:
@@ -139,14 +139,15 @@ def _explain_failure(
     if miss.schedule is not None:
         return _explain_schedule(lab, result.part, miss, source)
     if miss.script_steps:
-        return miss, _trace_in_sandbox(rerun_script, source, miss.script_steps, miss.message).trace
+        rerun = _trace_in_sandbox(lab, rerun_script, source, miss.script_steps, miss.message)
+        return miss, rerun.trace
     candidates, history = failure_focuses(lab, result), miss.history
     if not candidates or result.seed is None:
         return miss, None
     tables = scenario_tables(lab, result.part, source.module, result.seed)
     write_quorum = history.promises.w if history else 0
     explanation = _trace_in_sandbox(
-        rerun_seed, source, lab.side, tables, result.seed, candidates, write_quorum
+        lab, rerun_seed, source, lab.side, tables, result.seed, candidates, write_quorum
     )
     trace = explanation.trace
     if trace is not None:
@@ -175,7 +176,7 @@ def failure_focuses(lab: Lab, result: PartResult) -> list[TraceFocus]:
     if miss is None or miss.findings is None or miss.history is None:
         return []
     if miss.failed_check == RULE:
-        rules = load_check_functions(lab.folder / result.part.rule)
+        rules = load_check_functions(lab.path(result.part.rule))
         check = partial(first_rule_violation, rules)
         return [focus_on_rule_violation(miss.history, check, miss.message)]
     side = miss.findings.sides[lab.side]

@@ -18,7 +18,7 @@ from replication.batch.digests import code_digests
 from replication.batch.workers import open_workers, submit_in_order
 from replication.errors import ConfigError
 from replication.history.files import write_history
-from replication.lab.catalogue import LOCK, Lab, Task, find_lab, read_task
+from replication.lab.catalogue import LOCK, Lab, Task, read_task
 from replication.lab.checker import (
     RESULTS,
     check_lab,
@@ -26,6 +26,8 @@ from replication.lab.checker import (
     is_results_file,
     write_results,
 )
+from replication.lab.courses import Course, built_in_course, course_of_student
+from replication.lab.handout import course_files
 from replication.lab.unpacking import (
     FILE_BYTES_MAX,
     describe_oversized_file,
@@ -61,7 +63,7 @@ class Grade(msgspec.Struct, frozen=True):
 def submit(folder: Path) -> tuple[Path, list[str]]:
     """Zip a student's lab files into ``folder``; return the zip's path and the file names in it."""
     task = read_task(folder)
-    names = [LOCK, *find_lab(task.lab).files]
+    names = [LOCK, *course_of_student(folder, task).lab_of(task).files]
     missing = [name for name in names if not (folder / name).is_file()]
     if missing:
         raise ConfigError([f"{name} is missing in {folder}" for name in missing])
@@ -86,7 +88,7 @@ def _zipped_names(path: Path) -> set[str]:
 
 
 def grade(
-    submissions: Path, out: Path, course: str | None = None, workers: int | None = None
+    submissions: Path, out: Path, course: Course | None = None, workers: int | None = None
 ) -> Iterator[Grade]:
     """Grade every submission in ``submissions``, and yield each grade when it is ready.
 
@@ -94,6 +96,9 @@ def grade(
     submission does not affect the grading of the others. Raises ConfigError, before any grading, if
     a file of the user in ``out`` would be overwritten.
     """
+    course = course or built_in_course()
+    for lab in course.labs:
+        require_private_checks(lab)
     entries = _find_submissions(submissions, out)
     is_of_earlier_release = (out / KEY).is_file() and not (out / MANIFEST).exists()
 
@@ -110,36 +115,52 @@ def grade(
     require_own(out, [KEY], lambda _: True)
     results = [f"{name}/{file}" for name in entries.values() for file in (GRADE, RESULTS)]
     require_own(out, results, is_own_result)
-    errors = {name: unpack(path, out / name, is_unlisted_own) for path, name in entries.items()}
+    errors = {
+        name: unpack(path, out / name, course, is_unlisted_own) for path, name in entries.items()
+    }
     folders = [out / name for name, message in errors.items() if not message]
     key = _load_or_create_key(out / KEY)
-    borrowed, duplicates = find_shared_locks(folders)
+    borrowed, duplicates = find_shared_locks(folders, course)
     waiting, notes = [], {}
     for name, message in errors.items():
-        task, note = (message, "") if message else infer_task(out / name)
+        task, note = (message, "") if message else infer_task(out / name, course)
         task = borrowed.get(name, task)
         if isinstance(task, str):
             for stale in (GRADE, RESULTS):  # of an earlier submission with this name
                 (out / name / stale).unlink(missing_ok=True)
             yield Grade(name, words=_one_line(task))
             continue
-        remarks = (note, duplicates.get(name), _describe_course_mismatch(task, course))
+        remarks = (note, duplicates.get(name), _describe_course_mismatch(task, course.code))
         notes[name] = _one_line("; ".join(filter(None, remarks)))
-        task = task.with_course(course)
-        if (cached := _cached_grade(out / name, task, key)) is not None:
+        task = task.with_course(course.code)
+        lab = course.lab_of(task)
+        if (cached := _cached_grade(out / name, lab, task, key)) is not None:
             yield msgspec.structs.replace(cached, note=notes[name])
         else:
-            waiting.append((out / name, task))
+            waiting.append((out / name, lab, task))
     with open_workers(workers, len(waiting)) as graders:
         work = partial(_grade_submission_job, key=key)
-        for (folder, task), result in submit_in_order(graders, work, waiting):
+        for (folder, _, task), result in submit_in_order(graders, work, waiting):
             try:
                 yield msgspec.structs.replace(result.result(), note=notes[folder.name])
+            except ConfigError as error:  # in one of the course's checks
+                message = _one_line(f"not graded: {error.problems[0]}")
+                student = _one_line(task.student)
+                yield Grade(folder.name, student, task.lab, words=message, broke=True)
             except Exception as error:
                 # A bug in the grader, even if a submission triggered it; the next call retries.
                 message = _one_line(f"not graded, internal error in the grader: {error!r}")
                 student = _one_line(task.student)
                 yield Grade(folder.name, student, task.lab, words=message, broke=True)
+
+
+def require_private_checks(lab: Lab) -> None:
+    """Raise ConfigError if ``lab`` is from a student's copy of a course, which cannot grade it."""
+    for part in (part for part in lab.all_parts() if part.is_withheld):
+        problem = f'the private part "{part.name}" of {lab.name} has no checks'
+        raise ConfigError(
+            [f"{lab.course_folder}: {problem}; use your own folder, not the students'"]
+        )
 
 
 def _find_submissions(submissions: Path, out: Path) -> dict[Path, str]:
@@ -186,16 +207,15 @@ def _load_or_create_key(path: Path) -> str:
     return path.read_text(encoding="utf-8")
 
 
-def _grade_submission_job(submission: tuple[Path, Task], key: str) -> Grade:
+def _grade_submission_job(submission: tuple[Path, Lab, Task], key: str) -> Grade:
     return grade_one(*submission, key)
 
 
-def grade_one(folder: Path, task: Task, key: str) -> Grade:
+def grade_one(folder: Path, lab: Lab, task: Task, key: str) -> Grade:
     """Grade the submission in ``folder`` on its visible and hidden seeds, and save the grade.
 
     The hidden seeds are derived from the secret ``key``.
     """
-    lab = find_lab(task.lab)
     save = partial(write_results, folder / RESULTS)
     results = check_lab(lab, task, folder, key=key, on_results=save)
     for result in results:
@@ -205,7 +225,7 @@ def grade_one(folder: Path, task: Task, key: str) -> Grade:
             write_history(result.failure.tampered_history, evidence)
     first_error = next((line for result in results for line in failure_reasons(result)), "")
     points = tuple(result.score for result in results)
-    digest = _grading_digest(folder, task, key)
+    digest = _grading_digest(folder, lab, task, key)
     record = Grade(
         folder.name, _one_line(task.student), lab.name, points, _one_line(first_error), digest
     )
@@ -248,21 +268,33 @@ def _open_grades(out: Path) -> OutputFolder:
     return OutputFolder(out, contains("submission,student,lab,", '"submission","student","lab",'))
 
 
-def _grading_digest(folder: Path, task: Task, key: str) -> str:
+def _grading_digest(folder: Path, lab: Lab, task: Task, key: str) -> str:
     """Return a hash of everything that a grade depends on, including this package's code."""
-    lab = find_lab(task.lab)
-    files = [*(folder / name for name in lab.files), *sorted(lab.folder.glob("*.toml"))]
+    names = [name for part in lab.part for name in part.file_names]
+    names += [
+        question.scenario.partition(":")[0] for part in lab.part for question in part.question
+    ]
+    files = [*(folder / name for name in lab.files), lab.starter, *map(lab.path, names)]
     contents = [path.read_bytes() if path.is_file() else None for path in files]
-    inputs = (contents, task, key, describe_version(), code_digests(()))
+    inputs = (
+        contents,
+        lab.part,
+        lab.model,
+        lab.applied_twist,
+        task,
+        key,
+        describe_version(),
+        code_digests(()),
+    )
     return hashlib.sha256(ascii(inputs).encode()).hexdigest()
 
 
-def _cached_grade(folder: Path, task: Task, key: str) -> Grade | None:
+def _cached_grade(folder: Path, lab: Lab, task: Task, key: str) -> Grade | None:
     try:
         cached = msgspec.json.decode((folder / GRADE).read_bytes(), type=Grade)
     except (FileNotFoundError, msgspec.DecodeError):
         return None
-    return cached if cached.of == _grading_digest(folder, task, key) else None
+    return cached if cached.of == _grading_digest(folder, lab, task, key) else None
 
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -288,25 +320,31 @@ cd /autograder/source
 """
 
 
-def pack_autograder(path: Path, lab: Lab, course: str, timeout_minutes: int) -> None:
+def pack_autograder(path: Path, lab: Lab, course: Course, timeout_minutes: int) -> None:
     """Write a Gradescope autograder zip for ``lab`` to ``path``.
 
-    The zip contains the installed ``replication`` code, a setup script and a run script. The run
-    script ends before ``timeout_minutes``, which is the assignment's timeout on Gradescope.
+    The zip contains the installed ``replication`` code, the lab with its private parts if it is a
+    lecturer's, a setup script and a run script. The run script ends before ``timeout_minutes``,
+    which is the assignment's timeout on Gradescope.
     """
+    require_private_checks(lab)
     package = distribution("replication")
     needed = [
         requirement for requirement in package.requires or [] if "extra ==" not in requirement
     ]
     limit_s = 60 * timeout_minutes - GRADESCOPE_MARGIN_S
+    own_files = {} if course.is_built_in else course_files(course, [lab], with_private=True)
+    chosen = "./course" if own_files else course.code or ""
     options = shlex.join(
-        ["--lab", lab.name, "--key", "key", "--course", course, "--time-limit", str(limit_s)]
+        ["--lab", lab.name, "--key", "key", "--course", chosen, "--time-limit", str(limit_s)]
     )
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
         _add_script(archive, "setup.sh", SETUP_SCRIPT)
         _add_script(archive, "run_autograder", RUN_SCRIPT.format(options=options))
         archive.writestr("key", secrets.token_hex())
         archive.writestr("requirements.txt", "\n".join(needed) + "\n")
+        for name, content in own_files.items():
+            archive.writestr(f"course/{name}", content)
         for part in PACKAGED_DIRS:
             for file in sorted((ROOT / part).rglob("*")):
                 if file == ROOT / COMMIT_FILE:

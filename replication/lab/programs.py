@@ -15,7 +15,8 @@ from replication.backends.registry import PROGRAM
 from replication.errors import ConfigError
 from replication.history import MachineReport
 from replication.lab.catalogue import Lab, Part, Task
-from replication.lab.checker import PartResult, scenario_tables, starter_backend
+from replication.lab.check_files import starter_backend
+from replication.lab.checker import PRIVATE_REASON, PartResult, scenario_tables
 from replication.lab.diagnosis import PartFailure, diagnose_history
 from replication.lab.submission import PRINTED_MAX
 from replication.plan.scenario import read_scenario
@@ -44,7 +45,8 @@ def check_program(
     """
     if lab.is_experiment:
         raise ConfigError([f"{lab.name} asks for measurements, not code: omit --node"])
-    results = [PartResult(number, part) for number, part in enumerate(task.parts(lab), 1)]
+    lab = task.assigned(lab)
+    results = [PartResult(number, part) for number, part in enumerate(lab.part, 1)]
     for result in results:
         result.skip_reason = _skip_reason(lab, result.part)
         if result.skip_reason or only not in (None, result.number):
@@ -64,9 +66,11 @@ def check_program(
 
 def _skip_reason(lab: Lab, part: Part) -> str:
     """Return why a lab part cannot check an external program, or "" if it can."""
+    if part.is_withheld:
+        return PRIVATE_REASON
     if part.question:
         return "Not checked with --node: this part asks for measurements, not code."
-    if part.script and not part.scenario:
+    if not (part.scenario or part.swarm) or (part.script and part.swarm):
         return "Not checked with --node: this part uses the message types of the Python starter."
     if lab.no_program or part.rule:
         why = lab.no_program or "this part checks terms, which Maelstrom's protocol lacks"

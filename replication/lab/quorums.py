@@ -1,11 +1,11 @@
 """Matches replies to client requests, for the checks of the two labs on quorums."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from types import ModuleType
 
-from replication.lab.events import Event, Operation, Run
+from replication.lab.events import Event, Operation, Run, is_older
 from replication.lab.scripted import ScriptedNode, SentMessages
 from replication.replica import MS, Value
 
@@ -13,33 +13,64 @@ PROMPT_NS = 50 * MS  # a coordinator may give up on a request that is older
 Replies = Mapping[Operation, Mapping[str, Sequence[Value | None]]]
 
 
-def track_replies(run: Run, lab: ModuleType) -> Iterator[tuple[Event, Replies]]:
-    """Yield each event with the replies that each request has received so far, by replica.
+def track_replies(
+    run: Run, lab: ModuleType, *, own_only: bool = False
+) -> Iterator[tuple[Event, Replies]]:
+    """Yield each event with the replies on which each request may rely so far, by replica.
 
-    A reply is the value that the replica has stored for a write, or has reported for a read. A
-    replica that receives a read twice may report two values, and the coordinator may use either,
-    so each replica has a list of values, oldest first. A reply that is older than the request
-    does not count, even if it has the same id.
+    A write may rely on the acknowledgement of its value or a newer one. A read may rely on the
+    reply to any Ask for its key that was sent after the read arrived. With ``own_only``, only the
+    replies to the request's own messages count.
+
+    Each replica has a list of values, oldest first: one that receives a read twice may report two
+    values, and the coordinator may use either.
     """
-    requests: dict[tuple[str, int], Operation] = {}  # by coordinator and the id in its messages
+    requests: dict[tuple[str, str], list[Operation]] = defaultdict(list)  # by coordinator and key
     replies: dict[Operation, dict[str, list[Value | None]]] = defaultdict(dict)
     for event in run.events:
         if event.request is not None:
-            for _, message in event.sent:
-                if isinstance(message, lab.Store | lab.Ask):
-                    requests[event.node, message.request] = event.request
-        if isinstance(message := event.message, lab.Stored | lab.Have):
-            request = requests.get((event.node, message.request))
-            if (
-                request is not None
-                and (request.value is None) == isinstance(message, lab.Have)
-                and event.cause is not None
-                and event.cause.index > request.index
-            ):
-                values = replies[request].setdefault(event.sender, [])
-                values.append(request.value or message.value)
-                values.sort(key=lambda value: 0 if value is None else value.time_ns)
+            requests[event.node, event.request.key].append(event.request)
+        asked = event.cause
+        if asked is None or asked.cause is None or asked.cause.node != event.node:
+            pass
+        elif isinstance(event.message, lab.Stored) and isinstance(asked.message, lab.Store):
+            stored = asked.message.value
+            for write in requests[event.node, asked.message.key]:
+                is_covered = stored == write.value or (
+                    not own_only and is_older(write.value, stored)
+                )
+                if write.value is not None and is_covered:
+                    replies[write][event.sender] = [stored]
+        elif isinstance(event.message, lab.Have) and isinstance(asked.message, lab.Ask):
+            for read in requests[event.node, asked.message.key]:
+                sent_at = asked.cause.index
+                is_covered = read.index == sent_at or (not own_only and read.index < sent_at)
+                if read.value is None and is_covered:
+                    values = replies[read].setdefault(event.sender, [])
+                    values.append(event.message.value)
+                    values.sort(key=lambda value: 0 if value is None else value.time_ns)
         yield event, replies
+
+
+def complete_requests(
+    run: Run, lab: ModuleType, replicas: Callable[[str], Iterable[str]]
+) -> Iterator[tuple[Event, Operation, Mapping[str, Sequence[Value | None]]]]:
+    """Yield each request to which all ``replicas`` of its key have replied promptly.
+
+    With it come the event of the last reply, and the replies.
+    """
+    pending: dict[str, list[Operation]] = defaultdict(list)  # by coordinator
+    for event, replies in track_replies(run, lab, own_only=True):
+        if event.kind == "start":
+            pending[event.node] = []
+        if event.request is not None:
+            pending[event.node].append(event.request)
+        for request in [*pending[event.node]]:
+            if event.now_ns > run.events[request.index].now_ns + PROMPT_NS:
+                pending[event.node].remove(request)
+            elif {*replicas(request.key)} <= {event.node, *replies[request]}:
+                pending[event.node].remove(request)
+                yield event, request, replies[request]
 
 
 def reply_to(node: ScriptedNode, lab: ModuleType, sent: SentMessages) -> None:
@@ -61,7 +92,7 @@ def old_replies_do_not_count(node: ScriptedNode, lab: ModuleType) -> None:
             node.restart()
         request, _ = node.get("k") if kind == "read" else node.put("k", b"second")
         reply_to(node, lab, sent)
-        assert not node.has_succeeded(request), (
+        assert not node.succeeds(request), (
             f"n1 began a {kind}{', restarted,' if restarts else ''} and received a second {kind} "
             "of the same key. It answered the second with the replies to the first, which may "
             "have been sent before the second began"

@@ -5,14 +5,21 @@ from typing import Any
 
 from replication import protocol as seam
 from replication.history.steps import Arrow, Row, Trace
-from replication.lab.catalogue import Schedules
-from replication.lab.fault_model import OUTAGE_TEXT
-from replication.lab.scheduler import Schedule, run_actions
+from replication.lab.events import describe_write
+from replication.lab.scheduling.scheduler import run_schedule
+from replication.lab.scheduling.stepped_cluster import (
+    START_NS,
+    Action,
+    RawEvent,
+    Schedule,
+    SteppedCluster,
+)
 from replication.lab.scripted import TRACE_PREFIX
-from replication.lab.stepped_cluster import START_NS, Action, RawEvent, SteppedCluster
 from replication.lab.submission import ErrorResponse, ReplicaHost, StepOutput
+from replication.lab.system_model import OUTAGE_MS, OUTAGE_TEXT
 from replication.protocol import MILLISECOND_NS
 from replication.simulation.printing import StateFormatter, state_changes
+from replication.wording.amounts import format_duration_ns
 from replication.wording.error_location import format_error_location
 
 ROWS_MAX = 12  # a trace shows only the last steps
@@ -129,15 +136,13 @@ class _Replay:
             self.arrows.append(Arrow(self.me, CLIENT, text, row_index, row_index, "answer"))
 
 
-def replay_schedule(
-    backend: seam.Backend, options: Schedules, schedule: Schedule, headline: str
-) -> Trace:
+def replay_schedule(backend: seam.Backend, schedule: Schedule, headline: str) -> Trace:
     """Replay a failed schedule on a student's replicas, and return a trace of its last steps.
 
     It shows only the messages that arrived, and those of the last step.
     """
-    cluster = _RecordedCluster(backend, options, schedule.size, schedule.seed)
-    run_actions(cluster, schedule.actions or [])
+    cluster = _RecordedCluster(backend, schedule)
+    run_schedule(cluster, schedule)
     events = cluster.events
     first = max(min(schedule.size, len(events) - 1), len(events) - SCHEDULE_ROWS_MAX)
     rows, arrows = cluster.rows[first:], []
@@ -166,19 +171,25 @@ def replay_schedule(
 class _RecordedCluster(SteppedCluster):
     """A cluster that describes each step, and the replica's state after it, in a row."""
 
-    def __init__(self, backend: seam.Backend, options: Schedules, size: int, seed: int) -> None:
-        super().__init__(backend, options, size, seed)
+    def __init__(self, backend: seam.Backend, schedule: Schedule) -> None:
+        super().__init__(backend, schedule)
         self.rows: list[Row] = []
         self._printer = StateFormatter(data=True)
-        self._is_after_pause = False  # no row mentions the latest pause yet
+        self._unmentioned: list[str] = []  # pauses and clock changes that no row mentions yet
 
     def apply(self, action: Action) -> None:
         first = len(self.rows)
         super().apply(action)
-        self._is_after_pause |= action.pause
-        if self._is_after_pause and self.rows[first:]:
-            self.rows[first].words = f"{OUTAGE_TEXT.capitalize()} pass. {self.rows[first].words}"
-            self._is_after_pause = False
+        if action.wait_ns == OUTAGE_MS * MILLISECOND_NS:
+            self._unmentioned.append(f"{OUTAGE_TEXT.capitalize()} pass")
+        elif action.wait_ns:
+            self._unmentioned.append(f"All replicas pause for {format_duration_ns(action.wait_ns)}")
+        if offset_ns := action.wall_offset_ns:
+            error = f"{format_duration_ns(abs(offset_ns))} {'ahead' if offset_ns > 0 else 'behind'}"
+            self._unmentioned.append(f"The wall clock of {action.node} is set {error}")
+        if self._unmentioned and self.rows[first:]:
+            self.rows[first].words = ". ".join([*self._unmentioned, self.rows[first].words])
+            self._unmentioned = []
 
     def type_name(self, node: str, packed: bytes) -> str:
         return type(self.cores[node].decoder.decode(packed)).__name__
@@ -200,6 +211,8 @@ class _RecordedCluster(SteppedCluster):
             row.words += f" and becomes {event.role}"
         elif event.kind == "timer" and event.sent:
             row.words += f" and sends {self.type_name(event.node, event.sent[0][1])}"
+        if event.is_late and event.kind != "timer":
+            row.words += ", before its overdue timers"
         if event.crash:
             row.words += f"; it crashes {event.crash}"
         for to, packed in event.sent:
@@ -213,7 +226,9 @@ class _RecordedCluster(SteppedCluster):
             sender = self.events[event.received[0]].node
             return Row(0, node, f"{node} receives {kind} from {sender}", content=content)
         if request is not None:
-            what = f"writes {repr(request.data)[1:]} to" if request.data else f"{request.kind}s"
+            what = f"{request.kind}s"
+            if request.kind == "write":
+                what = f"writes {describe_write(request.data, request.writer, request.number)} to"
             basis = ", with the context of a read" if request.after else ""
             return Row(0, node, f"A client {what} {request.key} on {node}{basis}")
         if event.kind == "timer":

@@ -6,10 +6,11 @@ A browser has no subprocesses. There students check only their own code, which r
 import os
 import sys
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, redirect_stderr, redirect_stdout, suppress
 from multiprocessing import get_context
 from multiprocessing.connection import Connection
+from pathlib import Path
 from typing import Any, TypeVar, cast
 
 import msgspec
@@ -33,6 +34,7 @@ ANSWER_BYTES_MAX = 64 << 20  # a history is under 1 MiB
 BACKENDS = ("leader.raft", "leaderless.dynamo")  # every scenario loads its other side too
 HAS_SUBPROCESSES = sys.platform != "emscripten"
 T = TypeVar("T")
+PrintedCallback = Callable[[str], object]
 
 
 class SubmissionError(ReplicationError):
@@ -45,9 +47,12 @@ class SubmissionError(ReplicationError):
 class Sandbox:
     """A connection to the subprocess that runs a student's untrusted code."""
 
-    def __init__(self, connection: Connection, pid: int) -> None:
+    def __init__(
+        self, connection: Connection, pid: int, on_printed: PrintedCallback | None = None
+    ) -> None:
         self._connection = connection
         self._pid = pid
+        self._on_printed = on_printed
 
     def send(self, message: object) -> None:
         send(self._connection, message)
@@ -70,11 +75,15 @@ class Sandbox:
                         "your code is blocked: it neither responds nor uses the CPU"
                     )
         try:
-            return msgspec.msgpack.decode(self._connection.recv_bytes(ANSWER_BYTES_MAX), type=kind)
+            packed = self._connection.recv_bytes(ANSWER_BYTES_MAX)
+            response = msgspec.msgpack.decode(packed, type=kind)
         except (EOFError, OSError):
             raise SubmissionError("your code terminated its own process") from None
         except (msgspec.MsgspecError, ValueError):
             raise SubmissionError("your code sent the grader an invalid result") from None
+        if self._on_printed is not None and (printed := getattr(response, "printed", "")):
+            self._on_printed(printed)
+        return response
 
     def _poll(self) -> bool:
         """Wait up to ``IDLE_S`` for a response, in steps: on Windows, no timer ends a wait."""
@@ -138,10 +147,17 @@ def isolation_warning() -> str:
 
 
 @contextmanager
-def sandbox(work: Work, *arguments: Any, cpu_s: int = CPU_S) -> Iterator[Sandbox]:
+def sandbox(
+    work: Work,
+    *arguments: Any,
+    cpu_s: int = CPU_S,
+    course: Path | None = None,
+    on_printed: PrintedCallback | None = None,
+) -> Iterator[Sandbox]:
     """Run ``work(connection, *arguments)`` in a subprocess for the length of a ``with`` block.
 
-    It may use ``cpu_s`` of CPU time, within the other limits of ``run_with_limits``.
+    It may use ``cpu_s`` of CPU time, within the other limits of ``run_with_limits``, and cannot
+    read the folder ``course``. ``on_printed`` gets what the student's code prints.
 
     The subprocess is forked from a fork server that has imported ``work`` and holds no grading
     state. A fork of the grader itself would have the hidden seeds in its memory. On macOS and
@@ -149,7 +165,7 @@ def sandbox(work: Work, *arguments: Any, cpu_s: int = CPU_S) -> Iterator[Sandbox
     """
     if not HAS_SUBPROCESSES:
         with closing(InProcessConnection(work, *arguments)) as connection:
-            yield Sandbox(cast(Connection, connection), os.getpid())
+            yield Sandbox(cast(Connection, connection), os.getpid(), on_printed)
         return
     if sys.platform == "linux":
         context = get_context("forkserver")
@@ -157,14 +173,15 @@ def sandbox(work: Work, *arguments: Any, cpu_s: int = CPU_S) -> Iterator[Sandbox
     else:
         context = get_context("spawn")  # a second slower
     ours, theirs = context.Pipe()
+    unreadable = "" if course is None else str(course.resolve())
     process = context.Process(
-        target=run_with_limits, args=(theirs, cpu_s, work, *arguments), daemon=True
+        target=run_with_limits, args=(theirs, cpu_s, unreadable, work, *arguments), daemon=True
     )
     process.start()
     theirs.close()
     try:
         assert process.pid is not None, "a started process must have a pid"
-        yield Sandbox(ours, process.pid)
+        yield Sandbox(ours, process.pid, on_printed)
     finally:
         ours.close()
         process.kill()

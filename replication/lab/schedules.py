@@ -1,21 +1,31 @@
 """Checks a lab's invariants on random schedules, and shrinks a schedule that violates one."""
 
 from collections.abc import Callable, Iterator, Sequence
-from random import Random
 from types import ModuleType
 
 import msgspec
 
-from replication.lab.catalogue import Schedules
+from replication.lab.check_files import describe_check_error, reporting_errors
+from replication.lab.crash_points import CRASH_HINT
 from replication.lab.diagnosis import PartFailure
-from replication.lab.events import Run, Violation, read_run
-from replication.lab.fault_model import CRASH_HINT, OUTAGE_TEXT
+from replication.lab.events import Run, Violation, join_names, read_run
 from replication.lab.sandbox import Sandbox, SubmissionError
-from replication.lab.scheduler import Schedule, ScheduleOutput
+from replication.lab.scheduling.scheduler import ScheduleOutput
+from replication.lab.scheduling.search import Search
+from replication.lab.scheduling.stepped_cluster import Action, RawEvent, Schedule
+from replication.lab.system_model import OUTAGE_MS, OUTAGE_TEXT
+from replication.protocol import MILLISECOND_NS
 
 Invariant = Callable[[Run, ModuleType], None]
 FIELDS_HINT = "Does each field of your messages mean what the starter says? Are they in order?"
 SHRINK_EVENTS_MAX = 30_000  # in all attempts together: about a second
+SHORTER_ATTEMPTS = 80
+SHORT_ACTIONS = 12
+_CLOCK_FREEDOMS = {
+    "clock-origins": "The replicas' clocks had different origins",
+    "equal-timestamps": "The wall clocks were so coarse that they stood still between steps",
+}
+_PLAIN_FIELDS = {"wait_ns": 0, "wall_offset_ns": None, "is_early": False, "crash": 0, "data": None}
 
 
 class ScheduleChecker:
@@ -26,8 +36,15 @@ class ScheduleChecker:
     ) -> None:
         self._process, self._invariants, self._starter = process, invariants, starter
         self._event_count = 0
+        self._check_error = ""
+        self._is_shrunk = False
 
-    def check(self, schedule: Schedule) -> PartFailure | None:
+    def explore(self, search: Search) -> PartFailure | None:
+        """Return the first violation in the schedules of ``search``, or None."""
+        failures = (self.check(schedule, search) for schedule in search.schedules())
+        return next(filter(None, failures), None)
+
+    def check(self, schedule: Schedule, search: Search | None = None) -> PartFailure | None:
         """Return the earliest violation in ``schedule`` with the actions up to it, or None."""
         self._process.send(schedule)
         try:
@@ -36,11 +53,15 @@ class ScheduleChecker:
         except SubmissionError as error:
             return PartFailure(str(error))
         self._event_count += len(output.events)
+        if search is not None:
+            search.record(schedule, output, run)
         earliest = min(self._violations(run), key=lambda found: found[0].event.index, default=None)
         if earliest is not None:
             violation, invariant = earliest
             last = output.events[violation.event.index]
-            message = str(violation) + _describe_faults(output, violation.event.index)
+            message = str(violation) + _describe_faults(
+                schedule, output, violation.event.index, self._is_shrunk
+            )
             hint = violation.hint or " ".join((invariant.__doc__ or "").split())
             if any(event.crash for event in output.events[: violation.event.index + 1]):
                 hint = f"{CRASH_HINT} {hint}"
@@ -48,11 +69,12 @@ class ScheduleChecker:
             message, last, hint = output.error, output.events[-1], ""
         else:
             return PartFailure(output.error, printed=output.printed) if output.error else None
-        actions = [action for action in output.actions if action.id <= last.action]
+        actions = _actions_until(output, last)
         return PartFailure(
             message,
             hint=hint,
             printed=output.printed,
+            check_error=self._check_error,
             schedule=msgspec.structs.replace(schedule, actions=actions),
         )
 
@@ -69,10 +91,12 @@ class ScheduleChecker:
 
     def _find_violation(self, invariant: Invariant, run: Run) -> Violation | None:
         try:
-            invariant(run, self._starter)
+            with reporting_errors(invariant, except_for=(Violation, LookupError)):
+                invariant(run, self._starter)
         except Violation as violation:
             return violation
-        except LookupError:
+        except LookupError as error:
+            self._check_error = describe_check_error(invariant, error)
             message = "a message refers to a term, an entry or a write that does not exist"
             return Violation(run.events[-1], message, FIELDS_HINT)
         return None
@@ -82,6 +106,7 @@ class ScheduleChecker:
 
         Removes ever shorter runs of consecutive actions, as in delta debugging.
         """
+        failure = self._find_shorter(failure)
         assert failure.schedule is not None, "only a schedule can be shrunk"
         schedule, actions = failure.schedule, failure.schedule.actions or []
         length = max(1, len(actions) // 2)
@@ -99,24 +124,77 @@ class ScheduleChecker:
             if length == 1 and len(actions) == before:
                 break
             length = max(1, length // 2)
+        failure = self._simplify(failure)
+        assert failure.schedule is not None, "a failure with the same hint has a schedule"
+        self._is_shrunk = True
+        described = self.check(failure.schedule)
+        return described if described is not None and described.schedule else failure
+
+    def _find_shorter(self, failure: PartFailure) -> PartFailure:
+        """Return the same failure from the shortest of some other schedules with these freedoms.
+
+        Removing an action changes all later terms and log indexes, so a late failure hardly
+        shrinks.
+        """
+        for seed in range(SHORTER_ATTEMPTS):
+            assert failure.schedule is not None, "a failure with the same hint has a schedule"
+            length = len(failure.schedule.actions or ()) - 2
+            if length < SHORT_ACTIONS or self._event_count > SHRINK_EVENTS_MAX // 3:
+                break
+            fields = {"seed": seed, "length": length, "branches": (), "actions": None}
+            found = self.check(msgspec.structs.replace(failure.schedule, **fields))
+            if found is not None and found.schedule and found.hint == failure.hint:
+                failure = found
+        return failure
+
+    def _simplify(self, failure: PartFailure) -> PartFailure:
+        """Remove each kind of fault from the schedule, if the failure does not depend on it."""
+        for fault in (*_CLOCK_FREEDOMS, *_PLAIN_FIELDS):
+            assert failure.schedule is not None, "a failure with the same hint has a schedule"
+            plain = _without(failure.schedule, fault)
+            found = None if plain == failure.schedule else self.check(plain)
+            if found is not None and found.schedule and found.hint == failure.hint:
+                failure = found
         return failure
 
 
-def _describe_faults(output: ScheduleOutput, index: int) -> str:
-    """Return sentences on a crash within a step and on a pause that preceded event ``index``."""
-    last, text = output.events[index], ""
+def _without(schedule: Schedule, fault: str) -> Schedule:
+    """Return ``schedule`` without a freedom of its clocks, or a field of all its actions."""
+    if fault in _CLOCK_FREEDOMS:
+        freedoms = tuple(freedom for freedom in schedule.freedoms if freedom != fault)
+        return msgspec.structs.replace(schedule, freedoms=freedoms)
+    plain = {fault: _PLAIN_FIELDS[fault]}
+    actions = [msgspec.structs.replace(action, **plain) for action in schedule.actions or ()]
+    return msgspec.structs.replace(schedule, actions=actions)
+
+
+def _actions_until(output: ScheduleOutput, last: RawEvent) -> list[Action]:
+    """Return the actions up to that of the event ``last``. A step of healing needs them all."""
+    ids = [action.id for action in output.actions]
+    if last.action == 0:  # the first start of a replica
+        return []
+    return output.actions[: ids.index(last.action) + 1] if last.action in ids else output.actions
+
+
+def _describe_faults(
+    schedule: Schedule, output: ScheduleOutput, index: int, is_shrunk: bool
+) -> str:
+    """Return sentences on the less obvious faults that preceded event ``index``.
+
+    Most faults of a schedule do not matter until it is shrunk, so only a few are named before.
+    """
+    last, sentences = output.events[index], []
+    actions = _actions_until(output, last)
     crashes = [e.crash for e in output.events[: index + 1] if e.crash and e.node == last.node]
     if crashes:
-        text += f". {last.node} had crashed {crashes[-1]}"
-    if any(action.pause and action.id <= last.action for action in output.actions):
-        text += f". Earlier, all replicas were paused for {OUTAGE_TEXT}: does anything expire?"
-    return text
-
-
-def draw_schedules(options: Schedules, seed: int, long_outages: bool = True) -> list[Schedule]:
-    """Return the schedules of ``seed``. The sandbox draws their actions as they run."""
-    rng = Random(seed)
-    return [
-        Schedule(rng.getrandbits(32), rng.choice(options.nodes), has_pauses=number >= options.count)
-        for number in range(options.count + options.paused * long_outages)
-    ]
+        sentences.append(f"{last.node} had crashed {crashes[-1]}")
+    if is_shrunk and any(action.wait_ns == OUTAGE_MS * MILLISECOND_NS for action in actions):
+        sentences.append(f"Earlier, all replicas were paused for {OUTAGE_TEXT}")
+    if last.is_late and last.kind != "timer":
+        sentences.append(f"{last.node} had paused, and its overdue timers had not fired yet")
+    stepped = {action.node for action in actions if action.wall_offset_ns is not None}
+    if is_shrunk and stepped:
+        sentences.append(f"The wall clock of {join_names(stepped)} was wrong")
+    if is_shrunk:
+        sentences += [text for name, text in _CLOCK_FREEDOMS.items() if name in schedule.freedoms]
+    return "".join(f". {sentence}" for sentence in sentences)

@@ -1,7 +1,7 @@
 """Scripted tests of one replica: feed it events and observe its messages and responses."""
 
-from collections.abc import Iterable, Iterator, Sequence
-from functools import reduce
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import lru_cache, reduce
 from itertools import count, islice, product
 from operator import or_
 from types import ModuleType
@@ -10,14 +10,15 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from replication.compat import old_names, with_old_keywords, with_old_members
-from replication.lab.fault_model import OUTAGE_TEXT
 from replication.lab.sandbox import Sandbox, SubmissionError
 from replication.lab.submission import Answer, Command, ErrorResponse, StepOutput
+from replication.lab.system_model import OUTAGE_TEXT, REACTION_MS
 from replication.replica import Record, Value
 
 MEMBERS = ("n1", "n2", "n3", "n4", "n5")
 SentMessages = list[tuple[str, Record]]  # (to, message)
 SEQUENCES_PER_BATCH = 50
+POLL_MS = 10
 TRACE_PREFIX = "Steps: "  # starts the list of steps in a failure message
 
 
@@ -82,11 +83,12 @@ def step_sequences(steps: Sequence[Step], most: int) -> Iterator[tuple[Step, ...
         yield from product(steps, repeat=length)
 
 
+@lru_cache(maxsize=4)
 def message_decoder(lab: ModuleType) -> "msgspec.msgpack.Decoder[Record]":
     """Return a decoder for the message types that the starter module ``lab`` defines."""
     classes = [value for value in vars(lab).values() if isinstance(value, type)]
     records = [cls for cls in classes if issubclass(cls, Record) and cls is not Record]
-    return msgspec.msgpack.Decoder(reduce(or_, records))
+    return msgspec.msgpack.Decoder(reduce(or_, records or [Value]))
 
 
 class HintedFailure(AssertionError):
@@ -167,6 +169,21 @@ class ScriptedNode:
         """Return whether a request succeeded; an error response does not count."""
         return request in self.answers and not isinstance(self.answers[request], ErrorResponse)
 
+    def wait_until(self, condition: Callable[[], object]) -> bool:
+        """Return whether ``condition`` holds now, or within the time that a replica has to react.
+
+        Use it for whatever a solution must do, but need not do at once.
+        """
+        for _ in range(REACTION_MS // POLL_MS):
+            if condition():
+                return True
+            self.advance_time(POLL_MS)
+        return bool(condition())
+
+    def succeeds(self, request: int) -> bool:
+        """Return whether a request has succeeded, or does so in the time allowed for a response."""
+        return self.wait_until(lambda: self.has_succeeded(request))
+
     def has_refused(self, request: int) -> bool:
         """Return whether the replica has refused a request, which then had no effect."""
         return self.answers.get(request) == ErrorResponse("NotLeader")
@@ -180,7 +197,7 @@ class ScriptedNode:
         return self._run_step("start")
 
     def crashes(self, step: Step) -> Iterator[SentMessages]:
-        """Crash the replica after ``step``, and then at each point within it (``fault_model``).
+        """Crash the replica after ``step``, and then at each point within it (``crash_points``).
 
         Each time, yields the messages sent before the crash, once the replica has restarted. Every
         attempt starts from the state that the replica has at this call, as does the next step.
@@ -198,8 +215,8 @@ class ScriptedNode:
     def outages(self) -> Iterator[str]:
         """Keep the replica down for years, and then isolated; yield a description after each.
 
-        Both start from the state that the replica has at this call. Yields nothing in a course
-        whose twist asks for a time limit.
+        Both start from the state that the replica has at this call. Yields nothing if the lab
+        assumes that there are no long outages.
         """
         setup = self._setup_steps
         for command, state in (("start_late", "down"), ("isolate", "isolated")):

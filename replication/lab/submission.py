@@ -11,11 +11,13 @@ import signal
 import sys
 from collections.abc import Callable, Generator, Mapping, Sequence
 from copy import copy
+from functools import partial
 from importlib.abc import InspectLoader
 from importlib.machinery import ModuleSpec
 from multiprocessing.connection import Connection
 from pathlib import PurePath
 from random import Random
+from sysconfig import get_path
 from types import CodeType, ModuleType
 from typing import Any, NoReturn
 
@@ -25,7 +27,8 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication import protocol as seam
 from replication.errors import OperationError
 from replication.history import History
-from replication.lab.fault_model import OUTAGE_MS, crash_points
+from replication.lab.crash_points import crash_points
+from replication.lab.system_model import OUTAGE_MS
 from replication.plan.hardware import DiskSettings
 from replication.plan.scenario import make_plan, read_scenario
 from replication.portability import die_with_launcher, limit_cpu_time, limit_memory
@@ -54,6 +57,14 @@ PUNCTUAL_TIMERS = 2_000  # fire on time in a long isolation, to exhaust a limit 
 MEMORY_BYTES = 1 << 30
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 _READABLE = (".py", ".pyc", ".so", "entry_points.txt", "METADATA")  # to import and find backends
+_ROOT = PurePath(__file__).parents[2]
+_INSTALLED = tuple(
+    os.path.join(os.path.realpath(folder), "")
+    for folder in (
+        *map(get_path, ("stdlib", "purelib", "platlib")),
+        *(str(_ROOT / package) for package in ("replication", "leader", "leaderless")),
+    )
+)
 _FORBIDDEN_EVENTS = (
     *("os.", "subprocess.", "socket.", "shutil.", "ctypes.", "signal."),
     *("_winapi.", "winreg.", "msvcrt."),
@@ -222,11 +233,14 @@ def _shared_state_error(source: Source, backend: seam.Backend) -> str:
     )
 
 
-def run_with_limits(connection: Connection, seconds: int, work: Work, *arguments: Any) -> NoReturn:
+def run_with_limits(
+    connection: Connection, seconds: int, course: str, work: Work, *arguments: Any
+) -> NoReturn:
     """Call ``work(connection, *arguments)`` with CPU, memory and file access restricted, and exit.
 
     If it raises an exception or uses more than ``seconds`` of CPU time, the response has only the
-    fields ``error`` and ``printed``. So all fields of a response type need defaults.
+    fields ``error`` and ``printed``. So all fields of a response type need defaults. No file in
+    the folder ``course`` is readable, since it may be a solution or a private check.
     """
     die_with_launcher()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the grader decides what Ctrl-C means
@@ -242,7 +256,7 @@ def run_with_limits(connection: Connection, seconds: int, work: Work, *arguments
     os.dup2(null, 1)
     os.dup2(null, 2)
     sys.stdout = sys.stderr = OUTPUT_BUFFER
-    sys.addaudithook(_audit_hook)
+    sys.addaudithook(partial(_audit_hook, os.path.join(course, "") if course else ""))
     try:
         if (server := work(connection, *arguments)) is not None:
             next(server)
@@ -265,11 +279,15 @@ def describe_error(error: BaseException) -> str:
     return f"{type(error).__name__}: {error}".removesuffix(": ") + format_error_location(error)
 
 
-def _audit_hook(event: str, arguments: tuple[Any, ...]) -> None:
+def _audit_hook(course: str, event: str, arguments: tuple[Any, ...]) -> None:
     """Audit hook that rejects operations a protocol does not need. Hooks cannot be removed."""
     if event == "open":
         path, _, flags = arguments
         allowed = str(path).endswith(_READABLE) and not flags & _WRITING
+        if allowed and course:  # it may contain a virtual environment or this package
+            real = os.path.realpath(str(path))
+            is_installed = real.startswith(_INSTALLED) or not real.endswith((".py", ".pyc"))
+            allowed = is_installed or not real.startswith(course)
         event = f"open {path}"
     else:
         allowed = event in _ALLOWED_EVENTS or not event.startswith(_FORBIDDEN_EVENTS)

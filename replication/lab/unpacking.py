@@ -7,21 +7,12 @@ import hashlib
 import re
 import unicodedata
 from collections.abc import Collection, Sequence
-from functools import cache
 from pathlib import Path, PurePosixPath
 
 from replication.errors import ConfigError
 from replication.lab.archives import ARCHIVES, format_limit, list_files
-from replication.lab.catalogue import (
-    ANSWERS,
-    FORMAT,
-    LOCK,
-    Lab,
-    Task,
-    all_labs,
-    find_lab,
-    find_task,
-)
+from replication.lab.catalogue import ANSWERS, FORMAT, LOCK, Lab, Task, find_task
+from replication.lab.courses import Course
 from replication.lab.legacy.metrics import LAST_FORMAT_WITH_TOLERANCE
 from replication.lab.student_toml import read_student_toml
 from replication.ownership import OutputFolder, Recogniser, require_own
@@ -77,7 +68,9 @@ def _strip_extension(name: str) -> str:
     return name[: -len(extension)] if extension else PurePosixPath(name).stem
 
 
-def unpack(submission: Path, folder: Path, is_unlisted_own: Recogniser = lambda _: False) -> str:
+def unpack(
+    submission: Path, folder: Path, course: Course, is_unlisted_own: Recogniser = lambda _: False
+) -> str:
     """Copy the lab files from a submitted archive, directory or file into ``folder``.
 
     The files may be nested at any depth. They replace those of an earlier submission. Returns an
@@ -85,25 +78,25 @@ def unpack(submission: Path, folder: Path, is_unlisted_own: Recogniser = lambda 
     ``OutputFolder``.
     """
     try:
-        files, problem = _select_lab_files(submission), ""
+        files, problem = _select_lab_files(submission, course), ""
     except ConfigError as error:
         files, problem = {}, error.problems[0]
     output = OutputFolder(folder, is_unlisted_own)
     # A file that stayed would be graded as part of the submission.
-    others = [name for name in _lab_file_names() if name not in files]
+    others = [name for name in _lab_file_names(course) if name not in files]
     require_own(folder, others, output.owns)
     output.write(files, [folder / name for name in others])
     return problem
 
 
-def _select_lab_files(submission: Path) -> dict[str, bytes]:
+def _select_lab_files(submission: Path, course: Course) -> dict[str, bytes]:
     """Return the contents of a submission's lab files by name; raise ConfigError if it has none."""
     best: dict[str, tuple[tuple[bool, int], bytes | None]] = {}  # rank, and contents unless too big
     sources: list[bytes] = []  # of the first two other Python files
-    others, skip_reason = set(), ""
+    others, skip_reason, wanted = set(), "", _lab_file_names(course)
     for file in list_files(submission):
         fits = file.size <= FILE_BYTES_MAX
-        if name := _match_lab_file(file.name):
+        if name := _match_lab_file(file.name, wanted):
             # Prefer an exact name, then the shallowest path, then the last one.
             rank = (file.name == name, -file.path.count("/"))
             if name not in best or rank >= best[name][0]:
@@ -117,7 +110,7 @@ def _select_lab_files(submission: Path) -> dict[str, bytes]:
         raise ConfigError([describe_oversized_file(oversized[0])])
     if files:
         return files
-    if len(sources) == 1 and (lab := _guess_lab_from_source(sources[0].decode(errors="replace"))):
+    if len(sources) == 1 and (lab := _guess_lab_from_source(sources[0], course)):
         return {lab.file: sources[0]}
     has = f"has only {', '.join(sorted(others)[:3])}" if others else "is empty"
     subject = f"{submission.name} {has}" if submission.is_dir() else submission.name
@@ -129,38 +122,37 @@ def describe_oversized_file(name: str) -> str:
     return f"{name} is larger than the limit of {format_limit(FILE_BYTES_MAX)} for a lab file"
 
 
-@cache
-def _lab_file_names() -> tuple[str, ...]:
-    return (LOCK, *dict.fromkeys(name for lab in all_labs() for name in lab.files))
+def _lab_file_names(course: Course) -> tuple[str, ...]:
+    return (LOCK, *dict.fromkeys(name for lab in course.labs for name in lab.files))
 
 
-def _match_lab_file(name: str) -> str:
+def _match_lab_file(name: str, lab_files: Sequence[str]) -> str:
     """Return the expected lab file name that ``name`` resembles, or "" if there is none.
 
     For example, "ada_quorum (1).py" matches "quorum.py".
     """
     name = name[-_NAME_BYTES_MAX:].lower()
-    for wanted in _lab_file_names():
+    for wanted in lab_files:
         stem, _, extension = wanted.partition(".")
         if stem in name and re.search(rf"(^|[^a-z]){stem}([ _-]*\(?\d+\)?)?\.{extension}\Z", name):
             return wanted
     return ""
 
 
-def _guess_lab_from_source(text: str) -> Lab | None:
-    """Return the first lab whose starter's classes are all defined in ``text``, or None."""
-    classes = {*_CLASS.findall(text)}
-    for lab in all_labs():
+def _guess_lab_from_source(source: bytes, course: Course) -> Lab | None:
+    """Return the first lab whose starter's classes are all defined in ``source``, or None."""
+    classes = {*_CLASS.findall(source.decode(errors="replace"))}
+    for lab in course.labs:
         if not lab.is_experiment:
-            starter_classes = {*_CLASS.findall(lab.starter.read_text(encoding="utf-8"))}
+            starter_classes = {*_CLASS.findall(lab.starter_text())}
             if starter_classes <= classes:
                 return lab
     return None
 
 
-def _guess_lab_from_files(folder: Path) -> Lab | None:
+def _guess_lab_from_files(folder: Path, course: Course) -> Lab | None:
     """Guess the lab from the files in ``folder``; return None unless exactly one lab matches."""
-    labs = [lab for lab in all_labs() if (folder / lab.file).is_file()]
+    labs = [lab for lab in course.labs if (folder / lab.file).is_file()]
     if len(labs) > 1 and all(lab.is_experiment for lab in labs):
         answers = read_student_toml(folder / ANSWERS).keys()
         labs = [lab for lab in labs if answers & _question_names(lab)]
@@ -173,15 +165,15 @@ def _question_names(lab: Lab) -> set[str]:
     return {question.name for part in lab.part for question in part.question}
 
 
-def infer_task(folder: Path) -> tuple[Task | str, str]:
+def infer_task(folder: Path, course: Course) -> tuple[Task | str, str]:
     """Return a submission's assignment or an error message, and a note for the lecturer or ""."""
     try:
         if (task := find_task(folder)) is None:
-            if (lab := _guess_lab_from_files(folder)) is None:
+            if (lab := _guess_lab_from_files(folder, course)) is None:
                 message = f"{LOCK} is missing, and the files do not match exactly one lab"
                 return message, ""
-            task = Task(lab.name, folder.name, format=1)
-        asks = ANSWERS in find_lab(task.lab).files
+            task = Task(lab.name, folder.name, format=1 if course.is_built_in else FORMAT)
+        asks = ANSWERS in course.lab_of(task).files
     except ConfigError as error:
         return error.problems[0], ""
     notes = []
@@ -196,7 +188,9 @@ def infer_task(folder: Path) -> tuple[Task | str, str]:
     return task, "; ".join(notes)
 
 
-def find_shared_locks(folders: Sequence[Path]) -> tuple[dict[str, str], dict[str, str]]:
+def find_shared_locks(
+    folders: Sequence[Path], course: Course
+) -> tuple[dict[str, str], dict[str, str]]:
     """Find submissions that have the same ``lab.lock``, and so claim the same student's assignment.
 
     Returns two mappings, both keyed by submission name. The first has an error message for each
@@ -206,7 +200,7 @@ def find_shared_locks(folders: Sequence[Path]) -> tuple[dict[str, str], dict[str
     """
     holders: dict[Task, list[str]] = {}
     for folder in folders:
-        task, _ = infer_task(folder)
+        task, _ = infer_task(folder, course)
         if isinstance(task, Task) and task.student:
             holders.setdefault(Task(task.lab, task.student, task.course), []).append(folder.name)
     borrowed, duplicates = {}, {}

@@ -14,7 +14,8 @@ from replication.addons.engines.install.packages import find_installation
 from replication.batch.runs import PlannedRun
 from replication.cli import ExitCode, main
 from replication.cli.commands import MAIN_COMMANDS
-from replication.lab.catalogue import all_labs, read_task
+from replication.lab.catalogue import read_task
+from replication.lab.courses import all_labs
 from replication.plan.load import find_scenario
 from replication.plan.plan import Plan
 from replication.report.storage.run_directory import PAGE, create, write_reports

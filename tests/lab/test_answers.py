@@ -1,12 +1,15 @@
 """Answers are checked against a cheaper run that has the same results as the student's run."""
 
 import os
+import re
 from dataclasses import fields, replace
+from pathlib import Path
 
 import pytest
 
 from replication import api
 from replication.lab import answers
+from replication.lab.catalogue import FORMAT
 from replication.plan.metrics import metric_path
 from replication.simulation.world import World
 from tests.support.labs import LABS
@@ -81,3 +84,33 @@ def test_a_decimal_comma_is_not_a_thousands_separator(
     typed: str, reported: str, is_equal: bool
 ) -> None:
     assert (answers._normalize_number(typed) == answers._normalize_number(reported)) is is_equal
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("lock_format", [1, FORMAT])
+def test_no_message_contains_the_correct_answer(lock_format: int) -> None:
+    lab, seed = LABS[0], 5
+    for question in (question for part in lab.part for question in part.question):
+        correct = answers.correct_answer(question, lab, seed)
+        secrets = [
+            text for text in ([correct] if isinstance(correct, str) else correct) if text != "0"
+        ]
+        for wrong in (
+            [1],
+            "77777",
+            {"equals": 77777},
+            {"above": "70s", "below": "80s"},
+            ["a", "b"],
+        ):
+            message = answers.check_answer(question, {question.name: wrong}, lab, seed, lock_format)
+            assert message, (question.name, wrong)
+            assert [text for text in secrets if text in message] == []
+
+
+@pytest.mark.long
+def test_report_of_lab_1_links_to_a_violation_that_answers_its_last_question(tmp_path) -> None:
+    [question] = LABS[0].part[-1].question
+    run = api.simulate(api.load_scenario(question.scenario), seed=5, runs=tmp_path)
+    page = Path(run.folder, "report.html").read_text()
+    [anchor] = re.findall(r'href="#([\w-]+)">See the first anomaly', page)
+    assert anchor == "witness-leaderless-linearizability-1"

@@ -13,14 +13,15 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.cli import main
 from replication.lab import checker
-from replication.lab.answers import analyse_side, check_answer
-from replication.lab.catalogue import Lab, Question, Task, Twist, find_lab, render_guide
+from replication.lab.answers import check_answer, correct_answer
+from replication.lab.catalogue import Lab, Question, Task, Twist
 from replication.lab.checker import PartResult, check_lab
+from replication.lab.courses import find_lab
 from replication.lab.diagnosis import ELECTION_HINT, PartFailure
 from replication.lab.scripted import TRACE_PREFIX
+from replication.lab.sheets import render_guide
 from replication.lab.submission import OUT_OF_TIME
 from replication.plan.load import load_scenario
 from replication.plan.units import toml_value
@@ -57,23 +58,10 @@ def check_submission(
         written = text if name == lab.file else read_solution(lab, name)
         for question in (asked for part in task.parts(lab) for asked in part.question):
             if (open_answer := f'{question.name} = "measured"') in written:
-                answer = toml_value(measured_answer(question, lab, seed))
+                answer = toml_value(correct_answer(question, lab, seed))
                 written = written.replace(open_answer, f"{question.name} = {answer}")
         (folder / name).write_text(written)
     return check_lab(lab, task, folder, **options)
-
-
-def measured_answer(question: Question, lab: Lab, seed: int) -> str | list[str]:
-    """Return the answer to a question, as the run with this seed reports it."""
-    own = lab.folder / question.scenario
-    scenario = str(own) if own.with_name(own.name.partition(":")[0]).is_file() else own.name
-    side, history = analyse_side(scenario, question.side, seed)
-    if question.write:
-        by_index = {op.index: op.write_id for op in history.operations}
-        proof = side.findings[question.check].witnesses[0].operations
-        return [*filter(None, map(by_index.get, proof))][:2]
-    name = question.measure or f"{question.check}-violations"
-    return format_metric(name, metric_value(side, name))
 
 
 @pytest.mark.parametrize("lab", CODING_LABS, ids=lambda lab: lab.name)
@@ -241,11 +229,17 @@ def test_answers_copied_from_the_output_are_accepted(
         "raft-outage": r"Raft was unavailable for writes for (\S+ ms)",
         "dynamo-outage": r"Dynamo had (no outage)",
         "dynamo-p99": r"Write latency during the fault, p99\D+\S+ m?s\D+(\S+ m?s)",
+        "raft-acknowledged": r"Acknowledged writes (\d+)",
+        "dynamo-acknowledged": r"Acknowledged writes \d+ (\d+)",
+        "raft-lost": r"Acknowledged writes lost (\d+)",
+        "dynamo-lost": r"Acknowledged writes lost \d+ (\d+)",
+        "raft-order": r"Linearizability violations (\d+)",
+        "dynamo-order": r"Linearizability violations \d+ (\d+)",
     }.items():
         match = re.search(pattern, output)
         assert match, output
         answers.write_text(answers.read_text().replace(f'{name} = ""', f'{name} = "{match[1]}"'))
-    assert command("lab", "check").startswith("2 of 5 points")
+    assert command("lab", "check").startswith("4 of 5 points")
 
 
 @pytest.mark.long
@@ -254,10 +248,8 @@ def test_no_outage_has_several_spellings_and_is_wrong_for_raft(answer: str | int
     lab = LABS[0]
     raft, dynamo = (part.question[0] for part in lab.part[:2])
     seed = Task(lab.name, "ada").experiment_seed
-    assert check_answer(dynamo, {dynamo.name: answer}, lab.folder, seed) is None
-    assert "shows another value" in (
-        check_answer(raft, {raft.name: answer}, lab.folder, seed) or ""
-    )
+    assert check_answer(dynamo, {dynamo.name: answer}, lab, seed) is None
+    assert "shows another value" in (check_answer(raft, {raft.name: answer}, lab, seed) or "")
 
 
 @pytest.mark.long
@@ -289,7 +281,7 @@ def test_twist_is_solvable_and_rejects_the_published_solution(
         lab, apply_edits(read_solution(lab), edits), tmp_path, course, only=len(lab.part) + 1
     )
     assert solved.failure is None, solved.failure.message
-    if twist.expires:
+    if twist.assumes:
         text, task = apply_edits(read_solution(lab), edits), Task(lab.name, "ada", course)
         assert not [*failures(lab, text, task, ("script", "schedules"))]
 
@@ -307,7 +299,7 @@ CHOICES = [
 @pytest.mark.parametrize(("lab", "question"), CHOICES, ids=[asked.scenario for _, asked in CHOICES])
 def test_service_requirements_determine_the_correct_cluster(lab: Lab, question: Question) -> None:
     for side in Family:
-        problem = check_answer(question, {question.name: str(side)}, lab.folder, 1)
+        problem = check_answer(question, {question.name: str(side)}, lab, 1)
         assert (problem is None) is (side == question.side), problem
 
 

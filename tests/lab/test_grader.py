@@ -14,8 +14,9 @@ from click.testing import CliRunner
 
 from replication.cli import ExitCode, main
 from replication.lab import checker, grader, sandbox
-from replication.lab.catalogue import Lab, Task, all_labs, find_lab, read_task
+from replication.lab.catalogue import Lab, Task, read_task
 from replication.lab.checker import RESULTS, check_lab, read_source
+from replication.lab.courses import all_labs, built_in_course, find_lab, open_course
 from replication.lab.grader import Grade, grade, submit, write_grades
 from replication.lab.unpacking import (
     find_shared_locks,
@@ -168,8 +169,8 @@ COMPLETE_FILES = {"lab.lock": ADA, "quorum.py": SOLUTION}
 )
 def test_common_submission_formats_are_read(name: str, data: bytes, tmp_path: Path) -> None:
     (tmp_path / name).write_bytes(data)
-    assert unpack(tmp_path / name, tmp_path / "ada") == ""
-    task, guessed = infer_task(tmp_path / "ada")
+    assert unpack(tmp_path / name, tmp_path / "ada", built_in_course()) == ""
+    task, guessed = infer_task(tmp_path / "ada", built_in_course())
     assert isinstance(task, Task)
     assert (task.lab, task.student) == (QUORUMS.name, "ada")
     assert bool(guessed) == (not (tmp_path / "ada/lab.lock").is_file())
@@ -180,8 +181,8 @@ def test_common_submission_formats_are_read(name: str, data: bytes, tmp_path: Pa
 def test_answers_file_alone_identifies_its_student(tmp_path: Path) -> None:
     begin = ["lab", "start", "1", str(tmp_path / "lab"), "--student", "ada", "--course", "x"]
     assert CliRunner().invoke(main, begin).exit_code == 0
-    unpack(tmp_path / "lab/answers.toml", tmp_path / "Ada Lovelace")
-    task, note = infer_task(tmp_path / "Ada Lovelace")
+    unpack(tmp_path / "lab/answers.toml", tmp_path / "Ada Lovelace", built_in_course())
+    task, note = infer_task(tmp_path / "Ada Lovelace", built_in_course())
     assert task == Task("01-one-crash", "ada", "x")
     assert note == "no lab.lock: assumed to be 01-one-crash of ada"
 
@@ -197,9 +198,9 @@ def test_every_entry_in_the_folder_gets_a_row(tmp_path: Path) -> None:
         (tmp_path / name).write_bytes(b"?")
     (tmp_path / "ada.lovelace").mkdir()
     assert [*submission_names(tmp_path).values()] == ["Ada", "ada.lovelace", "ada-py", "report"]
-    reason = unpack(tmp_path / "report.pdf", tmp_path / "out")
+    reason = unpack(tmp_path / "report.pdf", tmp_path / "out", built_in_course())
     assert reason == "report.pdf: expected the zip of `replication lab submit`"
-    reason = unpack(tmp_path / "ada.lovelace", tmp_path / "out")
+    reason = unpack(tmp_path / "ada.lovelace", tmp_path / "out", built_in_course())
     assert reason == "ada.lovelace is empty: expected the zip of `replication lab submit`"
 
 
@@ -207,7 +208,7 @@ def test_resubmission_is_not_a_borrowed_lock(tmp_path: Path) -> None:
     folders = [tmp_path / name for name in ("Ada", "ada (late)", "bob")]
     for folder in folders:
         write_submission(folder, "ada", SOLUTION)
-    borrowed, repeat = find_shared_locks(folders)
+    borrowed, repeat = find_shared_locks(folders, built_in_course())
     assert [*borrowed] == ["bob"]
     assert repeat["Ada"] == "submitted more than once: see also ada (late)"
 
@@ -285,8 +286,8 @@ def test_script_reports_a_missing_message(tmp_path: Path) -> None:
 
 def test_answers_without_a_lock_are_matched_to_their_lab(tmp_path: Path) -> None:
     answers = TESTS / "earlier/daea6dd/lab/answers.toml"
-    unpack(answers, tmp_path / "mia")
-    task, note = infer_task(tmp_path / "mia")
+    unpack(answers, tmp_path / "mia", built_in_course())
+    task, note = infer_task(tmp_path / "mia", built_in_course())
     assert task == Task("06-table", "mia", format=1)
     assert "earlier version" in note
 
@@ -341,11 +342,11 @@ def test_grade_is_cached_until_its_course_version_or_submission_changes(
 
     def regrades(course: str | None = None) -> bool:
         graded.clear()
-        [*grade(tmp_path / "submissions", tmp_path / "grades", course, workers=1)]
+        [*grade(tmp_path / "submissions", tmp_path / "grades", open_course(course), workers=1)]
         return bool(graded)
 
     assert [regrades(), regrades(), regrades("winter"), regrades("winter")] == [1, 0, 1, 0]
-    [row] = grade(tmp_path / "submissions", tmp_path / "grades", "winter", workers=1)
+    [row] = grade(tmp_path / "submissions", tmp_path / "grades", open_course("winter"), workers=1)
     assert row.note == 'started with no course code, graded with "winter"'
     assert regrades()
     for change in (

@@ -5,7 +5,8 @@ import sys
 import pytest
 
 from replication.lab import sandbox
-from replication.lab.catalogue import Task, find_lab
+from replication.lab.catalogue import Task
+from replication.lab.courses import find_lab
 from tests.support.labs import failures, read_solution
 
 LAB = find_lab("5")

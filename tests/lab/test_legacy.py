@@ -7,7 +7,8 @@ import pytest
 
 from replication.errors import ConfigError
 from replication.lab.answers import analyse_side
-from replication.lab.catalogue import LOCK, Task, find_lab, read_task
+from replication.lab.catalogue import LOCK, Task, read_task
+from replication.lab.courses import find_lab
 from replication.plan.load import load_scenario
 from tests.support.released_runs import DIGESTS, digest
 

@@ -1,30 +1,36 @@
 """Random schedules: they replay, they shrink, and their failures name the steps."""
 
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from random import Random
+from typing import get_args
 
 import msgspec
 import pytest
 
 from replication.lab import checker
-from replication.lab.catalogue import COMMON_SEED, Task, find_lab
-from replication.lab.events import Violation, read_run
+from replication.lab.catalogue import COMMON_SEED, Task
+from replication.lab.check_files import import_course_file, import_starter, load_check_functions
+from replication.lab.courses import find_lab
+from replication.lab.events import Event, Operation, Run, Violation, read_run
 from replication.lab.explanation import explain_failure, write_failure_report
-from replication.lab.scheduler import Scheduler, run_actions
-from replication.lab.stepped_cluster import Action, SteppedCluster
+from replication.lab.scheduling.scheduler import run_schedule
+from replication.lab.scheduling.search import Search
+from replication.lab.scheduling.stepped_cluster import Action, Schedule, SteppedCluster
 from replication.lab.submission import Source
+from replication.lab.system_model import Freedom
+from replication.replica import Value
 from tests.support.labs import SOLUTIONS, apply_edits, known_bugs, read_solution
 
 PRIMARY, ELECTION = find_lab("primary"), find_lab("election")
-OPTIONS = msgspec.structs.replace(PRIMARY.part[-1].schedules, actions=150)
 
 
-def run(actions=None, seed=1):
-    backend = checker.import_course_file(SOLUTIONS / PRIMARY.name / "solution.py").backend
-    cluster = SteppedCluster(backend, OPTIONS, 5, seed)
-    drawn = Scheduler(cluster, OPTIONS, Random(seed)).actions()
-    return run_actions(cluster, drawn if actions is None else actions)
+def run(actions=None, seed=1, lab=PRIMARY, **fields):
+    backend = import_course_file(SOLUTIONS / lab.name / "solution.py").backend
+    freedoms = tuple({*get_args(Freedom)} - {*lab.model.assumes})
+    schedule = Schedule(seed, 5, freedoms, 150, has_leader=True, actions=actions, **fields)
+    return run_schedule(SteppedCluster(backend, schedule), schedule)
 
 
 def test_recorded_actions_replay_the_same_events() -> None:
@@ -36,7 +42,7 @@ def test_recorded_actions_replay_the_same_events() -> None:
 def test_any_sublist_of_a_schedule_delivers_only_messages_that_were_sent() -> None:
     rng = Random(1)
     output = run([action for action in run().actions if rng.random() < 0.8])
-    events = read_run(output, 5, checker.import_course_file(PRIMARY.starter)).events
+    events = read_run(output, 5, import_starter(PRIMARY)).events
     received = [event for event in events if event.cause is not None]
     assert received
     for event in received:
@@ -44,30 +50,46 @@ def test_any_sublist_of_a_schedule_delivers_only_messages_that_were_sent() -> No
         assert (event.node, event.message) in event.cause.sent
 
 
-def test_overdue_timer_fires_before_the_next_input() -> None:
-    """A lease may be a timer, so no input may reach a follower whose failover timer is due."""
-    elections = [Action(number, "timer", "n1") for number in (1, 2, 3)]  # at least 1,050 ms
-    events = run([*elections, Action(4, "read", "n2", key="k")]).events
-    assert [event.kind for event in events if event.node == "n2"] == ["start", "timer", "request"]
+@pytest.mark.parametrize(
+    ("is_early", "kinds"), [(False, ["timer", "request"]), (True, ["request"])]
+)
+def test_input_may_come_before_an_overdue_timer(is_early, kinds) -> None:
+    events = run([Action(1, "read", "n2", key="k", wait_ns=10**9, is_early=is_early)]).events
+    assert [event.kind for event in events[5:]] == kinds
+    assert events[5].is_late
 
 
-def test_only_graders_get_a_hidden_schedule_seed() -> None:
-    ada, bob = (Task(ELECTION.name, name) for name in ("ada", "bob"))
-    assert ada.schedule_seeds(4) == bob.schedule_seeds(4) == [COMMON_SEED]
-    hidden = [task.schedule_seeds(4, key) for task in (ada, bob) for key in ("one", "other")]
-    assert {first for first, _ in hidden} == {COMMON_SEED}
-    assert len({second for _, second in hidden}) == 4
+def test_branch_repeats_a_schedule_up_to_its_point_and_then_differs() -> None:
+    trunk, branch = run().actions, run(branches=((60, 7),)).actions
+    assert trunk[:60] == branch[:60]
+    assert trunk[60:] != branch[60:]
+
+
+def test_search_branches_only_from_schedules_that_it_has_seen() -> None:
+    options = msgspec.structs.replace(ELECTION.part[-1].schedules, count=20, actions=60)
+    search, starter, seen = Search(ELECTION, options, 1), import_starter(ELECTION), []
+    backend = import_course_file(SOLUTIONS / ELECTION.name / "solution.py").backend
+    for schedule in search.schedules():
+        if schedule.branches:
+            assert (schedule.seed, schedule.branches[:-1]) in seen
+        output = run_schedule(SteppedCluster(backend, schedule), schedule)
+        search.record(schedule, output, read_run(output, schedule.size, starter))
+        seen.append((schedule.seed, schedule.branches))
+    assert any(branches for _, branches in seen)
+
+
+def test_only_graders_get_hidden_schedule_seeds() -> None:
+    ada, bob, part = Task(ELECTION.name, "ada"), Task(ELECTION.name, "bob"), ELECTION.part[3]
+    assert ada.schedule_seeds(4, part) == bob.schedule_seeds(4, part) == [COMMON_SEED]
+    seeds = [task.schedule_seeds(4, part, key) for task in (ada, bob) for key in ("one", "other")]
+    assert {first for first, *_ in seeds} == {COMMON_SEED}
+    assert len({seed for _, *hidden in seeds for seed in hidden}) == 4 * part.schedules.hidden
 
 
 def test_invariant_rejects_a_forged_second_vote() -> None:
-    lab = checker.import_course_file(ELECTION.starter)
-    backend = checker.import_course_file(SOLUTIONS / ELECTION.name / "solution.py").backend
-    options = ELECTION.part[-1].schedules
-    cluster = SteppedCluster(backend, options, 5, 1)
-    honest = read_run(
-        run_actions(cluster, Scheduler(cluster, options, Random(1)).actions()), 5, lab
-    )
-    one_vote_per_term, *_ = checker.load_check_functions(ELECTION.folder / "invariants.py")
+    lab = import_starter(ELECTION)
+    honest = read_run(run(lab=ELECTION, key_count=0), 5, lab)
+    one_vote_per_term, *_ = load_check_functions(ELECTION.path("election.py"))
     one_vote_per_term(honest, lab)
     voting = next(event for event in honest.events if event.sent_of(lab.Vote))
     [(_, vote)] = voting.sent
@@ -119,8 +141,32 @@ def test_nonsense_fails_with_a_one_line_reason(edit: tuple[str, str], reason: st
     assert reason in checker.run_schedules(lab, lab.part[-1], source, COMMON_SEED).message
 
 
-@pytest.mark.long
-def test_coordinator_may_use_either_of_two_replies_from_one_replica() -> None:
-    """In seed 3, a home node answers a duplicated read twice, and the older value arrives last."""
-    lab = find_lab("repair")
-    assert checker.run_schedules(lab, lab.part[-1], Source(lab.file, read_solution(lab)), 3) is None
+@pytest.mark.parametrize(
+    ("operations", "is_linearizable"),
+    [
+        ("w1 ok1 r ok=1", True),
+        ("w1 ok1 r ok=0", False),
+        ("w1 r ok=1 r ok=0", False),
+        ("w1 r ok=0 r ok=1", True),
+        ("w1 w2 ok2 r ok=1", True),
+        ("w1 ok1 w2 ok2 r ok=1", False),
+        ("w1 w2 r ok=2 r ok=1 r ok=2", False),
+        ("w1 ok1 r w2 ok2 ok=1", True),
+    ],
+)
+def test_linearizability_invariant_on_small_histories(operations, is_linearizable) -> None:
+    """``w1`` begins write 1, ``ok1`` acknowledges it, and ``ok=1`` ends the last read with it."""
+    values = {str(number): Value(b"same", "c", number) for number in (1, 2)}
+    events, started = [], {}
+    for index, word in enumerate(operations.split()):
+        event = Event(index, "n1", "request", index, index, False, "leader", "n1", {})
+        if word.startswith("ok"):
+            event.answered = [started["r" if "=" in word else f"w{word[-1]}"]]
+            event.answered[0].returned = [values[word[-1]]] if word[2:] in ("=1", "=2") else []
+        else:
+            kind, value = "read" if word == "r" else "write", values.get(word[-1])
+            event.request = started[word] = Operation(kind, "k", "n1", index, value, None)
+        events.append(event)
+    check, *_ = load_check_functions(PRIMARY.path("linearizability.py"))
+    with nullcontext() if is_linearizable else pytest.raises(Violation):
+        check(Run(("n1",), events, []), None)

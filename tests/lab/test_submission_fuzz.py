@@ -22,7 +22,7 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.lab import answers, catalogue, checker, grader
-from replication.lab.catalogue import all_labs
+from replication.lab.courses import all_labs
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family

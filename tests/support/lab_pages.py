@@ -2,7 +2,9 @@
 
 from collections.abc import Iterator
 
-from replication.lab.catalogue import Lab, all_labs, render_guide
+from replication.lab.catalogue import Lab
+from replication.lab.courses import all_labs
+from replication.lab.sheets import render_guide, render_sheet
 
 MARK = "<!-- Generated from {} by tests/support/manual.py. -->"
 
@@ -28,7 +30,7 @@ def lab_rows() -> Iterator[str]:
 
 
 def _instructions(lab: Lab) -> Iterator[str]:
-    title, _, body = (lab.folder / "README.md").read_text(encoding="utf-8").partition("\n")
+    title, _, body = render_sheet(lab).partition("\n")
     yield f"# Lab {lab.number}: {title.removeprefix('# ')}\n"
     yield f"```\nreplication lab start {lab.number} --student YOUR-ID\n```\n"
     seed = " Your copy has your own seed in place of `SEED`." if "{seed}" in body else ""
@@ -36,7 +38,7 @@ def _instructions(lab: Lab) -> Iterator[str]:
     yield "[Labs](../labs.md) explains how to check and submit your work."
     yield _with_seed(body)
     if lab.twist:
-        yield "## Your task\n"
+        yield "## Twists\n"
         chooser = "Your student id" if lab.is_experiment else "A course code (`--course`)"
         tasks = "one of these additional tasks" if len(lab.twist) > 1 else "this additional task"
         yield f"{chooser} selects {tasks}.\n"

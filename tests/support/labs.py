@@ -10,7 +10,8 @@ from importlib import import_module
 from pathlib import Path
 
 from replication.lab import checker, sandbox
-from replication.lab.catalogue import COMMON_SEED, Lab, Task, all_labs
+from replication.lab.catalogue import COMMON_SEED, Lab, Task
+from replication.lab.courses import all_labs
 from replication.lab.diagnosis import PartFailure
 from replication.lab.submission import Source
 from tests.support.mutation import Mutant, make_mutants
@@ -30,6 +31,7 @@ class KnownBug:
     edits: list[tuple[str, str]]
     reason: str = ""  # part of the failure reason that the student sees
     hint: str = ""
+    freedom: str = ""  # of the system model, without which the edited solution is safe
 
     def __str__(self) -> str:
         return f"{self.lab.name}-{self.name}"
@@ -54,6 +56,7 @@ def known_bugs() -> list[KnownBug]:
             record["edits"],
             record.get("reason", ""),
             record.get("hint", ""),
+            record.get("freedom", ""),
         )
         for lab in LABS
         for name, record in tomllib.loads((SOLUTIONS / lab.name / "bad.toml").read_text()).items()
@@ -85,7 +88,7 @@ def failures(
     schedule_seed: int = COMMON_SEED,
 ) -> Iterator[tuple[str, PartFailure]]:
     """Run the checks of ``lab check`` on code lazily, and yield each failure with its kind."""
-    source = Source(lab.file, text)
+    lab, source = task.assigned(lab), Source(lab.file, text)
     checks = []
     for number, part in enumerate(task.parts(lab), 1):
         if part.script:

@@ -406,7 +406,7 @@ def format_rows() -> Iterator[str]:
     from replication import ownership
     from replication.addons.record import runs as record_runs
     from replication.history import files
-    from replication.lab import catalogue
+    from replication.lab import catalogue, courses
     from replication.plan import plan
     from replication.suite import results
 
@@ -421,6 +421,7 @@ def format_rows() -> Iterator[str]:
         "`spec.json` of a cluster that is up": cluster_state.SPEC_FORMAT,
         "`store.log` of a node": store.MAGIC[-1],
         "`lab.lock`": catalogue.FORMAT,
+        "`course.toml`": courses.COURSE_FORMAT,
         "`record.json` of [`replication record`](../record.md)": record_runs.FORMAT,
         "`.replication-files.json`": ownership.MANIFEST_FORMAT,
     }

@@ -1,6 +1,5 @@
 """The labs and scenarios as a page shows them before Python has loaded."""
 
-import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -12,7 +11,10 @@ from replication.addons.browser.requests import SCENARIO, describe_task
 from replication.addons.live.library import BUILT_IN_BACKENDS, InstalledScenarios
 from replication.backends.registry import LIKE
 from replication.errors import ConfigError
-from replication.lab.catalogue import FORMAT, Lab, Task, all_labs, find_lab
+from replication.lab.catalogue import FORMAT, Lab, Task, apply_twist
+from replication.lab.courses import Course
+from replication.lab.handout import COURSE_ZIP
+from replication.lab.sheets import render_sheet
 from replication.lab.unpacking import FILE_BYTES_MAX
 from replication.plan.files import read_text, read_toml
 from replication.plan.load import find_scenario, list_scenarios, new_scenario
@@ -23,12 +25,11 @@ from replication.version import describe_version
 _MARKDOWN = MarkdownIt("commonmark", {"html": False}).enable("table")
 
 
-def make_catalogue(course: str, labs: Sequence[str], scenarios: Sequence[Path]) -> dict[str, Any]:
-    """Describe ``labs`` (all, if none is named), the built-in scenarios and those of the lecturer.
+def make_catalogue(course: Course, scenarios: Sequence[Path]) -> dict[str, Any]:
+    """Describe the labs of ``course``, the built-in scenarios and those of the lecturer.
 
-    Raises ConfigError for an unknown lab, or a scenario that a browser cannot run.
+    Raises ConfigError for an invalid sheet, or a scenario that a browser cannot run.
     """
-    chosen = {lab.name: lab for lab in [*map(find_lab, labs)] or all_labs()}
     files = {}
     for path in map(find_scenario, scenarios):
         if path.stem in files:
@@ -42,18 +43,21 @@ def make_catalogue(course: str, labs: Sequence[str], scenarios: Sequence[Path]) 
             files.setdefault(scenario.name, scenario.path)
     return {
         "version": describe_version(),
-        "course": course,
+        "course": course.code or "",
+        "title": course.title,
+        "courseZip": "" if course.is_built_in else COURSE_ZIP,
         "lockFormat": FORMAT,
         "fileBytesMax": FILE_BYTES_MAX,
-        "labs": [_describe_lab(lab, course) for lab in chosen.values()],
+        "labs": [_describe_lab(lab, course.code or "") for lab in course.labs],
         "scenarios": [_describe_scenario(path) for path in files.values()],
         "template": new_scenario(Path(SCENARIO)),
     }
 
 
 def _describe_lab(lab: Lab, course: str) -> dict[str, Any]:
-    sheet = read_text(lab.folder / "README.md")
-    lesson = re.search(r"replication live (\S+)", sheet)
+    task = Task(lab.name, course=course)
+    assigned = task.assigned(lab)
+    variants = [lab, *(apply_twist(lab, twist) for twist in lab.twist)]
     return {
         "name": lab.name,
         "number": lab.number,
@@ -61,14 +65,16 @@ def _describe_lab(lab: Lab, course: str) -> dict[str, Any]:
         "lesson": lab.lesson,
         "hours": lab.hours,
         "side": lab.side,
-        "liveScenario": lesson[1] if lesson else "",
-        "sheet": _MARKDOWN.render(sheet),
-        "twists": {
-            twist.name: _MARKDOWN.render(f"## Your task\n\n{twist.task.strip()}")
-            for twist in lab.twist
+        "liveScenario": lab.watched_scenario,
+        # By the name of the twist. An experiment gets its twist from the student's id.
+        "sheets": {
+            variant.applied_twist.name if variant.applied_twist else "": _MARKDOWN.render(
+                render_sheet(variant, browser=True)
+            )
+            for variant in (variants if lab.is_experiment else [assigned])
         },
-        "files": {name: read_text(path) for name, path in lab.files.items()},
-        **describe_task(lab, Task(lab.name, course=course)),
+        "files": {name: assigned.starter_text(name) for name in lab.files},
+        **describe_task(lab, task),
         # These depend on the student.
         **({"seed": None, "twist": None} if lab.is_experiment else {"seed": None}),
     }

@@ -5,7 +5,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from replication.errors import ConfigError
-from replication.lab.catalogue import ANSWERS, LOCK, Lab, Task, all_labs, find_task
+from replication.lab.catalogue import ANSWERS, LOCK, Lab, Task, find_task
+from replication.lab.courses import all_labs, built_in_course
 from replication.lab.unpacking import unpack
 from replication.plan.files import read_text
 
@@ -18,7 +19,7 @@ def read_work(path: Path, lab: Lab, folder: Path) -> tuple[dict[str, str], Task 
     ``folder`` is for temporary files. The work may be unfinished, so it need not be valid Python or
     TOML. Raises ConfigError if the file is unreadable, or has no work on this lab.
     """
-    if problem := unpack(path, folder):
+    if problem := unpack(path, folder, built_in_course()):
         expected = f"Open takes a zip from Download, or {' or '.join(lab.files)}"
         raise ConfigError([problem, expected])
     task = _find_task(folder)

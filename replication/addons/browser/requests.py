@@ -15,7 +15,7 @@ from shlex import split
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, TypedDict
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from replication.addons.browser.links import SiteScenarios, require_no_code
 from replication.addons.live.engine import Engine
@@ -78,7 +78,8 @@ class Requests:
     def assignment(self, work: Work) -> Response:
         """Return what depends on the student: the seed, the twist and the parts of a lab."""
         import replication.lab.explanation  # noqa: F401  # so that the first check need not wait
-        from replication.lab.catalogue import Task, find_lab
+        from replication.lab.catalogue import Task
+        from replication.lab.courses import find_lab
 
         task = Task(work["lab"], work["student"], work["course"])
         return describe_task(find_lab(task.lab), task)
@@ -105,14 +106,14 @@ class Requests:
     def open_file(self, lab: str, name: str, content: str) -> Response:
         """Return the files of ``lab`` and the assignment in a file, whose bytes are in Base64."""
         from replication.addons.browser.opening import read_work
-        from replication.lab.catalogue import find_lab
+        from replication.lab.courses import find_lab
 
         self._enter_new_folder()
         path = Path("opened", Path(name).name)
         path.parent.mkdir()
         path.write_bytes(b64decode(content))
         files, task = read_work(path, find_lab(lab), Path("unpacked"))
-        return {"files": files, "task": task and asdict(task)}
+        return {"files": files, "task": task and task.to_table()}
 
     def simulate_lab(self, work: Work, command: str) -> Response:
         """Run a ``replication simulate`` command of a lab's sheet; return its reports."""
@@ -170,24 +171,29 @@ class Requests:
 
     def _start_lab(self, work: Work) -> "tuple[Lab, Task]":
         """Do what ``lab start`` does, and replace the starter files with the student's."""
-        from replication.lab.catalogue import find_lab, read_task
+        from replication.lab.catalogue import read_task
+        from replication.lab.courses import find_lab
 
         self._enter_new_folder()
         options = f"--student={work['student']}", f"--course={work['course']}"
         code, output = _run_command("lab", "start", work["lab"], ".", *options)
         if code:
             raise ConfigError([output])
-        lab = find_lab(work["lab"])
+        task = replace(read_task(Path()), format=work["format"])
+        lab = task.assigned(find_lab(task.lab))
         for name in lab.files:
             _write_text(name, work["files"][name])
         self._cleanup.callback(sys.modules.pop, Path(lab.file).stem, None)
-        return lab, replace(read_task(Path()), format=work["format"])
+        return lab, task
 
 
 def describe_task(lab: "Lab", task: "Task") -> Response:
     """Return the seed, the name of the twist and the parts of an assignment, for a page."""
     twist = task.twist(lab)
-    parts = [{"name": part.name, "points": part.points} for part in task.parts(lab)]
+    parts = [
+        {"name": part.name, "points": part.points, "isPrivate": part.private}
+        for part in task.parts(lab)
+    ]
     return {"seed": task.experiment_seed, "twist": twist and twist.name, "parts": parts}
 
 
@@ -199,10 +205,11 @@ def _describe_result(result: "PartResult") -> Response:
     return {
         "name": part.name,
         "points": part.points,
+        "isPrivate": part.private,
         "score": result.score,
         "ran": result.ran,
         "reasons": [*failure_reasons(result)],
-        "printed": failure.printed if failure else "",
+        "printed": failure.printed if failure else result.printed,
         "replaySeed": result.seed if has_run else None,
     }
 

@@ -21,6 +21,8 @@ from replication.addons.live.library import FREE_PLAY_SCENARIO, InstalledScenari
 from replication.addons.live.server import PAGE as LIVE_PAGE
 from replication.addons.live.server import url_fragment
 from replication.backends.registry import LIKE, installed_backends
+from replication.lab.courses import BUILT_IN, Course
+from replication.lab.handout import COURSE_ZIP, course_files, course_zip
 from replication.plan.load import find_scenario, is_shipped, shipped_files, split_variant
 from replication.version import COMMIT_FILE, VERSION, installed_commit
 
@@ -30,24 +32,34 @@ RUNTIME = "browser"  # the site's folder for scripts, Pyodide and the Python cod
 OUR_PACKAGES = ("replication", "leader", "leaderless")
 PYODIDE_FILES = ("pyodide.asm.mjs", "pyodide.asm.wasm", "pyodide-lock.json")
 _SITE_PATH = "/".join(SITE_FOLDER.parts[-4:])
+_COURSE_PATH = "/".join(BUILT_IN.parts[-3:])
 _DATABASES = re.compile(r"^leader(less)?[./]databases[./]")
 _UNUSED_FILES = (
     r"/(__pycache__|tests)/|\.(pyi|pxd|h|c|a)$|-linux-gnu\.so$|/RECORD$",
     r"^(numpy/(f2py|fft|polynomial|testing)|pydantic/v1|replication/testing)/",
     r"^replication/addons/((?!browser/|cli/|live/|__init__)|\w+/page/)",
+    r"^replication/lab/(new_)?course/",
     _DATABASES.pattern,
 )
 _UNUSED = re.compile("|".join(_UNUSED_FILES))
 
 
 def write_course(
-    folder: Path, packages: Packages, catalogue: Mapping[str, Any], scenarios: Sequence[Path] = ()
+    folder: Path,
+    packages: Packages,
+    course: Course,
+    catalogue: Mapping[str, Any],
+    scenarios: Sequence[Path] = (),
 ) -> Path:
     """Write the page of labs and scenarios, and the live page in ``live``; return the former.
 
+    In the browser, the public part of ``course`` takes the place of the built-in labs.
     ``scenarios`` are the lecturer's own files.
     """
-    _write_runtime(folder / RUNTIME, packages, [*map(find_scenario, scenarios)], ())
+    labs = course_files(course, course.labs)
+    _write_runtime(folder / RUNTIME, packages, [*map(find_scenario, scenarios)], (), labs)
+    if not course.is_built_in:
+        _write(folder / COURSE_ZIP, course_zip(course, course.labs))
     _write_live_page(folder / "live", f"../{RUNTIME}/", "")
     _write_compressed(folder / RUNTIME / "catalogue.json", json.dumps(catalogue).encode())
     imports = {}
@@ -75,7 +87,7 @@ def write_lesson(
     backends = [each.path for each in plan.backends.values() if not each.path.startswith(LIKE)]
     name, variant = (scenario, "") if Path(scenario).is_file() else split_variant(scenario)
     file = find_scenario(name or FREE_PLAY_SCENARIO)
-    _write_runtime(folder / RUNTIME, packages, [] if is_shipped(file) else [file], backends)
+    _write_runtime(folder / RUNTIME, packages, [] if is_shipped(file) else [file], backends, {})
     start = name and (f"{file.stem}:{variant}" if variant else file.stem)
     _write_live_page(folder, f"./{RUNTIME}/", url_fragment(start, plan.seed, overrides))
     return folder / "index.html"
@@ -89,7 +101,11 @@ def _write_live_page(folder: Path, runtime: str, fragment: str) -> None:
 
 
 def _write_runtime(
-    folder: Path, packages: Packages, scenarios: Sequence[Path], backends: Sequence[str]
+    folder: Path,
+    packages: Packages,
+    scenarios: Sequence[Path],
+    backends: Sequence[str],
+    labs: Mapping[str, bytes],
 ) -> None:
     """Write our scripts, Pyodide, a list of third-party packages, and a zip of all Python code."""
     folder.mkdir(parents=True, exist_ok=True)
@@ -106,6 +122,7 @@ def _write_runtime(
     _write(folder / "packages.txt", "".join(listed).encode())
     files = dict(_our_files(backends))
     files |= {f"{_SITE_PATH}/{path.stem}.toml": path.read_bytes() for path in scenarios}
+    files |= {f"{_COURSE_PATH}/{name}": content for name, content in labs.items()}
     for package in packages.pip:
         with ZipFile(package.path) as wheel:
             used = filterfalse(_UNUSED.search, wheel.namelist())

@@ -44,12 +44,12 @@ def read_files(built: Path) -> dict[str, bytes]:
     return {path.relative_to(built).as_posix(): path.read_bytes() for path in files}
 
 
-def install_site(built: Path, folder: Path, replaced: Iterable[str] = ()) -> None:
+def install_site(built: Path, folder: Path, kept: Iterable[str] = ()) -> None:
     """Copy the site ``built`` into ``folder``; raise ConfigError if a user's file is in the way.
 
-    In the subfolders ``replaced``, the files of an earlier site that this one lacks are deleted.
+    The files of an earlier site that this one lacks are deleted, since they may be of labs or
+    pages that are no longer public. The subfolders ``kept`` are exempt.
     """
-    parents = [folder / name for name in replaced]
-    existing = walk(folder) if parents else ()
-    outdated = [path for path in existing if any(map(path.is_relative_to, parents))]
+    parents = [folder / name for name in kept]
+    outdated = [path for path in walk(folder) if not any(map(path.is_relative_to, parents))]
     open_site(folder).write(read_files(built), outdated)

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from replication.cli.lab_teaching import course_option
 from replication.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     "folder", type=click.Path(file_okay=False, path_type=Path), default=Path(), required=False
 )
 @click.option("--seed", type=click.IntRange(0), help="Use this seed instead of your own seeds.")
+@course_option("The course folder, if the lab was not started from it here.")
 @click.option(
     "--port",
     type=click.IntRange(0, 65535),
@@ -26,7 +28,7 @@ if TYPE_CHECKING:
 )
 @click.option("--browser/--no-browser", default=True, help="Open the page in a browser.")
 def watch_command(
-    part: int | None, folder: Path, seed: int | None, port: int, browser: bool
+    part: int | None, folder: Path, seed: int | None, course: str | None, port: int, browser: bool
 ) -> None:
     """Replay the failure of PART, or of the first failing part.
 
@@ -40,10 +42,13 @@ def watch_command(
     from replication.addons.cli.live import serve_page
     from replication.addons.live.failure_replay import load_failure
     from replication.addons.live.server import Server
-    from replication.lab.catalogue import find_lab, read_task
+    from replication.lab.catalogue import read_task
+    from replication.lab.courses import course_of_student, open_course
 
     task = read_task(folder)
-    lab = find_lab(task.lab)
+    chosen = course_of_student(folder, task) if course is None else open_course(course)
+    task = task.with_course(chosen.code)
+    lab = chosen.lab_of(task)
     result = _first_failed_part(lab, task, folder, part, seed)
     failure = load_failure(lab, result, folder)
     click.echo(f"Part {result.number}, seed {result.seed}: {failure.message}")

@@ -4,12 +4,17 @@ from functools import partial
 from pathlib import Path
 from shutil import copyfile
 from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
 
 import click
 
 from replication.cli.browser import open_if_requested, open_option
+from replication.cli.lab_teaching import course_option
 from replication.errors import ConfigError
 from replication.portability import shell_quote
+
+if TYPE_CHECKING:
+    from replication.lab.courses import Course
 
 SERVING_ADVICE = "Put the folder on any web server, or try it: python3 -m http.server -d {}"
 notify = partial(click.echo, err=True)
@@ -28,9 +33,9 @@ pyodide_option = click.option(
 
 @click.command("publish")
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
-@click.option("--course", default="", help="Your course code, which selects the labs' twists.")
+@course_option("Your course folder, or a course code, which selects the built-in labs' twists.")
 @click.option(
-    "--lab", "labs", metavar="LAB", multiple=True, help="List only this lab. Can be repeated."
+    "--lab", "labs", metavar="LAB", multiple=True, help="Publish only this lab. Can be repeated."
 )
 @click.option(
     "--scenario",
@@ -41,6 +46,11 @@ pyodide_option = click.option(
     help="Add a scenario or lesson of your own. Can be repeated.",
 )
 @click.option("--no-manual", is_flag=True, help="Build only the labs, scenarios and live lessons.")
+@click.option(
+    "--no-browser",
+    is_flag=True,
+    help="Write only course.zip, for students who use the command line. This needs no npm.",
+)
 @click.option(
     "--reports",
     "suite_folders",
@@ -54,10 +64,11 @@ pyodide_option = click.option(
 @open_option
 def publish_command(
     folder: Path,
-    course: str,
+    course: str | None,
     labs: tuple[str, ...],
     own_scenarios: tuple[Path, ...],
     no_manual: bool,
+    no_browser: bool,
     suite_folders: tuple[Path, ...],
     no_reports: bool,
 ) -> None:
@@ -68,9 +79,12 @@ def publish_command(
     serve FOLDER; its pages load nothing from elsewhere. An earlier site in FOLDER is replaced. Your
     own files stay, and if one is in the way, nothing is written.
 
-    In a clone of the repository, the site also gets the manual, the database results and the
-    reports of the comparison, failover and conflict suites. Simulating those takes several minutes.
-    The manual needs Sphinx, which `uv sync --group site` installs.
+    With a course folder, the site has only that course's labs, without solutions and private
+    checks, and the same files as course.zip for the command line.
+
+    Otherwise, in a clone of the repository, the site also gets the manual, the database results and
+    the reports of the comparison, failover and conflict suites. Simulating those takes several
+    minutes. The manual needs Sphinx, which `uv sync --group site` installs.
 
     \b
     $ replication publish site
@@ -87,21 +101,26 @@ def publish_command(
     from replication.cli.exit_codes import ExitCode, exit_with_error
     from replication.plan.load import shipped_suites
 
-    with_manual = not no_manual and has_manual(Path.cwd())
+    chosen = _choose_labs(course, labs)
+    if no_browser:
+        _publish_zip(folder, chosen)
+        return
+    with_manual = not no_manual and chosen.is_built_in and has_manual(Path.cwd())
     if suite_folders and (no_reports or no_manual):
         other = "--no-reports" if no_reports else "--no-manual"
         raise click.UsageError(f"--reports and {other} are mutually exclusive.")
     if suite_folders and not with_manual:
-        raise ConfigError(["reports are part of the manual; run this in a clone of the repository"])
+        advice = "run this in a clone of the repository, without a course folder"
+        raise ConfigError([f"reports are part of the manual; {advice}"])
     # Everything that can fail comes before the simulations, which take minutes.
     if with_manual:
         require_sphinx()
     reports = read_reports(suite_folders)
-    catalogue, page = make_catalogue(course, labs, own_scenarios), None
+    catalogue, page = make_catalogue(chosen, own_scenarios), None
     with TemporaryDirectory() as temporary:
         built, problems = Path(temporary, "site"), []
         try:
-            page = write_course(built, fetch_packages(notify), catalogue, own_scenarios)
+            page = write_course(built, fetch_packages(notify), chosen, catalogue, own_scenarios)
         except ConfigError as error:
             if not with_manual or course or labs or own_scenarios:
                 raise
@@ -115,9 +134,42 @@ def publish_command(
                 notify(f"Simulating the suite {suite}; --no-reports skips this.")
                 simulated.append(simulate_suite(suite, Path(temporary, str(len(simulated)))))
             reports += read_reports(simulated)
-            problems = build_site(Path.cwd(), built, reports, browser_pages=page is not None)
-        install_site(built, folder, [f"{REPORTS}/{report.name}" for report in reports])
+            names = [lab.name for lab in chosen.labs]
+            has_pages = page is not None
+            problems = build_site(Path.cwd(), built, reports, browser_pages=has_pages, labs=names)
+        # An earlier report took minutes to make, so it stays unless this site has a new one.
+        earlier = {path.name for path in (folder / REPORTS).glob("*")}
+        kept = earlier - {report.name for report in reports}
+        install_site(built, folder, [f"{REPORTS}/{name}" for name in kept])
     if problems:
         exit_with_error("\n".join(problems), ExitCode.VIOLATED)
     open_if_requested(folder / "index.html")
     click.echo(f"Site: {folder / 'index.html'}\n{SERVING_ADVICE.format(shell_quote(str(folder)))}")
+
+
+def _choose_labs(folder_or_code: str | None, names: tuple[str, ...]) -> "Course":
+    """Return the course with only the labs that are named, if any are."""
+    from msgspec.structs import replace
+
+    from replication.lab.courses import open_course
+    from replication.lab.handout import starter_warnings
+
+    course = open_course(folder_or_code)
+    labs = {lab.name: lab for lab in map(course.find, names)}
+    course = replace(course, labs=tuple(labs.values()) or course.labs)
+    for warning in starter_warnings(course.labs) if folder_or_code or names else ():
+        notify(warning)
+    return course
+
+
+def _publish_zip(folder: Path, course: "Course") -> None:
+    from replication.addons.browser.site_folder import install_site
+    from replication.lab.handout import COURSE_ZIP, course_zip
+
+    if course.is_built_in:
+        raise ConfigError(["--no-browser needs --course FOLDER; every installation has our labs"])
+    with TemporaryDirectory() as temporary:
+        Path(temporary, COURSE_ZIP).write_bytes(course_zip(course, course.labs))
+        install_site(Path(temporary), folder)
+    click.echo(f"Give students {folder / COURSE_ZIP}. They unzip it, and run:")
+    click.echo(f"replication lab start {course.labs[0].number} --student ID --course course")

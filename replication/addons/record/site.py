@@ -66,19 +66,25 @@ def require_sphinx() -> None:
 
 
 def build_site(
-    root: Path, folder: Path, reports: Sequence[SuiteReport] = (), *, browser_pages: bool = False
+    root: Path,
+    folder: Path,
+    reports: Sequence[SuiteReport] = (),
+    *,
+    browser_pages: bool = False,
+    labs: Sequence[str] = (),
 ) -> list[str]:
     """Build the website from the repository at ``root`` into ``folder``; return Sphinx's warnings.
 
     The front page and the menu link to each of ``reports``. With ``browser_pages``, the front page
     also links to the pages that ``replication.addons.browser.site`` writes into the same folder.
+    If any ``labs`` are named, the sheets of the others are left out.
     """
     require_sphinx()
     from sphinx.application import Sphinx
 
     with TemporaryDirectory() as temporary:
         source, trees = Path(temporary) / "source", Path(temporary) / "trees"
-        _collect_sources(root, source, reports, browser_pages)
+        _collect_sources(root, source, reports, browser_pages, labs)
         log = StringIO()
         Sphinx(source, None, folder, trees, "html", SETTINGS, status=None, warning=log).build()
     problems = log.getvalue().replace(f"{source}/", "").splitlines()
@@ -88,7 +94,11 @@ def build_site(
 
 
 def _collect_sources(
-    root: Path, source: Path, reports: Sequence[SuiteReport], browser_pages: bool
+    root: Path,
+    source: Path,
+    reports: Sequence[SuiteReport],
+    browser_pages: bool,
+    labs: Sequence[str],
 ) -> None:
     """Copy all pages into one source tree, so that the links between them work."""
     ignored = shutil.ignore_patterns("*.toml", "*.json")
@@ -99,6 +109,8 @@ def _collect_sources(
     (source / "_static").mkdir()
     (source / "_static" / "record.css").write_text(STYLE)
     (source / "_static" / "icon.svg").write_text(ICON)
+    if labs:
+        _keep_sheets(source / "docs", labs)
     for page in source.rglob("*.md"):
         _adapt_page(source, page)
     title, _, body = (root / "README.md").read_text(encoding="utf-8").partition("\n")
@@ -108,6 +120,15 @@ def _collect_sources(
         parts.append(f"**Reports:** {links}")
     parts += [body, "\n".join(_toctree_lines(source))]
     (source / "index.md").write_text("\n\n".join(parts), encoding="utf-8")
+
+
+def _keep_sheets(docs: Path, labs: Sequence[str]) -> None:
+    """Delete the sheets of all other labs, and their rows in the table of labs."""
+    lines = (docs / "labs.md").read_text(encoding="utf-8").splitlines(keepends=True)
+    for sheet in (page for page in docs.glob("labs/*.md") if page.stem not in labs):
+        sheet.unlink()
+        lines = [line for line in lines if f"](labs/{sheet.name})" not in line]
+    (docs / "labs.md").write_text("".join(lines), encoding="utf-8")
 
 
 def _adapt_page(source: Path, page: Path) -> None:

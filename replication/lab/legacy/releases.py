@@ -5,10 +5,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+import msgspec
+
 from replication.backends.registry import load_backend
 from replication.client.routing import Topology
 from replication.client.session import Session
 from replication.errors import OperationError
+from replication.lab.catalogue import Lab, Task
 from replication.lab.legacy.client import LegacySession
 from replication.plan.model import PlannedClient
 from replication.plan.plan import Plan
@@ -36,6 +39,17 @@ _EARLIER_DEFAULTS = {
 def earlier_releases(lock_format: int) -> range:
     """Return the earlier releases whose runs count for a lock; its student may have upgraded."""
     return range(max(lock_format, UNFITTED_RELEASE), FITTED_RELEASE + 1)
+
+
+def with_model_of_release(lab: Lab, task: Task) -> Lab:
+    """Return ``lab`` with the cluster sizes that the student of an earlier release could expect.
+
+    Those releases ran lab 3 on five replicas, so a solution may take three for a majority. That is
+    right for four replicas too.
+    """
+    if lab.name != "03-log" or task.format > FITTED_RELEASE or task.course_folder:
+        return lab
+    return msgspec.structs.replace(lab, model=msgspec.structs.replace(lab.model, nodes=(4, 5)))
 
 
 def equivalent_release(scenario: str, release: int) -> int:

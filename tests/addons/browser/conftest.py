@@ -9,8 +9,10 @@ def course_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     from replication.addons.browser.catalogue import make_catalogue
     from replication.addons.browser.packages import fetch_packages
     from replication.addons.browser.site import write_course
+    from replication.lab.courses import built_in_course
 
     folder = tmp_path_factory.mktemp("host") / "course"
-    page = write_course(folder, fetch_packages(), make_catalogue("", (), ()))
+    course = built_in_course()
+    page = write_course(folder, fetch_packages(), course, make_catalogue(course, ()))
     page.rename(folder / "index.html")
     return folder

@@ -16,7 +16,8 @@ import pytest
 from replication.addons.browser.catalogue import make_catalogue
 from replication.addons.live.engine import Engine
 from replication.addons.live.library import InstalledScenarios
-from replication.lab.catalogue import Lab, Task, find_lab
+from replication.lab.catalogue import Lab, Task
+from replication.lab.courses import built_in_course, find_lab
 from replication.plan.load import find_scenario
 from replication.plan.units import toml_value
 from tests.lab.test_course import measured_answer
@@ -111,7 +112,7 @@ def test_lab_5_from_the_starter_to_full_points(site: LabSite) -> None:
         entries = page.evaluate("({...localStorage})")
         rebuilt.page.evaluate("entries => Object.assign(localStorage, entries) && null", entries)
         for course, points in (("", site.points(5)), ("autumn26", "")):
-            rebuilt.change_course(course, labs=make_catalogue("", (), ())["labs"])
+            rebuilt.change_course(course, labs=make_catalogue(built_in_course(), ())["labs"])
             rebuilt.page.reload()
             assert rebuilt.points(5) == points
 

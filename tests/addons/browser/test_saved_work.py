@@ -12,7 +12,8 @@ from zipfile import ZipFile
 
 import pytest
 
-from replication.lab.catalogue import FORMAT, LOCK, Task, find_lab, read_task
+from replication.lab.catalogue import FORMAT, LOCK, Task, read_task
+from replication.lab.courses import built_in_course, find_lab
 from replication.lab.unpacking import unpack
 from tests.support.harness.lab_site import LabSite, open_site
 from tests.support.harness.small_suite import invoke
@@ -73,7 +74,7 @@ def copies(site: LabSite) -> list[str]:
 
 
 def downloaded_task(site: LabSite, folder: Path) -> Task:
-    assert unpack(site.download(folder), folder / "unpacked") == ""
+    assert unpack(site.download(folder), folder / "unpacked", built_in_course()) == ""
     return read_task(folder / "unpacked")
 
 

@@ -13,7 +13,8 @@ import pytest
 
 from replication.addons.browser import packages
 from replication.errors import ConfigError
-from replication.lab.catalogue import Task, find_lab
+from replication.lab.catalogue import Task
+from replication.lab.courses import find_lab
 from replication.plan.load import find_scenario
 from tests.support.harness.small_suite import invoke
 from tests.support.labs import CODING_LABS, read_solution
@@ -100,6 +101,30 @@ def test_a_course_is_published_outside_a_clone_without_solutions_or_seeds(
     published = b"".join([packed, *files.values()])
     secrets = [Path("seeds.key").read_text(), str(tmp_path), *map(read_solution, CODING_LABS)]
     assert [text[:80] for text in secrets if text.encode() in published] == []
+    labs = {name.split("/")[3] for name in files if name.startswith("replication/lab/course/")}
+    assert labs == {"course.toml", "01-one-crash", "05-quorums"}
+    assert not any("new_course" in name for name in files)
+
+
+@pytest.mark.long
+@pytest.mark.needs("linux", "npm")
+def test_a_rebuilt_site_has_only_the_public_part_of_the_chosen_labs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    invoke("lab", "new", "mine")
+    for chosen in ((), ("--course", "mine", "--lab", "11")):
+        result = invoke("publish", "site", *chosen)
+        assert result.exit_code == 0, result.output
+    files = python_files(Path("site"))
+    with ZipFile("site/course.zip") as archive:
+        zipped = {name: archive.read(name) for name in archive.namelist()}
+    in_browser = {name for name in files if name.startswith("replication/lab/course/")}
+    assert in_browser == {f"replication/lab/{name}" for name in zipped}
+    catalogue = gzip.decompress(Path("site/browser/catalogue.json.bin").read_bytes())
+    published = b"".join([catalogue, *files.values(), *zipped.values()])
+    for secret in (b"acknowledged_value_is_on_disk", b"self.acknowledged.add", b"class Quorum("):
+        assert secret not in published
 
 
 @pytest.mark.long

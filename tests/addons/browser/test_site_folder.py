@@ -59,11 +59,11 @@ def test_nothing_is_written_if_a_file_of_the_user_is_in_the_way(name, tmp_path):
     assert read_files(site) == {name: b"mine"}
 
 
-def test_only_the_outdated_pages_of_a_replaced_report_are_deleted(tmp_path):
+def test_outdated_files_are_deleted_except_in_the_folders_that_are_kept(tmp_path):
     page, site = to_html(Document("Run", [])), tmp_path / "site"
     kept = {"reports/a/runs/old/mine.html": "mine", "reports/b/runs/old/report.html": page}
-    write(site, kept | {"reports/a/runs/old/report.html": page})
+    write(site, kept | {"reports/a/runs/old/report.html": page, "docs/teaching.html": MANUAL_PAGE})
     for run in ("new", "newer"):
         files = {f"reports/a/runs/{run}/report.html": run}
-        install_site(write(tmp_path / run, files), site, ["reports/a"])
+        install_site(write(tmp_path / run, files), site, ["reports/b"])
         assert texts(site).keys() == {*kept, *files}

@@ -11,6 +11,7 @@ from threading import Thread
 from typing import Any
 
 from replication.addons.browser.catalogue import make_catalogue
+from replication.lab.courses import open_course
 from tests.support.requirements import CHROMIUM
 
 # Generous, for a busy machine; no assertion depends on them.
@@ -62,7 +63,7 @@ class LabSite:
 
     def change_course(self, course: str, **changes: Any) -> None:
         """Serve the catalogue of a site that was rebuilt with another course code."""
-        body = gzip.compress(json.dumps(make_catalogue(course, (), ()) | changes).encode())
+        body = gzip.compress(json.dumps(make_catalogue(open_course(course), ()) | changes).encode())
         self.context.route("**/catalogue.json.bin", lambda route: route.fulfill(body=body))
 
     def new_tab(self, fragment: str) -> Any:

@@ -7,6 +7,7 @@ import {openLive, openReport, showReport} from "./viewer.js";
 
 const OPEN_MEGABYTES_MAX = 50;
 const sum = (parts, field) => parts.reduce((total, part) => total + (part[field] ?? 0), 0);
+export const checkedPoints = parts => sum(parts.filter(part => !part.isPrivate), "points");
 const button = (text, onclick) => element("button", {onclick}, text);
 
 function selectTab(section, index) {
@@ -99,10 +100,10 @@ export class LabView {
   drawSheet() {
     const sheet = $(".sheet", this.view), {seed, twist} = this.task;
     // The sheet was rendered when the site was built, and the seed is a number.
-    const html = (this.lab.sheet + (this.lab.twists[twist] ?? "")).replaceAll("{seed}", seed ?? "YOUR-SEED");
+    const html = this.lab.sheets[twist ?? ""].replaceAll("{seed}", seed ?? "YOUR-SEED");
     if (html === this.sheetHtml) return;
     sheet.innerHTML = this.sheetHtml = html;
-    if (!this.lab.side && seed === null) $("h1", sheet).after(element("p", {className: "note"}, "Enter your student id above to get your own seed and task."));
+    if (!this.lab.side && seed === null) ($("h1", sheet) ?? sheet.firstElementChild).after(element("p", {className: "note"}, "Enter your student id above to get your own seed and task."));
     for (const block of sheet.querySelectorAll("pre")) {
       const commands = block.textContent.trim().split("\n").map(line => line.replace(/\s+#.*/, "").trim());
       if (commands.every(command => this.actionFor(command))) block.replaceWith(...commands.map(command =>
@@ -151,7 +152,7 @@ export class LabView {
     this.drawResults(response.parts, {work, pages: response.pages});
     $(".results", this.view).classList.toggle("outdated", JSON.stringify(work) !== JSON.stringify(this.work));
     const {version} = this.catalogue, {files} = work;
-    this.saved.savePoints(this.lab.name, {score: sum(response.parts, "score"), total: sum(response.parts, "points"), version, files});
+    this.saved.savePoints(this.lab.name, {score: sum(response.parts, "score"), total: checkedPoints(response.parts), version, files});
   }
 
   // Each report gets a tab next to the instructions, so that the student can copy numbers from it.
@@ -192,7 +193,7 @@ export class LabView {
   download() {
     if (!$("#student").reportValidity()) return;
     const {work} = this, {fileBytesMax} = this.catalogue;
-    saveZip(work);
+    saveZip(this.catalogue.courseZip ? {...work, course_folder: true} : work);
     const oversized = Object.keys(work.files).find(name => new Blob([work.files[name]]).size > fileBytesMax);
     if (oversized) say(`The zip was saved, but it cannot be graded: ${oversized} is larger than ${fileBytesMax / 1e6} MB.`);
   }
@@ -218,8 +219,9 @@ export class LabView {
 
   // `checked` has the work that these parts are the results of, and their reports.
   drawResults(parts, checked) {
-    const points = sum(parts, "points"), results = $(".results", this.view);
-    $("h2", results).textContent = checked ? `${sum(parts, "score")} of ${points} points` : `${points} points, not checked yet`;
+    const points = sum(parts, "points"), hidden = points - checkedPoints(parts), results = $(".results", this.view);
+    const score = `${sum(parts, "score")} of ${points - hidden} points${hidden ? `, and ${hidden} more for private checks` : ""}`;
+    $("h2", results).textContent = checked ? score : `${points} points, not checked yet`;
     results.classList.toggle("checked", Boolean(checked));
     this.drawParts(parts, checked);
   }
@@ -229,6 +231,7 @@ export class LabView {
       const [className, mark] = part.score ? ["passed", "✔"] : part.ran ? ["failed", "✘"] : ["", "○"];
       const item = element("li", {className}, element("h3", {}, element("b", {}, mark), element("span", {}, `${index + 1}. ${part.name}`),
         element("small", {}, part.ran ? `${part.score} of ${part.points}` : `${part.points}`)));
+      if (part.isPrivate) item.append(element("p", {}, "This part is private: it runs only in grading."));
       if (part.ran) item.append(...part.reasons.map(reason => element("p", {className: reason.startsWith("Hint: ") ? "hint" : ""}, reason)));
       if (checked && (part.report || part.replaySeed !== null)) item.append(element("div", {className: "actions"},
         part.report && button(part.hasTrace ? "Show the trace" : "Show the report", () => openReport(`Part ${index + 1}: ${part.name}`, checked.pages, part.report)),

@@ -1,7 +1,7 @@
 // Shows the view that the URL's fragment names: #lab=5, #scenario=NAME, #text=PACKED, or the list of labs.
 import {$, element, say, showView} from "./dom.js";
 import {download} from "./download.js";
-import {LabView} from "./lab.js";
+import {checkedPoints, LabView} from "./lab.js";
 import {unpack} from "./link.js";
 import {Python} from "./python.js";
 import {ScenarioView} from "./scenario.js";
@@ -27,7 +27,7 @@ const card = (href, title, text, note) => element("li", {}, element("a", {href},
 // Returns the points of the student's last check, or "" if they are not of this lab's present parts.
 function describePoints(lab) {
   const points = student.work.points(lab.name);
-  if (points?.total !== lab.parts.reduce((total, part) => total + part.points, 0)) return "";
+  if (points?.total !== checkedPoints(lab.parts)) return "";
   const text = `${points.score} of ${points.total} points`;
   if (points.version !== catalogue.version) return `${text} before the site was updated`;
   const isEdited = Object.entries(lab.files).some(([name, original]) =>
@@ -37,8 +37,11 @@ function describePoints(lab) {
 
 function showHome() {
   const home = showView("home", "Replication labs");
+  if (catalogue.title) $("h1", home).textContent = catalogue.title;
+  if (catalogue.courseZip) $(".labs", home).after(element("p", {}, "To work on the command line, unzip ",
+    element("a", {href: catalogue.courseZip}, catalogue.courseZip), " and run ", element("code", {}, "replication lab --course course"), "."));
   $(".labs", home).append(...catalogue.labs.map(lab => {
-    const [hours, ...remarks] = lab.hours.split(", "), facts = [lab.side ? "Code" : "Experiment", `${hours} h`, ...remarks];
+    const [hours, ...remarks] = lab.hours.split(", "), facts = [lab.side ? "Code" : "Experiment", hours && `${hours} h`, ...remarks].filter(Boolean);
     const note = element("span", {}, facts.join(" · "), element("span", {className: "points"}));
     return card(`#lab=${lab.number}`, `${lab.number}. ${lab.title}`, lab.lesson, note);
   }));

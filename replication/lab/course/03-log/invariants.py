@@ -6,7 +6,7 @@ Log Matching property identifies the entries.
 
 from collections import defaultdict
 
-from replication.lab.events import Violation, describe, join_names
+from replication.lab.events import Violation, describe, join_names, write_id
 
 PERSIST_HINT = (
     "Are entries on disk before they are acknowledged, and restored in start? Is the log "
@@ -14,7 +14,8 @@ PERSIST_HINT = (
 )
 COMMIT_HINT = (
     "An entry is committed once a majority has confirmed it, or a later entry, to the leader of "
-    "that entry's own term. Which confirmations does the leader count, and are they from this term?"
+    "that entry's own term. Which confirmations does the leader count, and are they from this term? "
+    "Does a replica that becomes leader again still have the match indexes of its earlier term?"
 )
 RETRY_HINT = (
     "Apply each committed entry once and in order. A write may be in the log twice, even after its "
@@ -36,14 +37,16 @@ class _Model:
         self.received = defaultdict(set)  # node -> (index, term) of each entry that it has seen
         self.promised = {node: [0] for node in run.members}  # the log that a node must keep
         self.confirmed = defaultdict(dict)  # term -> follower -> index, as the leader knows it
-        self.states = [{}]  # the data of each key, after each committed index
-        self.applied_at = {}  # data of a write -> the index at which it took effect
-        self.repeated = set()  # data of the writes that were committed more than once
+        self.states = [{}]  # the id of each key's write, after each committed index
+        self.writes = {None: None}  # by id
+        self.applied_at = {}  # id of a write -> the index at which it took effect
+        self.repeated = set()  # ids of the writes that were committed more than once
         self.lowest = dict.fromkeys(run.members, 0)  # bound on the index that a node has applied
+        self.checked = {}  # node -> its values when they were last checked
         self.exposed = 0  # the highest index whose effect a client has seen
         self.exposed_before = {}  # by read
-        self.logged = set()  # data of the writes that a leader has sent
-        self.accepted = defaultdict(set)  # data of a write -> the attempts that were not refused
+        self.logged = set()  # ids of the writes that a leader has sent
+        self.accepted = defaultdict(set)  # id of a write -> the attempts that were not refused
         self.abandoned = set()  # terms whose leader crashed, perhaps before it stored what it sent
 
     def step(self, event):
@@ -66,6 +69,7 @@ class _Model:
                     self.check_vote(event, message)
         if event.crash:
             self.abandoned |= {append.term for _, append in event.sent_of(lab.Append)}
+        self.note_request(event)
         self.check_values(event)
         self.check_responses(event)
 
@@ -122,7 +126,7 @@ class _Model:
                 )
             self.received[node].add((index, entry.term))
             if entry.value is not None:
-                self.logged.add(entry.value.data)
+                self.logged.add(write_id(entry.value))
         if append.commit_index >= len(self.states):
             raise Violation(
                 event,
@@ -184,11 +188,11 @@ class _Model:
             self.promise_if_current(event.node, log[: committed + 1])
         for index in range(len(self.states), committed + 1):
             entry, state = self.entries[index, log[index]], self.states[-1]
-            if entry.value is not None and entry.value.data in self.applied_at:
-                self.repeated.add(entry.value.data)
-            elif entry.value is not None:
-                self.applied_at[entry.value.data] = index
-                state = {**state, entry.key: entry.value.data}
+            if (write := write_id(entry.value)) in self.applied_at:
+                self.repeated.add(write)
+            elif write is not None:
+                self.applied_at[write] = index
+                state = {**state, entry.key: write}
             self.states.append(state)
 
     def promise_if_current(self, leader, log):
@@ -200,12 +204,15 @@ class _Model:
         node = event.node
         if event.kind == "start":
             self.lowest[node] = 0
-        state = {key: values[0].data for key, values in event.values.items()}
+        elif event.values is self.checked.get(node):
+            return
+        self.checked[node] = event.values
+        state = {key: write_id(values[0]) for key, values in event.values.items()}
         if state in self.states[self.lowest[node] :]:
             self.lowest[node] = self.states.index(state, self.lowest[node])
             return
-        for key, data in state.items():
-            if data not in self.applied_at:
+        for key, write in state.items():
+            if write not in self.applied_at:
                 raise Violation(
                     event,
                     f"{node} applied {describe(event.stored(key))}, which is not committed",
@@ -214,7 +221,7 @@ class _Model:
                     else "A follower applies an entry only if the leader's commit index covers it, "
                     "and the consistency check has shown that the leader has the same entry.",
                 )
-        order = ", ".join(repr(data)[1:] for data in self.applied_at)
+        order = ", ".join(describe(self.writes[write]) for write in self.applied_at)
         stored = describe([values[0] for values in event.values.values()])
         raise Violation(
             event,
@@ -223,26 +230,29 @@ class _Model:
             RETRY_HINT,
         )
 
-    def check_responses(self, event):
+    def note_request(self, event):
         if (request := event.request) is not None:
             self.exposed_before[request] = self.exposed
             if request.value is not None:
-                self.accepted[request.value.data].add(request)
+                self.writes[write_id(request.value)] = request.value
+                self.accepted[write_id(request.value)].add(request)
+
+    def check_responses(self, event):
         for write in (operation for operation in event.refused if operation.value is not None):
-            self.accepted[write.value.data].discard(write)
-        for data in self.logged if event.refused or event.request else ():
-            if not self.accepted[data]:
+            self.accepted[write_id(write.value)].discard(write)
+        for write in self.logged if event.refused or event.request else ():
+            if not self.accepted[write]:
                 raise Violation(
                     event,
-                    f"The write {repr(data)[1:]} was refused, but is in a leader's log and may be "
-                    "committed",
+                    f"The write {describe(self.writes[write])} was refused, but is in a leader's "
+                    "log and may be committed",
                     "self.refuse means that the request had no effect and never will.",
                 )
         for operation in event.answered:
             if operation.value is None:
                 self.check_read(event, operation)
-            elif operation.value.data in self.applied_at:
-                self.exposed = max(self.exposed, self.applied_at[operation.value.data])
+            elif write_id(operation.value) in self.applied_at:
+                self.exposed = max(self.exposed, self.applied_at[write_id(operation.value)])
             else:
                 raise Violation(
                     event,
@@ -253,19 +263,19 @@ class _Model:
                 )
 
     def check_read(self, event, read):
-        data = read.returned[0].data if read.returned else None
+        write = write_id(next(iter(read.returned), None))
         possible = [state.get(read.key) for state in self.states[self.exposed_before[read] :]]
-        if data not in possible:
+        if write not in possible:
             raise Violation(
                 event,
                 f"A read of {read.key} on {event.node} returned {describe(read.returned)}, but "
-                f"the committed value was {repr(possible[0]).removeprefix('b')} when it began",
+                f"the committed value was {describe(self.writes[possible[0]])} when it began",
                 RETRY_HINT
-                if data in self.repeated
+                if write in self.repeated
                 else "How does a leader confirm that it has not been deposed, and that it has "
                 "applied all committed entries? Does the response belong to this request?",
             )
-        self.exposed = max(self.exposed, self.applied_at.get(data, 0))
+        self.exposed = max(self.exposed, self.applied_at.get(write, 0))
 
 
 def logs_follow_figure_3(run, lab):

@@ -72,7 +72,7 @@ def log_survives_restart(node, lab):
 
 
 def no_interleaving_yields_second_vote(node, lab):
-    """An up-to-date log is not enough for a vote. One vote per term (lab 2) still applies."""
+    """An up-to-date log is not enough for a vote. One vote per term still applies."""
     one_vote_in_each_term(node, *_election_messages(lab))
 
 

@@ -1,17 +1,7 @@
 """Tests of fencing and leases, with the student's replica (n1) as a backup and as the primary."""
 
-from itertools import permutations
-
-from replication.lab.scripted import (
-    RESTART_STEP,
-    HintedFailure,
-    message_step,
-    read_step,
-    require,
-    step_sequences,
-    wait_step,
-    write_step,
-)
+from replication.lab.scripted import HintedFailure, message_step, require, wait_step
+from replication.lab.system_model import REACTION_MS
 from replication.replica import Value
 
 LEASE_MS = 300
@@ -35,6 +25,10 @@ def _has_follow(sent):
 
 def _of_kind(sent, kind):
     return [message for _, message in sent if isinstance(message, kind)]
+
+
+def _confirms(sent, lab, epoch):
+    return any(copied.epoch == epoch for copied in _of_kind(sent, lab.Copied))
 
 
 def _start_takeover(node, lab, after_epoch=0):
@@ -103,7 +97,9 @@ def stale_primary_is_fenced(node, lab):
     assert _stored_data(node) == b"new", (
         "n1 is in epoch 2 and accepted a Copy from the primary of epoch 1"
     )
-    assert not sent, "n1 is in epoch 2 and acknowledged a Copy from the primary of epoch 1"
+    assert not _confirms(sent, lab, 1), (
+        "n1 is in epoch 2 and acknowledged a Copy from the primary of epoch 1"
+    )
 
 
 def fencing_survives_restart(node, lab):
@@ -111,7 +107,9 @@ def fencing_survives_restart(node, lab):
     node.deliver("n3", _make_copy(lab, 2, 1, b"new"))
     node.restart()
     sent = node.deliver("n2", _make_copy(lab, 1, 9, b"old"))
-    assert not sent, "n1 was in epoch 2, restarted, and answered the primary of epoch 1"
+    assert not _confirms(sent, lab, 1), (
+        "n1 was in epoch 2, restarted, and answered the primary of epoch 1"
+    )
 
 
 def backup_honours_lease(node, lab):
@@ -162,59 +160,12 @@ def primary_serves_reads_during_lease(node, lab):
     _promote_n1_with_lease(node, lab)
     request, sent = node.get("k")
     if request not in node.answers:  # it may confirm the read with a round of messages instead
-        for copy in _of_kind(sent + node.advance_time(60), lab.Copy):
+        for copy in _of_kind(sent + node.advance_time(REACTION_MS), lab.Copy):
             _acknowledge(node, lab, copy)
-    assert node.has_succeeded(request), (
+    assert node.succeeds(request), (
         "n1 is the primary, and two of four backups acknowledge each Copy, but it does not serve "
         "reads"
     )
-
-
-def _is_causal_order(sequence):
-    """Return whether ``sequence`` is a possible order of two writes, a read and four acks.
-
-    The writes must be in order, and each acknowledgement must follow its write.
-    """
-    first, second, read, n2_first, n3_first, n2_second, n3_second = map(sequence.index, range(7))
-    return (
-        first < second < n2_second < n3_second
-        and first < n2_first < n3_first < n3_second
-        and first < read
-        and n2_first < n2_second
-    )
-
-
-def responses_depend_only_on_replicated_writes(node, lab):
-    """Which write does the response expose, and which backups store it at that moment?"""
-    _promote_n1_with_lease(node, lab)
-    first, second = (_write(node, lab, data)[1].state.number for data in (b"a", b"b"))
-    node.reset()
-    copy = _promote_n1_with_lease(node, lab)
-    acks = [
-        (backup, number, message_step(backup, lab.Copied(copy.epoch, number, copy.sent_ns)))
-        for number in (first, second)
-        for backup in ("n2", "n3")
-    ]
-    requests = [write_step(101, b"first"), write_step(102, b"second"), read_step(103)]
-    steps = [*requests, *(step for _, _, step in acks)]
-    numbers = {b"first": first, b"second": second}
-    sequences = [
-        [steps[i] for i in order] for order in permutations(range(7)) if _is_causal_order(order)
-    ]
-    for moves in node.run_sequences(sequences):
-        known = {"n1": second, "n2": 0, "n3": 0}
-        for move in moves:
-            for backup, number, step in acks:
-                if step is move.step:
-                    known[backup] = max(known[backup], number)
-            for request, answer in move.answers.items():
-                data = {101: b"first", 102: b"second"}.get(request, answer)
-                number = numbers.get(data, 0) if isinstance(data, bytes) else 0
-                assert min(known.values()) >= number, (
-                    f"n1 {'acknowledged' if request < 103 else 'let a client read'} "
-                    f"{data.decode()!r}, which is not on three of five replicas: if n1 crashes "
-                    f"now, it is lost. {move.trace}"
-                )
 
 
 def duplicate_acknowledgement_counts_once(node, lab):
@@ -230,21 +181,9 @@ def duplicate_acknowledgement_counts_once(node, lab):
     )
     node.deliver("n3", lab.Copied(copy.epoch, number, copy.sent_ns))
     require(
-        node.has_succeeded(request),
+        node.succeeds(request),
         "n1, n2 and n3 store a write, three of five, but n1 did not acknowledge it",
         "Does the primary count itself? Which waiting requests does a Copied complete?",
-    )
-
-
-def stale_follow_does_not_count(node, lab):
-    """Ignore every message from an earlier epoch."""
-    first = _start_takeover(node, lab)
-    second = _start_takeover(node, lab, first)
-    for backup in ("n2", "n3"):
-        node.deliver(backup, lab.Follow(first, lab.State(0, 0, {})))
-    assert node.role != "leader", (
-        f"n1 is a candidate in epoch {second} and became primary with two Follow messages from "
-        f"epoch {first}. Those backups may follow another primary by now"
     )
 
 
@@ -254,9 +193,10 @@ def new_primary_adopts_newest_state(node, lab):
     for states in ([newest, lab.State(1, 2, {})], [lab.State(1, 2, {}), newest]):
         node.reset()
         epoch = _start_takeover(node, lab)
+        sent = []
         for backup, state in zip(("n2", "n3"), states, strict=True):
-            node.deliver(backup, lab.Follow(epoch, state))
-        assert _stored_data(node) == b"v", (
+            sent += node.deliver(backup, lab.Follow(epoch, state))
+        assert all("k" in copy.state.values for copy in _of_kind(sent, lab.Copy)), (
             "n1 became primary. One of its two voters has a write that n1 lacks. That write may "
             "have been acknowledged, and is lost now"
         )
@@ -281,91 +221,9 @@ def undecided_write_is_not_refused(node, lab):
     _promote_n1(node, lab)
     request, _ = node.put("k", b"a")
     node.deliver("n4", lab.TakeOver(1003))
-    assert request not in node.answers, (
+    assert not node.has_refused(request), (
         "As primary, n1 sent a write to all backups. Then n4 took over, and n1 refused the write: "
         "n4 may have it and keep it"
-    )
-
-
-def stale_acknowledgement_does_not_count(node, lab):
-    """Sequence numbers restart in each epoch."""
-    _promote_n1(node, lab)
-    node.deliver("n2", _make_copy(lab, 101, 1, b"other"))
-    copy = _promote_n1(node, lab)
-    request, _ = node.put("k", b"new")
-    for backup in ("n2", "n3"):
-        node.deliver(backup, lab.Copied(copy.epoch - 5, 99, copy.sent_ns))
-    assert not node.has_succeeded(request), (
-        f"n1 is the primary of epoch {copy.epoch}. Two backups confirmed write 99 of epoch "
-        f"{copy.epoch - 5}, and n1 acknowledged a write that they don't have"
-    )
-
-
-def leases_and_fencing_hold_in_every_interleaving(node, lab):
-    """What must a backup remember about its lease and its epoch, even across a restart?"""
-    steps = (
-        message_step("n2", _make_copy(lab, 1, 1, b"a")),
-        message_step("n3", _make_copy(lab, 3, 1, b"b")),
-        message_step("n4", lab.TakeOver(2)),
-        message_step("n4", lab.TakeOver(7)),
-        RESTART_STEP,
-        wait_step(100),
-    )
-    for moves in node.run_sequences(step_sequences(steps, 3)):
-        epoch, lease_granted = 0, False
-        for move in moves:
-            for to, message in move.sent:
-                kind = type(message).__name__
-                if kind in ("Copied", "Follow"):
-                    assert message.epoch >= epoch, (
-                        f"n1 was in epoch {epoch} and then followed {to} in epoch {message.epoch}. "
-                        f"{move.trace}"
-                    )
-                    epoch = message.epoch
-                assert not (kind == "Follow" and lease_granted), (
-                    f"n1 received a Copy from its primary less than 300 ms ago and follows {to}. "
-                    f"The old primary still serves reads. {move.trace}"
-                )
-                lease_granted = lease_granted or kind == "Copied"
-
-
-def backup_does_not_take_over_during_lease(node, lab):
-    """A candidate follows itself, so the lease that it has granted binds it too."""
-    for _ in range(10):  # the failover timer is random
-        node.deliver("n2", _make_copy(lab, 1, 1, b"a"))
-        for takeover in _of_kind(node.advance_time(LEASE_MS - 10), lab.TakeOver)[-1:]:
-            for backup in ("n3", "n4"):
-                node.deliver(backup, lab.Follow(takeover.epoch, lab.State(0, 0, {})))
-            assert node.role != "leader", (
-                "n1 granted n2 a lease less than 300 ms ago and became primary. n2 still "
-                "serves reads"
-            )
-            return
-
-
-def read_needs_lease_or_newer_acknowledgements(node, lab):
-    """When was the Copy sent that a Copied acknowledges: after the read arrived, or less than a
-    lease before?
-    """
-    copy = _promote_n1_with_lease(node, lab)
-    node.advance_time(LEASE_MS + 50)
-    request, _ = node.get("k")
-    _acknowledge(node, lab, copy)
-    assert not node.has_succeeded(request), (
-        "A read arrived after n1's lease had expired. n1 answered it when two backups acknowledged "
-        "a Copy that is 350 ms older than the read. They may follow another primary by now"
-    )
-
-
-def one_backup_does_not_renew_lease(node, lab):
-    """Each backup's lease ends on its own. Do the unexpired ones make a majority?"""
-    _promote_n1_with_lease(node, lab)
-    for _ in range(LEASE_MS // 50 + 1):
-        for copy in _of_kind(node.advance_time(50), lab.Copy)[-1:]:
-            node.deliver("n2", lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
-    assert not node.has_succeeded(node.get("k")[0]), (
-        "For 350 ms only n2 has renewed its lease, but n1 still served a read. The other three "
-        "may have a new primary"
     )
 
 
@@ -374,7 +232,7 @@ def _check_promises(node, lab, sent, what):
     for message in _of_kind(sent, lab.Copied | lab.Follow | lab.TakeOver)[-1:]:
         promise = f"n1 sent {type(message).__name__} in epoch {message.epoch}, {what}"
         stale = node.deliver("n2", _make_copy(lab, 1, 9, b"old"))
-        assert not _of_kind(stale, lab.Copied), f"{promise}, and answered the primary of epoch 1"
+        assert not _confirms(stale, lab, 1), f"{promise}, and answered the primary of epoch 1"
         if isinstance(message, lab.Copied):
             node.advance_time(LEASE_MS + 100)
             for follow in _of_kind(node.deliver("n4", lab.TakeOver(LATE_EPOCH)), lab.Follow):

@@ -38,16 +38,20 @@ def primary_has_majority_of_its_epoch(run, lab):
 
 
 def backup_honours_lease(run, lab):
-    """Every Copy that a backup acknowledges renews the lease, and a restart does not end it."""
+    """Every Copy that a backup acknowledges renews the lease, and a restart does not end it. Which
+    clock measures it?
+    """
     granted = {}  # backup -> its latest acknowledgement: the primary, and the time
     for event in run.events:
         primary, at_ns = granted.get(event.node, ("", -lab.LEASE))
-        for to, _ in event.sent_of(lab.Follow):
+        followed = [to for to, _ in event.sent_of(lab.Follow)]
+        for to in [*followed, event.node] if event.role == "leader" else followed:
             if to != primary and event.at_ns < at_ns + lab.LEASE:
                 raise Violation(
                     event,
                     f"{event.node} granted {primary} a lease {(event.at_ns - at_ns) // MS} ms ago, "
-                    f"and follows {to}. {primary} may still serve reads",
+                    f"and {'is primary' if to == event.node else f'follows {to}'}. {primary} may "
+                    "still serve reads",
                 )
         for to, _ in event.sent_of(lab.Copied):
             granted[event.node] = to, event.at_ns
@@ -71,7 +75,9 @@ def acknowledged_state_is_kept(run, lab):
 
 
 def read_needs_leases_of_majority(run, lab):
-    """Which backups have granted a lease that has not expired? It starts when the Copy is sent."""
+    """Which backups have granted a lease that has not expired? It starts when the Copy is sent.
+    Compare with self.now_ns when the read is served: a timer may be late, and the wall clock wrong.
+    """
     granted = defaultdict(dict)  # primary -> backup -> when the backup sent its latest Copied
     for event in run.events:
         leases = granted[event.node]
@@ -92,19 +98,16 @@ def exposed_write_is_on_majority(run, lab):
     """Which write does the response expose, and which backups have confirmed it in this epoch?"""
     copies = defaultdict(dict)  # epoch -> number -> the values of that state
     confirmed = defaultdict(dict)  # epoch -> backup -> number, as the primary knows it
-    epochs, accepted = {}, {}  # node -> its epoch as primary; data of a write -> (epoch, index)
+    epochs, accepted = {}, {}  # node -> its epoch as primary; write -> (epoch, index)
     safe = set()
 
-    def holders(key, data, epoch):
+    def holders(key, value, epoch):
         """Return the replicas that confirmed the write, or a later one of the same primary."""
         numbers = [
             number
             for number, values in copies[epoch].items()
             if key in values
-            and (
-                values[key].data == data
-                or (epoch, 0) <= accepted[data] < accepted[values[key].data]
-            )
+            and (values[key] == value or (epoch, 0) <= accepted[value] < accepted[values[key]])
         ]
         first = min(numbers, default=float("inf"))
         return [backup for backup, number in confirmed[epoch].items() if number >= first]
@@ -115,67 +118,76 @@ def exposed_write_is_on_majority(run, lab):
             copies[copy.epoch][copy.state.number] = copy.state.values
         epoch = epochs.get(event.node, 0)
         if event.request is not None and event.request.value is not None:
-            accepted[event.request.value.data] = epoch, event.index
+            accepted[event.request.value] = epoch, event.index
         if isinstance(copied := event.message, lab.Copied):
             known = confirmed[copied.epoch]
             known[event.sender] = max(copied.number, known.get(event.sender, 0))
         for operation in event.answered:
             for value in [operation.value] if operation.value else operation.returned:
-                if value.data not in safe and not any(
-                    len(holders(operation.key, value.data, any_epoch)) + 1 >= run.majority
+                if value not in safe and not any(
+                    len(holders(operation.key, value, any_epoch)) + 1 >= run.majority
                     for any_epoch in [*copies]
                 ):
-                    stored_on = [event.node, *holders(operation.key, value.data, epoch)]
+                    stored_on = [event.node, *holders(operation.key, value, epoch)]
                     raise Violation(
                         event,
                         f"{event.node} {'acknowledged' if operation.value else 'let a client read'}"
                         f" {describe(value)} in epoch {epoch}, but only {join_names(stored_on)} "
                         "had confirmed it in that epoch: a failover can lose it",
                     )
-                safe.add(value.data)
+                safe.add(value)
 
 
-def exposed_write_is_never_lost(run, lab):
-    """Does a new primary adopt the newest state of a majority? Does a read return the value that
-    the key had when the read arrived, or a later one?
-    """
-    epochs, order = {}, {None: (0, 0)}  # data of a write -> its epoch and its position
-    newest = {}  # key -> the newest value that a client has seen
-    newest_before = {}  # by read
+def backup_confirms_only_what_it_received(run, lab):
+    """Numbers restart in each epoch. Which state does a backup keep, and which does it confirm?"""
+    received = defaultdict(int)  # the highest number, by backup and epoch
     for event in run.events:
-        for _, copy in event.sent_of(lab.Copy):
-            epochs[event.node] = copy.epoch
-        if (request := event.request) is not None:
-            newest_before[request] = newest.get(request.key)
-            if request.value is not None:
-                order[request.value.data] = epochs.get(event.node, 0), event.index
-        for operation in event.answered:
-            value = operation.value or next(iter(operation.returned), None)
-            before = newest_before[operation]
-            if operation.value is None and order[_data(value)] < order[_data(before)]:
+        if isinstance(copy := event.message, lab.Copy):
+            slot = event.node, copy.epoch
+            received[slot] = max(received[slot], copy.state.number)
+        for _, copied in event.sent_of(lab.Copied):
+            if copied.number > received[event.node, copied.epoch]:
                 raise Violation(
                     event,
-                    f"A read on {event.node} returned {describe(value)}, although a client had "
-                    f"already seen the later write {describe(before)}",
+                    f"{event.node} confirmed write {copied.number} of epoch {copied.epoch}, which "
+                    "it has never received",
                 )
-            if order[_data(value)] > order[_data(newest.get(operation.key))]:
-                newest[operation.key] = value
 
 
-def _data(value):
-    return None if value is None else value.data
+def later_primary_has_exposed_writes(run, lab):
+    """Does a new primary adopt the newest state of a majority, by epoch and then by number?"""
+    versions = {None: (0, 0)}  # write -> the version of the first state that has it
+    exposed = {}  # key -> its newest write that a client has seen, and the epoch of that
+    epochs = {}
+    for event in run.events:
+        for _, copy in event.sent_of(lab.Copy)[:1]:
+            epochs[event.node], values = copy.epoch, copy.state.values
+            for value in values.values():
+                versions.setdefault(value, (copy.epoch, copy.state.number))
+            for key, (value, epoch) in exposed.items():
+                if epoch <= copy.epoch and versions[values.get(key)] < versions[value]:
+                    raise Violation(
+                        event,
+                        f"A client had seen {describe(value)}, but the primary {event.node} of "
+                        f"epoch {copy.epoch} has {describe(values.get(key))} for {key}",
+                    )
+        for operation in event.answered:
+            value = operation.value or next(iter(operation.returned), None)
+            newest, _ = exposed.get(operation.key, (None, 0))
+            if versions.get(value, (0, 0)) > versions[newest]:
+                exposed[operation.key] = value, max(epochs.values())
 
 
 def refused_write_is_not_replicated(run, lab):
     """self.refuse means that the request had no effect and never will."""
     refused, sent = set(), set()
     for event in run.events:
-        refused |= {write.value.data for write in event.refused if write.value is not None}
+        refused |= {write.value for write in event.refused if write.value is not None}
         for _, copy in event.sent_of(lab.Copy)[:1]:
-            sent |= {value.data for value in copy.state.values.values()}
-        for data in sorted(refused & sent):
+            sent |= {*copy.state.values.values()}
+        for value in refused & sent:
             raise Violation(
-                event, f"{event.node} refused the write {repr(data)[1:]}, and sent it to backups"
+                event, f"{event.node} refused the write {describe(value)}, and sent it to backups"
             )
 
 

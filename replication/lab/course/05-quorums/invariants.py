@@ -1,14 +1,15 @@
 """Invariants of quorum replication. They hold for any R and W with R + W > N."""
 
-from collections import defaultdict
+from functools import partial
 
 from replication.lab.events import Violation, is_older, join_names
-from replication.lab.quorums import PROMPT_NS, track_replies
+from replication.lab.quorums import complete_requests, track_replies
 
 
 def quorums_overlap(run, lab):
     """Count distinct replicas. The coordinator counts only if its own disk has the write, or its
-    own value is among those that the read compares. Does a read return the newest of them?
+    own value is among those that the read compares. Does a read return the newest of them? Does
+    every request get its own quorum, even a write whose data looks unchanged?
     """
     smallest = {}  # "write" or "read" -> the smallest quorum so far
     for event, replies in track_replies(run, lab):
@@ -34,25 +35,22 @@ def quorums_overlap(run, lab):
                 )
 
 
+def _is_answered(lab, request, event):
+    """A read may write its result back first, and then waits for more replies."""
+    is_written_back = any(store.key == request.key for _, store in event.sent_of(lab.Store))
+    return request in event.answered or (is_written_back and event.request is None)
+
+
 def request_with_all_replies_is_answered(run, lab):
     """Several requests are in flight at once. Does each keep its own state until it is answered?"""
-    pending = defaultdict(list)  # by coordinator
-    for event, replies in track_replies(run, lab):
-        if event.kind == "start" or event.crash:
-            pending[event.node] = []
-            continue
-        if event.request is None:  # a read may write its result back before it is answered
-            keys = {store.key for _, store in event.sent_of(lab.Store)}
-            pending[event.node] = [
-                request for request in pending[event.node] if request.key not in keys
-            ]
-        waiting = [*pending[event.node], *filter(None, [event.request])]
-        pending[event.node] = [request for request in waiting if request not in event.answered]
-        for request in pending[event.node]:
-            is_recent = event.at_ns < run.events[request.index].at_ns + PROMPT_NS
-            if is_recent and len(replies[request]) == len(run.members) - 1:
-                raise Violation(
-                    event,
-                    f"All replicas replied to a {request.kind} of {request.key}, but its "
-                    f"coordinator {event.node} did not answer the client",
-                )
+    for event, request, _ in complete_requests(run, lab, lambda key: run.members):
+        is_answered = partial(_is_answered, lab, request)
+        earlier = (
+            each for each in run.events[request.index : event.index] if each.node == event.node
+        )
+        if not any(map(is_answered, earlier)) and (late := run.missed_deadline(event, is_answered)):
+            raise Violation(
+                late,
+                f"All replicas replied to a {request.kind} of {request.key}, but its "
+                f"coordinator {event.node} did not answer the client",
+            )

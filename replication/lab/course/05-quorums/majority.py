@@ -13,7 +13,7 @@ def three_replicas_are_enough(node, lab):
     read, asked = node.get("r")
     reply_to(node, lab, [(to, message) for to, message in sent + asked if to in MEMBERS[1:3]])
     # A twist makes one quorum larger, and the other one smaller.
-    assert node.has_succeeded(write) or node.has_succeeded(read), (
+    assert node.succeeds(write) or node.succeeds(read), (
         "n4 and n5 are down. n2 and n3 replied to a write and to a read, but n1 answered neither"
     )
 

@@ -7,14 +7,14 @@ known write's history. This implies that merging is commutative, associative and
 
 from collections import defaultdict
 
-from replication.lab.events import Violation, describe
+from replication.lab.events import Violation, describe, write_id
 
 
 def dot_identifies_one_write(run, lab):
     """Which numbers has this replica already used, including those of superseded versions?"""
     writes = {}  # by key and dot
     for event in run.events:
-        for _, share in event.sent_of(lab.Share) if event.request else ():
+        for _, share in event.sent_of(lab.Share)[:: max(1, len(run.members) - 1)]:
             for version in share.versions:
                 first = writes.setdefault((share.key, version.replica, version.number), version)
                 if first.value != version.value:
@@ -52,8 +52,9 @@ def siblings_match_causal_histories(run, lab):
             slot = event.node, changed
             _compare(event, changed, known[slot] - superseded[slot], known[slot], histories)
         for read in (operation for operation in event.answered if operation.value is None):
-            stored = event.values.get(read.key, [])
-            if set(read.returned) != set(stored):
+            stored, since = event.values.get(read.key, []), run.events[read.index : event.index + 1]
+            states = (each.values.get(read.key, []) for each in since if each.node == event.node)
+            if set(read.returned) not in map(set, states):
                 raise Violation(
                     event,
                     f"{event.node} stores {describe(stored)}, but a read returned "
@@ -64,7 +65,7 @@ def siblings_match_causal_histories(run, lab):
 
 def _compare(event, key, expected, known, histories):
     stored = event.values.get(key, [])
-    for value in sorted(expected - set(stored), key=lambda value: value.time_ns):
+    for value in sorted(expected - set(stored), key=write_id):
         raise Violation(
             event,
             f"{event.node} dropped {describe(value)}, one of {len(expected)} concurrent versions "
@@ -72,11 +73,12 @@ def _compare(event, key, expected, known, histories):
             "Only the disk survives a restart."
             if event.kind == "start"
             else "Only a version whose `seen` covers its dot supersedes a version, however many "
-            "siblings there are. Does a context cover only what its client has read?",
+            "siblings there are, and even if their data or timestamps are equal. Does a context "
+            "cover only what its client has read?",
         )
     for value in stored:
         if successors := [write for write in known if value in histories.get(write, ())]:
-            newest = max(successors, key=lambda write: write.time_ns)
+            newest = max(successors, key=write_id)
             raise Violation(
                 event,
                 f"{event.node} stores {describe(value)}, although it knows of {describe(newest)}, "

@@ -21,7 +21,9 @@ def all_concurrent_writes_stay(node, lab):
         f"{count} clients wrote to one cart without reading it, so all writes are concurrent, but "
         f"n1 stores {stored} siblings"
     )
-    node.put("k", b"all", after=node.get("k")[0])
+    read, _ = node.get("k")
+    node.succeeds(read)
+    node.put("k", b"all", after=read)
     require(
         _stored_data(node) == [b"all"],
         f"A client read {count} siblings from five replicas and merged them, but n1 stores "

@@ -14,6 +14,15 @@ def _stored_data(node):
     return sorted(value.data for value in (stored if isinstance(stored, list) else [stored]))
 
 
+def _read(node):
+    """Return the id of a read that n1 has answered."""
+    request, _ = node.get("k")
+    require(
+        node.succeeds(request), "n1 did not answer a read", "A read waits for no other replica."
+    )
+    return request
+
+
 def seen_version_is_superseded(node, lab):
     """The version vector `seen` says which versions this one supersedes, whenever they arrive."""
     _share(node, lab, "n2", b"milk", 1)
@@ -50,7 +59,7 @@ def blind_writes_on_one_replica_are_concurrent(node, lab):
 def write_supersedes_its_context(node, lab):
     """The context that you pass to `answer` comes back as `request.context`."""
     _share(node, lab, "n2", b"milk", 1)
-    read, _ = node.get("k")
+    read = _read(node)
     _share(node, lab, "n3", b"eggs", 1)
     node.put("k", b"milk, bread", after=read)
     assert _stored_data(node) == [b"eggs", b"milk, bread"], (
@@ -65,7 +74,7 @@ def write_supersedes_all_siblings_read(node, lab):
         node.reset()
         _share(node, lab, one, b"milk", 3)
         _share(node, lab, other, b"eggs", 1, {one: 1})
-        read, _ = node.get("k")
+        read = _read(node)
         node.put("k", b"milk, eggs", after=read)
         assert _stored_data(node) == [b"milk, eggs"], (
             f"n1 stored 'milk' (write 3 of {one}) and 'eggs', whose client had seen write 1 of "
@@ -76,7 +85,7 @@ def write_supersedes_all_siblings_read(node, lab):
 def superseding_is_transitive(node, lab):
     """A client that has seen a version has also seen everything that it superseded."""
     _share(node, lab, "n3", b"milk, eggs", 1, {"n2": 1})
-    read, _ = node.get("k")
+    read = _read(node)
     node.put("k", b"milk, eggs, bread", after=read)
     _share(node, lab, "n2", b"milk", 1)
     assert _stored_data(node) == [b"milk, eggs, bread"], (
@@ -115,7 +124,7 @@ def dot_is_never_reused(node, lab):
 def sequential_updates_leave_one_version(node, lab):
     """Which numbers has this replica already used, including those of superseded versions?"""
     for data in (b"milk", b"milk, eggs", b"milk, eggs, bread"):
-        read, _ = node.get("k")
+        read = _read(node)
         _, sent = node.put("k", data, after=read)
         assert _stored_data(node) == [data], (
             f"A client read the cart and wrote {data.decode()!r}, "

@@ -72,7 +72,7 @@ def write_waits_for_two_home_nodes(node, lab):
             f"Only {first} stores a write, and n1 acknowledged it"
         )
     node.deliver(second, lab.Stored(number, second))
-    assert node.has_succeeded(request), (
+    assert node.succeeds(request), (
         f"{first} and {second} store a write, but n1 did not acknowledge it"
     )
 
@@ -119,7 +119,7 @@ def each_silent_home_node_gets_a_hint(node, lab):
             for to, hint in hints:
                 node.deliver(to, lab.Stored(hint.request, hint.home))
             require(
-                node.has_succeeded(request),
+                node.succeeds(request),
                 "n1 and both fallback nodes store a write, but n1 did not acknowledge it",
                 "Does the coordinator still know the request when the fallback nodes reply?",
             )

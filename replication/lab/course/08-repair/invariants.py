@@ -1,9 +1,10 @@
 """Invariants of sloppy quorums, hinted handoff and read repair."""
 
 from collections import defaultdict
+from functools import partial
 
 from replication.lab.events import Violation, describe, is_older, join_names
-from replication.lab.quorums import PROMPT_NS, track_replies
+from replication.lab.quorums import complete_requests, track_replies
 from replication.replica import MS
 
 HANDOFF_NS = 1_000 * MS  # after healing, all hints are handed off within this time
@@ -60,7 +61,7 @@ def _may_hold_hint(run, lab, acknowledgement, write, holders):
         store = event.cause.message if isinstance(event.message, lab.Stored) else None
         if getattr(store, "value", None) == write.value and event.sender not in holders:
             return True
-    return not run.healed
+    return not run.has_healed
 
 
 def read_returns_newest_of_two_home_nodes(run, lab):
@@ -83,57 +84,70 @@ def read_returns_newest_of_two_home_nodes(run, lab):
 
 def request_with_all_replies_is_finished(run, lab):
     """Several requests are in flight at once. Does each keep its own state until the last reply?"""
-    pending = defaultdict(list)  # by coordinator
-    answered = set()
-    repairs = defaultdict(list)  # (coordinator, home node, key) -> the values sent
-    for event, replies in track_replies(run, lab):
-        node = event.node
-        answered.update(event.answered)
-        for to, message in event.sent:
-            if isinstance(message, lab.Bring | lab.Store):
-                repairs[node, to, message.key].append(message.value)
-        pending[node] = [
-            request
-            for request in [*pending[node], *filter(None, [event.request])]
-            if event.kind != "start" and event.at_ns < run.events[request.index].at_ns + PROMPT_NS
+    answered_at = {request: event.index for event in run.events for request in event.answered}
+    for event, request, replies in complete_requests(run, lab, partial(_homes, run, lab)):
+        at = answered_at.get(request, len(run.events))
+        if late := run.missed_deadline(event, lambda each, at=at: each.index >= at):
+            raise Violation(
+                late,
+                f"All home nodes replied to a {request.kind} of {request.key}, but its "
+                f"coordinator {event.node} did not answer the client",
+            )
+        for returned in request.returned:
+            for home in _homes(run, lab, request.key):
+                had = event.stored(request.key) if home == event.node else replies[home][-1]
+                if is_older(had, returned):
+                    since = run.events[max(at, event.index)]
+                    _require_repair(run, lab, since, request, home, had)
+
+
+def _require_repair(run, lab, since, read, home, had):
+    [returned] = read.returned
+
+    def repairs(event):
+        sent = [
+            m for to, m in event.sent_of(lab.Bring | lab.Store) if (to, m.key) == (home, read.key)
         ]
-        for request in () if event.crash else pending[node]:
-            homes = _homes(run, lab, request.key)
-            if not {*homes} <= {node, *replies[request]}:
-                continue
-            if request not in answered:
-                raise Violation(
-                    event,
-                    f"All home nodes replied to a {request.kind} of {request.key}, but its "
-                    f"coordinator {node} did not answer the client",
-                )
-            for returned, home in ((value, home) for value in request.returned for home in homes):
-                had = event.stored(request.key) if home == node else replies[request][home][-1]
-                if all(is_older(v, returned) for v in [had, *repairs[node, home, request.key]]):
-                    raise Violation(
-                        event,
-                        f"A read on {node} returned {describe(returned)}. The home node {home} "
-                        f"had {describe(had)}, and was not repaired",
-                        "Read repair updates each home node that lacks the newest value: also "
-                        "the one that replies last, and the coordinator itself.",
-                    )
+        values = [event.stored(read.key)] if home == event.node else [each.value for each in sent]
+        return any(not is_older(value, returned) for value in values)
+
+    earlier = (event for event in run.events[: since.index] if event.node == read.node)
+    if (late := run.missed_deadline(since, repairs)) and not any(map(repairs, earlier)):
+        raise Violation(
+            late,
+            f"A read on {read.node} returned {describe(returned)}. The home node {home} had "
+            f"{describe(had)}, and was not repaired",
+            "Read repair updates each home node that lacks the newest value: also the one that "
+            "replies last, and the coordinator itself.",
+        )
 
 
 def every_hint_is_handed_off(run, lab):
     """A hint stays on disk until its own home node confirms that value or a newer one. Can a
     restart, another hint or another node's reply remove it?
     """
+    hints, confirmed = [], defaultdict(list)  # the values, by fallback node, home node and key
+    for event in run.events if run.has_healed else ():
+        message, cause = event.message, event.cause and event.cause.message
+        if isinstance(message, lab.Store) and message.home != event.node:
+            is_early = event.index < len(run.events) - len(run.healed)
+            hints += [(event.node, message)] if is_early and event.sent_of(lab.Stored) else []
+        elif isinstance(message, lab.Brought):
+            confirmed[event.node, event.sender, message.key].append(message.value)
+        elif isinstance(message, lab.Have) and isinstance(cause, lab.Ask):
+            confirmed[event.node, event.sender, cause.key].append(message.value)
+        elif isinstance(message, lab.Stored) and isinstance(cause, lab.Store):
+            confirmed[event.node, event.sender, cause.key].append(cause.value)
     last = run.last
-    for event in run.events if run.healed else ():
-        store = event.message
-        if isinstance(store, lab.Store) and store.home != event.node and event.sent_of(lab.Stored):
-            stored = last[store.home].stored(store.key)
-            if event.index < run.healed[0].index and is_older(stored, store.value):
-                raise Violation(
-                    run.healed[-1],
-                    f"{event.node} acknowledged {describe(store.value)} as a hint for "
-                    f"{store.home}. All faults ended, but {store.home} stores {describe(stored)}",
-                )
+    for node, hint in hints:
+        stored = last[hint.home].stored(hint.key)
+        promise = f"{node} acknowledged {describe(hint.value)} as a hint for {hint.home}"
+        if is_older(stored, hint.value):
+            outcome = f"All faults ended, but {hint.home} stores {describe(stored)}"
+            raise Violation(run.events[-1], f"{promise}. {outcome}")
+        if all(is_older(value, hint.value) for value in confirmed[node, hint.home, hint.key]):
+            outcome = f"It has given up on the hint, although {hint.home} never confirmed it"
+            raise Violation(run.events[-1], f"{promise}. {outcome}")
 
 
 def handoff_ends(run, lab):

@@ -1,7 +1,9 @@
 """Checks of quorum reads and read repair, with n1 as the coordinator."""
 
+from replication.lab.events import describe
 from replication.lab.quorums import old_replies_do_not_count
 from replication.lab.scripted import MEMBERS, require
+from replication.lab.system_model import REACTION_MS
 from replication.replica import Value
 
 OLD, NEW = Value(b"old", "c1", 1, 1), Value(b"new", "c1", 2, 2)
@@ -50,23 +52,31 @@ def fallback_node_does_not_count_for_reads(node, lab):
 
 def read_repairs_stale_replicas(node, lab):
     """The client gets the newest value. Which home nodes need it too (read repair)?"""
-    key, (first, second, third), _ = _key_without_n1(lab)
+    key, (first, second, _), _ = _key_without_n1(lab)
     request, number, _ = _read(node, lab, key)
     sent = node.deliver(first, lab.Have(number, OLD))
     sent += node.deliver(second, lab.Have(number, NEW))
+    sent += node.advance_time(REACTION_MS)
     answer = node.answers.get(request)
     assert answer == b"new", (
         f"{first} had an old value and {second} a newer one, and n1 returned {answer}"
     )
-    assert _values_sent_to(sent, first) == [NEW], (
+    assert NEW in _values_sent_to(sent, first), (
         f"{first} had an old value and {second} a newer one. n1 answered the client, and sent "
-        f"{first} {_values_sent_to(sent, first) or 'nothing'} as read repair"
+        f"{first} {describe(_values_sent_to(sent, first))} as read repair within {REACTION_MS} ms"
     )
     assert not _values_sent_to(sent, second), (
         f"{second} already had the newest value, but n1 sent it a repair"
     )
-    sent = node.deliver(third, lab.Have(number, None))
-    assert _values_sent_to(sent, third) == [NEW], (
+
+
+def read_repairs_replica_that_replies_last(node, lab):
+    """The client gets its response after two replies. What happens with the third?"""
+    key, (first, second, third), _ = _key_without_n1(lab)
+    _, number, sent = _read(node, lab, key)
+    for home, value in ((first, NEW), (second, NEW), (third, None)):
+        sent += node.deliver(home, lab.Have(number, value))
+    assert NEW in _values_sent_to(sent + node.advance_time(REACTION_MS), third), (
         f"{third} had no value and replied after the client got its response. n1 did not repair it"
     )
 

@@ -2,16 +2,22 @@
 
 from collections import defaultdict
 
+from replication.lab.crash_points import CRASH_HINT
 from replication.lab.events import Violation, describe, is_older
-from replication.lab.fault_model import CRASH_HINT
 
 
 def _data(value):
     return None if value is None else value.data
 
 
+def _live(value):
+    """Return None for a tombstone, which a replica may keep elsewhere than in ``self.values``."""
+    return None if _data(value) is None else value
+
+
 def replica_stores_newest_write_received(run, lab):
-    newest = defaultdict(dict)  # node -> key -> the newest write or delete that it has received
+    # By node and key: the newest writes or deletes that it has received. Several have a tie.
+    newest = defaultdict(lambda: defaultdict(list))
     unsure = defaultdict(list)  # (node, key) -> unacknowledged writes of a step that crashed
     before = {}
     for event in run.events:
@@ -26,26 +32,33 @@ def replica_stores_newest_write_received(run, lab):
             for key, value in received.items():
                 unsure[event.node, key].append(value)
             continue
-        known |= {key: value for key, value in received.items() if is_older(known.get(key), value)}
+        for key, value in received.items():
+            if not known[key] or is_older(known[key][0], value):
+                known[key] = [value]
+            elif not is_older(value, known[key][0]) and value not in known[key]:
+                known[key].append(value)
         for key in received if event.values is before.get(event.node) else known:
-            newer = [value for value in unsure[event.node, key] if is_older(known[key], value)]
-            if _data(event.kept(key)) not in [value.data for value in (known[key], *newer)]:
+            first = known[key][0]
+            newer = [value for value in unsure[event.node, key] if not is_older(value, first)]
+            if _live(event.kept(key)) not in map(_live, (*known[key], *newer)):
                 raise Violation(
                     event,
                     f"The newest write to {key} that {event.node} has received is "
-                    f"{describe(known[key])}, but it stores {describe(event.kept(key))}",
-                    _hint(event, known[key]),
+                    f"{describe(first)}, but it stores {describe(event.kept(key))}",
+                    _hint(event, first, event.kept(key)),
                 )
         before[event.node] = event.values
 
 
-def _hint(event, newest):
+def _hint(event, newest, stored):
     if event.crash:
         return CRASH_HINT
     if event.kind == "start":
         return "Only the disk survives a restart. Are values and tombstones on it?"
     if newest.data is None:
         return "Without a tombstone, a replica treats a peer's old value as a new write."
+    if _data(stored) == newest.data:
+        return "A write with the same data is still newer. Which write would now replace it?"
     return "The newer value must win, whether it comes from a client, a rumour or anti-entropy."
 
 

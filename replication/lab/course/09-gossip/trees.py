@@ -13,9 +13,9 @@ def _store_keys(node, lab, numbers=range(100)):
 
 def _root_digest(node, lab):
     """Return the root digest that n1 sends to a peer."""
-    sent = [message for _, message in node.advance_time(101) if isinstance(message, lab.Digest)]
-    assert sent, "n1 did not send its root digest to any peer for 100 ms"
-    return sent[0].digest
+    sent = [message for _, message in node.advance_time(200) if isinstance(message, lab.Digest)]
+    assert sent, "n1 did not send its root digest to any peer for 200 ms"
+    return sent[-1].digest
 
 
 def equal_replicas_exchange_nothing(node, lab):

@@ -118,14 +118,14 @@ class Log(Replica):
             self.on_append(sender, message)
         elif isinstance(message, Vote) and self.role == "candidate":
             self.votes.add(sender)
-            if len(self.votes) == 3:
+            if len(self.votes) == len(self.members) // 2 + 1:
                 self.become("leader", self.term, self.me)
                 self.sent = dict.fromkeys(self.peers, len(self.log) - 1)
                 self.matched = dict.fromkeys(self.peers, 0)
                 self.propose(Entry(self.term))
         elif isinstance(message, Appended) and self.role == "leader":
             self.matched[sender] = max(self.matched[sender], message.index)
-            index = sorted(self.matched.values())[-2]
+            index = sorted(self.matched.values())[-(len(self.members) // 2)]
             if self.log[index].term == self.term:
                 self.commit(index)
         elif isinstance(message, Differs) and self.role == "leader":

@@ -1,6 +1,7 @@
-"""A correct primary whose leases are timers, and whose reads use the last replicated state.
+"""A correct primary whose backups time their leases with a timer, which is safe when it is late.
 
-A read never waits for a later write, and is refused without a lease. A write needs no lease.
+Its reads use the last replicated state. A read never waits for a later write, and is refused
+without a lease. A write needs no lease.
 """
 
 from replication.promises import Promises
@@ -77,7 +78,7 @@ class Primary(Replica):
         self.epoch = self.disk["epoch"] = epoch
         self.followers = {}  # replica -> its state
         self.confirmed = dict.fromkeys(self.peers, 0)
-        self.leases = set()
+        self.leases = dict.fromkeys(self.peers, 0)  # when each ends
         self.proposals = {}  # number -> the values of that state, and the write that led to it
         self.replicated = None  # the values of the last state that is on a majority
         self.become(role, epoch)
@@ -109,10 +110,8 @@ class Primary(Replica):
             self.replicate()
         elif timer == "failover":
             self.take_over()
-        elif timer == "bound":
-            self.is_bound = False
         else:
-            self.leases.discard(timer)
+            self.is_bound = False
 
     def receive(self, sender: str, message: Record):
         if isinstance(message, TakeOver):
@@ -144,10 +143,7 @@ class Primary(Replica):
         self.send(primary, Copied(self.epoch, copy.state.number, copy.sent_ns))
 
     def on_copied(self, backup, copied):
-        remaining_ns = copied.sent_ns + LEASE - self.now_ns
-        if remaining_ns > 0:
-            self.leases.add(backup)
-            self.set_timer(backup, remaining_ns)
+        self.leases[backup] = max(self.leases[backup], copied.sent_ns + LEASE)
         self.confirmed[backup] = max(self.confirmed[backup], copied.number)
         on_majority = sorted(self.confirmed.values())[-2]
         for number in [number for number in self.proposals if number <= on_majority]:
@@ -167,7 +163,8 @@ class Primary(Replica):
             self.refuse(request)
 
     def read(self, request: Request):
-        if self.role == "leader" and len(self.leases) >= 2 and self.replicated is not None:
+        has_lease = self.now_ns < sorted(self.leases.values())[-2]
+        if self.role == "leader" and has_lease and self.replicated is not None:
             self.answer(request, self.replicated.get(request.key))
         else:
             self.refuse(request)

@@ -1,4 +1,4 @@
-"""The crashes within a step and the long outages that scripts and schedules share.
+"""The points at which a replica may crash within a step, which scripts and schedules share.
 
 A replica can crash between any two effects of a step, except that writes with no message or
 response between them are atomic. Only a crash between an output and a later write needs a check of
@@ -14,8 +14,6 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication.protocol import Effect, Persist, Put, Reply, Send
 from replication.wording.phrases import join_names
 
-OUTAGE_MS = 10 * 365 * 24 * 60 * 60 * 1_000  # longer than any time limit that a solution may have
-OUTAGE_TEXT = "ten years"
 CRASH_HINT = (
     "Effects happen in program order, and a replica can crash between them. Write to self.disk "
     "before the message or the answer that depends on the write."

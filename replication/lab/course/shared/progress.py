@@ -1,9 +1,17 @@
-"""A leader answers the writes that it replicates. The next lab uses these invariants too."""
+"""A leader answers the writes that it replicates."""
+
+from functools import partial
 
 from replication.lab.events import Violation, describe
 from replication.replica import MS
 
 WAIT_NS = 1_000 * MS  # a leader may give up on a request that is older
+
+
+def _ends(write, event):
+    """Return whether the leader owes no response to ``write`` after ``event``."""
+    is_retried = event.request is not None and event.request.value == write.value
+    return write in event.answered + event.refused or event.role != "leader" or is_retried
 
 
 def leader_answers_writes_in_order(run, lab):
@@ -21,10 +29,11 @@ def leader_answers_writes_in_order(run, lab):
         finished = event.answered + event.refused
         waiting[event.node] = [write for write in writes if write not in finished]
         for skipped in waiting[event.node] if acknowledged else ():
-            is_recent = event.at_ns < run.events[skipped.index].at_ns + WAIT_NS
-            if is_recent and skipped.index < acknowledged[-1].index:
+            is_recent = event.now_ns < run.events[skipped.index].now_ns + WAIT_NS
+            is_overtaken = is_recent and skipped.index < acknowledged[-1].index
+            if is_overtaken and (late := run.missed_deadline(event, partial(_ends, skipped))):
                 raise Violation(
-                    event,
+                    late,
                     f"The leader {event.node} accepted {describe(skipped.value)} and then "
                     f"{describe(acknowledged[-1].value)}. It acknowledged the second write, but "
                     "not the first",
@@ -36,7 +45,7 @@ def write_succeeds_after_healing(run, lab):
     for event in run.healed:
         if any(write.index >= run.healed[0].index for write in event.answered):
             return
-    if run.healed:
+    if run.has_healed:
         raise Violation(
-            run.healed[-1], "All faults ended, but no write was acknowledged afterwards"
+            run.events[-1], "All faults ended, but no write was acknowledged afterwards"
         )

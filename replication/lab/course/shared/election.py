@@ -1,4 +1,4 @@
-"""Invariants of Raft's leader election (§5.2), for this lab and for the lab on log replication.
+"""Invariants of Raft's leader election (§5.2), for the labs on elections and on the log.
 
 A replica's term is inferred from its messages, so it does not matter how a solution stores it.
 """
@@ -9,7 +9,7 @@ from replication.lab.events import Violation, join_names
 
 
 def _leader_message(lab):
-    return getattr(lab, "Heartbeat", None) or lab.Append
+    return vars(lab).get("Heartbeat") or lab.Append
 
 
 def one_vote_per_term(run, lab):

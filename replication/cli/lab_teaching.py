@@ -1,0 +1,211 @@
+"""The ``replication lab`` commands for lecturers, who set up a course and grade it."""
+
+from collections.abc import Callable
+from pathlib import Path
+from shutil import get_terminal_size
+from textwrap import fill
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import click
+from click.core import ParameterSource
+
+from replication.cli.exit_codes import ExitCode, exit_with_error
+from replication.cli.options import WorkersType, format_option
+from replication.ownership import require_own
+from replication.portability import shell_quote
+
+if TYPE_CHECKING:
+    from replication.lab.verification import Verification
+
+F = TypeVar("F", bound=Callable[..., Any])
+WIDTH_MAX = 100
+INDENT = "     "
+
+
+def course_option(text: str) -> Callable[[F], F]:
+    return click.option("--course", metavar="FOLDER|CODE", help=text)
+
+
+def echo_wrapped(line: str, indent: str = INDENT) -> None:
+    width = min(get_terminal_size().columns, WIDTH_MAX)
+    click.echo(fill(line, width, initial_indent=indent, subsequent_indent=indent or "  "))
+
+
+def warn_of_weak_isolation() -> None:
+    from replication.lab.sandbox import isolation_warning
+
+    if warning := isolation_warning():
+        click.echo(warning, err=True)
+
+
+@click.command("new")
+@click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
+def new_command(folder: Path) -> None:
+    """Create a course in FOLDER, with a small lab of its own.
+
+    The folder's name becomes the course code. No file is overwritten.
+
+    \b
+    $ replication lab new autumn26
+    """
+    from replication.lab.courses import COURSE_FILE
+    from replication.lab.handout import write_new_course
+
+    write_new_course(folder)
+    click.echo(f"Edit {folder / COURSE_FILE}. Keep the folder private: it has solutions. Then:")
+    click.echo(f"replication lab verify {shell_quote(str(folder))}")
+
+
+@click.command("verify")
+@click.argument("folder", type=click.Path(file_okay=False, path_type=Path), default=Path())
+@click.option(
+    "--lab", "wanted", metavar="LAB", multiple=True, help="Verify only this lab. Can be repeated."
+)
+def verify_command(folder: Path, wanted: tuple[str, ...]) -> None:
+    """Verify the labs of the course in FOLDER.
+
+    Each lab's solution.py must get full points, with the private checks and hidden seeds, and its
+    starter must not. A built-in lab needs a solution only if you have changed its checks.
+
+    \b
+    $ replication lab verify autumn26
+    $ replication lab verify autumn26 --lab 11
+    """
+    from replication.lab.courses import read_course
+    from replication.lab.handout import starter_warnings
+    from replication.lab.verification import verify_lab
+
+    course, has_problem = read_course(folder), False
+    for lab in [*map(course.find, wanted)] or course.labs:
+        for verified in verify_lab(course, lab):
+            _print_verification(verified)
+            has_problem |= bool(verified.problem)
+    for warning in starter_warnings(course.labs):
+        echo_wrapped(warning, "")
+    if has_problem:
+        raise SystemExit(int(ExitCode.VIOLATED))
+
+
+def _print_verification(verified: "Verification") -> None:
+    from replication.lab.checker import failure_reasons, total_points
+
+    lab, (score, points) = verified.lab, total_points(verified.solution)
+    twist = f', with the twist "{lab.applied_twist.name}"' if lab.applied_twist else ""
+    click.secho(f"{'✘' if verified.problem else '✔'} {lab.name}{twist}", bold=True)
+    if verified.solution:
+        started, _ = total_points(verified.starter)
+        echo_wrapped(f"The solution gets {score} of {points} points, and the starter {started}.")
+    elif not verified.problem:
+        echo_wrapped("It has the built-in checks, so it needs no solution.")
+    for solved, unsolved in zip(verified.solution, verified.starter, strict=True):
+        part = f"part {solved.number}, {solved.part.name}"
+        if solved.failure is not None:
+            echo_wrapped(f"The solution fails {part}:")
+            details = (
+                solved.failure.check_error and f"The check raised {solved.failure.check_error}"
+            )
+            for line in filter(None, (*failure_reasons(solved), details)):
+                echo_wrapped(line, INDENT + "  ")
+        elif unsolved.score:
+            echo_wrapped(f"The starter passes {part}.")
+    if verified.problem:
+        echo_wrapped(f"Error: {verified.problem}.")
+
+
+@click.command("grade")
+@click.argument("submissions", type=click.Path(exists=True, file_okay=False, path_type=Path))
+@click.option(
+    "--out",
+    type=click.Path(file_okay=False, path_type=Path),
+    default=Path("grades"),
+    show_default=True,
+    help="The folder to write the results to.",
+)
+@course_option("Your course folder, or the course code that you gave to your students.")
+@click.option(
+    "--workers",
+    type=WorkersType(cluster=False),
+    metavar="N",
+    help="Submissions to grade in parallel; by default one per core.",
+)
+def grade_command(submissions: Path, out: Path, course: str | None, workers: int | None) -> None:
+    """Grade the zips, folders and files in SUBMISSIONS.
+
+    Each submission is also checked on hidden seeds. Grades are printed and written to grades.csv.
+    Progress is saved in --out: after an interruption, the same command resumes. A submission is
+    graded again if it, --course or the version of this tool has changed. Student code runs in
+    sandboxes, on this machine only. Files that you added to --out or edited there, such as
+    grades.csv, are never overwritten.
+
+    \b
+    $ replication lab grade submissions
+    """
+    from replication.lab.courses import open_course
+    from replication.lab.grader import grade, write_grades
+
+    warn_of_weak_isolation()
+    grades = []
+    try:
+        for result in grade(submissions, out, open_course(course), workers):
+            grades.append(result)
+            remarks = "; ".join(filter(None, (result.words.rstrip("."), result.note)))
+            click.echo(f"{sum(result.points):3}  {result.name}{remarks and ': '}{remarks}")
+    finally:
+        if grades:
+            path = write_grades(out, sorted(grades, key=lambda result: result.name))
+            click.echo(f"{len(grades)} graded: {path}")
+    if grader_errors := sum(result.broke for result in grades):
+        problem = "an error in a check or in the grader, which their rows name"
+        exit_with_error(f"{grader_errors} not graded: {problem}.", ExitCode.BROKEN)
+
+
+@click.command("gradescope")
+@click.argument("lab")
+@course_option("Your course folder, or the course code that you gave to your students.")
+@click.option(
+    "--out",
+    type=click.Path(dir_okay=False, path_type=Path),
+    default="autograder.zip",
+    show_default=True,
+    help="The zip file to write.",
+)
+@click.option(
+    "--timeout",
+    "timeout_minutes",
+    type=click.IntRange(2, 24 * 60),
+    default=10,
+    show_default=True,
+    metavar="MINUTES",
+    help="The autograder timeout in the assignment's settings. Grading stops a minute earlier.",
+)
+def gradescope_command(lab: str, course: str | None, out: Path, timeout_minutes: int) -> None:
+    """Pack the autograder of LAB for Gradescope.
+
+    \b
+    $ replication lab gradescope 5
+    """
+    from replication.lab.courses import open_course
+    from replication.lab.grader import is_autograder, pack_autograder
+
+    if click.get_current_context().get_parameter_source("out") is ParameterSource.DEFAULT:
+        require_own(out.parent, [out.name], is_autograder)
+    chosen = open_course(course)
+    pack_autograder(out, chosen.find(lab), chosen, timeout_minutes)
+    click.echo(f"{out}: upload it under Configure Autograder")
+
+
+@click.command("guide")
+@format_option("text", "md")
+def guide_command(output: str) -> None:
+    """Show how to teach with the labs, and what grading costs.
+
+    \b
+    $ replication lab guide --format md
+    """
+    from replication.cli.markdown import print_markdown
+    from replication.lab.sheets import render_guide
+
+    if output == "md":
+        click.echo(render_guide(), nl=False)
+    else:
+        print_markdown(render_guide())

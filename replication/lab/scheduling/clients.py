@@ -1,0 +1,60 @@
+"""The clients of a schedule: which request comes next."""
+
+from random import Random
+from typing import Any
+
+from replication.lab.scheduling.rates import Rates
+from replication.lab.scheduling.stepped_cluster import RequestKind, Schedule
+
+CLIENTS = 3  # that write repeatedly
+REPEATED_DATA = (b"on", b"on", b"off", b"")
+# The names decide a key's place on a ring or in a tree. The first is a prefix of the next ones.
+SIMILAR_KEYS = ("k1", "k12", "k10", "k17")
+
+
+class Clients:
+    """Draws requests, and remembers the earlier ones on which later ones may build."""
+
+    def __init__(self, schedule: Schedule, rates: Rates, rng: Random) -> None:
+        self._rates, self._rng = rates, rng
+        self._has_old_contexts = "old-contexts" in schedule.freedoms
+        names = [f"k{number}" for number in rng.sample(range(100), schedule.key_count)]
+        if rng.random() < 0.4:
+            names[: len(SIMILAR_KEYS)] = SIMILAR_KEYS[: len(names)]
+        self._keys = names
+        self._reads: dict[str, list[tuple[int, str]]] = {key: [] for key in names}  # (id, replica)
+        self._writes: list[int] = []
+
+    def read(self, action_id: int, node: str) -> tuple[RequestKind, dict[str, Any]]:
+        """Return the kind and the fields of the action for a read on ``node``."""
+        key = self._choose_key()
+        self._reads[key].append((action_id, node))
+        return "read", {"key": key}
+
+    def write(self, action_id: int, node: str) -> tuple[RequestKind, dict[str, Any]]:
+        """Return the kind and the fields of the action for a write, a delete or a late attempt."""
+        rng, rates, key = self._rng, self._rates, self._choose_key()
+        fields: dict[str, Any] = {"key": key}
+        if self._writes and rng.random() < rates.late_attempt:
+            return "write", fields | {"repeats": rng.choice(self._writes[-12:])}
+        self._writes.append(action_id)
+        if rng.random() < rates.repeated_data:
+            fields["data"] = rng.choice(REPEATED_DATA)
+        if rng.random() < rates.known_client:
+            fields |= {"client": rng.randint(1, CLIENTS), "gap": rng.choice((0, 0, 2))}
+        if rng.random() < rates.context:
+            fields["after"] = self._choose_context(node, key)
+        return "delete" if rng.random() < rates.delete else "write", fields
+
+    def _choose_key(self) -> str:
+        """Return a key. The first two are frequent, so that requests conflict among many keys."""
+        return self._rng.choice(self._keys[:2] if self._rng.random() < 0.4 else self._keys)
+
+    def _choose_context(self, node: str, key: str) -> int:
+        """Return the id of the read on which a write is based, or 0."""
+        reads = self._reads[key]
+        if not self._has_old_contexts:
+            reads = [read for read in reads if read[1] == node][-1:]
+        elif self._rng.random() < 0.8:
+            reads = reads[-3:]
+        return self._rng.choice(reads)[0] if reads else 0

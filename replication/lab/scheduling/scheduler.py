@@ -1,0 +1,318 @@
+"""Draws the actions of a random schedule for a student's replicas, and runs them in the sandbox.
+
+A schedule has a random subset of the system model's freedoms, and its own rates (swarm testing).
+It consists of rounds. Each round draws a network partition, the paused replicas, a request rate,
+and perhaps a replica whose timer fires first (Bano et al. 2021, *Twins*). A round often ends right
+after a replica has changed its role or answered a client.
+"""
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from itertools import count
+from multiprocessing.connection import Connection
+from random import Random
+from typing import Any
+
+import msgspec
+
+from replication.lab.scheduling.clients import Clients
+from replication.lab.scheduling.network import Network
+from replication.lab.scheduling.rates import Rates
+from replication.lab.scheduling.stepped_cluster import (
+    START_NS,
+    Action,
+    MessageId,
+    RawEvent,
+    ReplicaFailed,
+    Schedule,
+    SteppedCluster,
+)
+from replication.lab.submission import OUTPUT_BUFFER, Server, Source, load_submission, send
+from replication.lab.system_model import BRIEF_MS, OUTAGE_MS
+from replication.protocol import MILLISECOND_NS, SECOND_NS
+from replication.simulation.loop import hang_watchdog
+
+TIMER_WAIT_NS = SECOND_NS  # a later timer is mostly a request's deadline, and is seldom awaited
+JUMP_MIN_NS = 600 * MILLISECOND_NS  # an election timeout, which a replica may check periodically
+CRASHES_MAX = 10  # within steps, per schedule, so that the cluster still makes progress
+OUTAGES_MAX = 5  # per schedule, so that times fit into 64 bits
+
+
+class ScheduleOutput(msgspec.Struct, frozen=True):
+    """What the replicas did in one schedule. If their code raised, it did so in the last event."""
+
+    actions: list[Action] = []
+    events: list[RawEvent] = []
+    healed_from: int | None = None  # index of the first event after healing
+    error: str = ""
+    printed: str = ""
+
+
+def serve_schedules(connection: Connection, source: Source) -> Server:
+    """Run each ``Schedule`` that arrives on ``connection``, and reply with a ``ScheduleOutput``."""
+    backend = load_submission(source).backend
+    with hang_watchdog():
+        while True:
+            schedule = msgspec.msgpack.decode((yield), type=Schedule)
+            send(connection, run_schedule(SteppedCluster(backend, schedule), schedule))
+
+
+def run_schedule(cluster: SteppedCluster, schedule: Schedule) -> ScheduleOutput:
+    """Start ``cluster``, and apply the actions until they end or a replica raises an exception."""
+    actions: Iterable[Action] | None = schedule.actions
+    if actions is None:
+        actions = Scheduler(cluster, schedule).actions()
+    applied, error = [], ""
+    try:
+        cluster.start()
+        for action in actions:
+            applied.append(action)
+            cluster.apply(action)
+    except ReplicaFailed as failure:
+        error = str(failure)
+    return ScheduleOutput(applied, cluster.events, cluster.healed_from, error, OUTPUT_BUFFER.take())
+
+
+class Scheduler:
+    """Chooses each action from the state that the previous one left the cluster in."""
+
+    def __init__(self, cluster: SteppedCluster, schedule: Schedule) -> None:
+        self._cluster, self._schedule, self._freedoms = cluster, schedule, {*schedule.freedoms}
+        self._members = members = cluster.members
+        self._rng = rng = Random(schedule.seed)
+        self._rates = Rates(schedule, rng)
+        self._network = Network(members, self._rates, rng)
+        self._clients = Clients(schedule, self._rates, rng)
+        # Few candidates or coordinators make it likely that the same replica has a second turn.
+        self._favourites = rng.sample(members, min(len(members), rng.choice((2, 2, 3, 9))))
+        self._ids = count(1)
+        self._planned_actions: deque[Action] = deque()
+        self._planned_rounds: deque[Callable[[], None]] = deque()
+        self._actions_left = 0  # in this round
+        self._timers_left = 0  # for which this round waits while no message is in flight
+        self._request_rate = 0.0
+        self._roles = dict.fromkeys(members, "")
+        self._senders: dict[str, str] = {}  # of the last message to each replica
+        self._latest_leader = ""
+        self._former_leaders: list[str] = []  # that have not restarted since
+        self._refusals: set[tuple[str, bool]] = set()  # (replica, whether it refused a read)
+        self._jumped_ns = self._outage_count = 0
+
+    def actions(self) -> Iterator[Action]:
+        """Yield the actions of a schedule. The caller applies each before it takes the next."""
+        cluster, schedule = self._cluster, self._schedule
+        branches = dict(schedule.branches)
+        self._roles = {event.node: event.role for event in cluster.events}
+        observed = len(cluster.events)
+        for number in range(schedule.length):
+            if number in branches:
+                self._rng.seed(branches[number])
+            for event in cluster.events[observed:]:
+                if self._would_lead_twice(event):
+                    return
+                self._observe(event)
+            observed = len(cluster.events)
+            self._network.in_flight += cluster.outbox
+            cluster.outbox.clear()
+            elapsed_ns = cluster.clocks.true_ns - START_NS + self._jumped_ns
+            if schedule.is_brief and elapsed_ns > BRIEF_MS * MILLISECOND_NS:
+                break
+            self._actions_left -= 1
+            if self._actions_left < 0:
+                self._next_round()
+            yield self._planned_actions.popleft() if self._planned_actions else self._draw_action()
+        if schedule.heal_ms:
+            in_flight = [*self._network.undelivered(), *cluster.outbox]
+            arriving = () if "loss" in self._freedoms else tuple(in_flight)
+            yield Action(next(self._ids), "heal", in_flight=arriving)
+
+    def _would_lead_twice(self, event: RawEvent) -> bool:
+        """Return whether the schedule must end, since the model forbids what may come next."""
+        is_allowed = "repeated-leadership" in self._freedoms
+        return not is_allowed and event.role == "candidate" and event.node in self._former_leaders
+
+    def _observe(self, event: RawEvent) -> None:
+        """Note a step, and perhaps begin a round or send old messages to the replica."""
+        node = event.node
+        before, self._roles[node] = self._roles[node], event.role
+        is_new_role, is_restart = before != event.role, event.kind == "start"
+        if is_restart:
+            self._former_leaders = [each for each in self._former_leaders if each != node]
+        elif is_new_role and before == "leader":
+            self._former_leaders.append(node)
+        if event.request is not None and any(error for _, error, _ in event.responses):
+            self._refusals.add((node, event.request.kind == "read"))
+        self._network.send_old_messages(node, boost=8 if is_new_role or is_restart else 1)
+        weight = 0.1 * (is_new_role or any(not error for _, error, _ in event.responses))
+        if is_new_role and event.role == "leader":
+            self._latest_leader, weight = node, 1.0
+        may_end = not (is_restart or self._planned_rounds)
+        if may_end and self._rng.random() < self._rates.sudden_end * weight:
+            self._begin_round(node, is_sudden=True)
+
+    # Rounds.
+
+    def _next_round(self) -> None:
+        rng, network = self._rng, self._network
+        leaders = network.connected(self._cluster.nodes_in_role("leader"))
+        if not leaders and self._cluster.nodes_in_role("candidate") and rng.random() < 0.7:
+            self._set_pace(3, self._request_rate, is_calm=True)  # little happens without a leader
+        elif self._planned_rounds:
+            self._planned_rounds.popleft()()
+        else:
+            self._begin_round(self._latest_leader or rng.choice(self._members))
+
+    def _set_pace(self, actions_per_node: int, request_rate: float, *, is_calm: bool) -> None:
+        self._actions_left, self._timers_left = actions_per_node * len(self._members), 2
+        self._request_rate, self._network.is_calm = request_rate, is_calm
+
+    def _begin_round(self, node: str, is_sudden: bool = False) -> None:
+        """Draw the faults of a round. Most affect ``node``: the leader, or one that just acted."""
+        rng, rates, network, members = self._rng, self._rates, self._network, self._members
+        request_rate = rng.choice((0.01, 0.05, 0.2, 0.5))
+        self._set_pace(rng.choice((3, 6, 10, 14)), request_rate, is_calm=rng.random() < rates.calm)
+        self._timers_left = rng.choice((1, 2, 4, 20))
+        for resumed in network.resume() if rng.random() < 0.7 else ():
+            if rng.random() < 0.5 and (request := self._draw_request(resumed)):
+                self._planned_actions.append(request)
+        can_partition = bool(self._freedoms & {"loss", "delay"})
+        if can_partition and self._roles[node] == "leader" and rng.random() < rates.comeback:
+            self._plan_comeback(node)
+            return
+        other, draw = rng.choice(members), rng.random()
+        if draw < 0.35:
+            network.heal()
+        elif draw < 0.85 and can_partition:
+            network.isolate(node if rng.random() < 0.8 else other)
+        if rng.random() < rates.restart:
+            victims = rng.choice(([node], [node], [other], [other], members))
+            self._planned_actions += [self._action("restart", each) for each in victims]
+        elif rng.random() < rates.pause and len(network.paused) < len(members) // 2:
+            network.paused.setdefault(node, [])
+        if rng.random() < rates.election * (0.3 if is_sudden else 1):
+            self._fire_first(self._former_leaders if rng.random() < 0.4 else [])
+
+    def _plan_comeback(self, leader: str) -> None:
+        """Plan the rounds in which ``leader`` is isolated under load, replaced, and re-elected.
+
+        It then has the state of an earlier leadership, which single random rounds seldom reach.
+        """
+        rng, network = self._rng, self._network
+
+        def begin(*steps: Callable[[], None]) -> None:
+            self._set_pace(rng.choice((4, 6)), rng.choice((0, 0, 0.05)), is_calm=True)
+            for step in steps:
+                step()
+
+        def load(actions_per_node: int) -> None:
+            self._set_pace(actions_per_node, 0.5, is_calm=True)
+            self._timers_left = 20
+
+        network.isolate(leader, is_clean=True)
+        load(rng.choice((2, 5, 8)))
+        self._planned_rounds += [
+            partial(begin, partial(self._fire_first, [])),
+            *([partial(begin, network.heal)] if rng.random() < 0.85 else []),
+            partial(begin, network.heal, partial(self._fire_first, [leader])),
+            partial(load, 6),
+        ]
+
+    def _fire_first(self, preferred: list[str]) -> None:
+        """Let one replica's timer fire first: its clock jumps, or all other replicas pause."""
+        groups = (preferred, self._favourites, self._members)
+        waiting = ([node for node in group if self._roles[node] != "leader"] for group in groups)
+        if not (nodes := next(filter(None, map(self._network.connected, waiting)), None)):
+            return
+        node = self._rng.choice(nodes)
+        remaining_ns = next((ns for ns, each in self._cluster.timers() if each == node), 0)
+        if remaining_ns > TIMER_WAIT_NS:
+            remaining_ns = 0
+        if "clock-rates" in self._freedoms:
+            jump_ns = max(remaining_ns, JUMP_MIN_NS)
+            self._jumped_ns += jump_ns
+            self._planned_actions.append(self._action("timer", node, jump_ns=jump_ns))
+        elif "pauses" in self._freedoms and remaining_ns:
+            self._planned_actions.append(self._action("timer", node))
+
+    # Actions.
+
+    def _draw_action(self) -> Action:
+        rng, network = self._rng, self._network
+        while True:
+            is_congested = len(network.in_flight) > 2 * len(self._members)
+            request_rate = self._request_rate * (0.1 if is_congested else 1)
+            if rng.random() < request_rate and (request := self._draw_request()):
+                return request
+            is_timer_early = not network.is_calm and rng.random() < self._rates.early_timer
+            if not is_timer_early and (message := network.next_message()):
+                return self._deliver(message)
+            timers = (timer for timer in self._cluster.timers() if timer[1] not in network.paused)
+            remaining_ns, node = min(timers, default=(0, ""))
+            is_awaited = not self._schedule.is_brief and rng.random() < 0.1
+            if node and (remaining_ns <= TIMER_WAIT_NS or is_awaited):
+                self._timers_left -= remaining_ns > 0
+                if self._timers_left < 0:
+                    self._actions_left = min(self._actions_left, 2 * len(self._members))
+                return self._action("timer", node)
+            if not network.in_flight:
+                return self._draw_request() or Action(next(self._ids), "deliver")
+
+    def _deliver(self, message: MessageId) -> Action:
+        """Return the delivery of a message, or a restart of its receiver that precedes it.
+
+        A restart most often breaks a promise to one replica when another one is heard next.
+        """
+        _, sender, node, _ = message
+        delivery = self._action("deliver", node, message=message)
+        is_other_sender = (
+            self._senders.get(node, sender) != sender and self._roles[node] != "leader"
+        )
+        self._senders[node] = sender
+        if is_other_sender and self._rng.random() < self._rates.restart / 10:
+            self._planned_actions.append(delivery)
+            return self._action("restart", node)
+        return delivery
+
+    def _draw_request(self, node: str = "") -> Action | None:
+        must_wait = "concurrent-requests" not in self._freedoms
+        if not self._schedule.key_count or (must_wait and self._cluster.has_pending_requests()):
+            return None
+        is_read = self._rng.random() >= self._rates.write
+        if not (node := node or self._choose_server(is_read)):
+            return None
+        action_id = next(self._ids)
+        kind, fields = (self._clients.read if is_read else self._clients.write)(action_id, node)
+        return self._action(kind, node, action_id, **fields)
+
+    def _choose_server(self, is_read: bool) -> str:
+        """Return a replica for a request, mostly one that serves: also a deposed leader."""
+        rng, paused = self._rng, self._network.paused
+        running = [node for node in self._members if node not in paused]
+        servers = [node for node in running if self._roles[node] == "leader"]
+        if not self._schedule.has_leader:
+            servers = [node for node in self._favourites if node not in paused]
+        elif not servers or rng.random() < 0.4:  # a follower may serve too, as the tail of a chain
+            servers = [node for node in running if (node, is_read) not in self._refusals] or servers
+        if rng.random() < 0.03:
+            servers = running
+        return rng.choice(servers) if servers else ""
+
+    def _action(self, kind: Any, node: str, action_id: int = 0, **fields: Any) -> Action:
+        """Return an action on ``node``, perhaps with a pause, a clock step or a crash."""
+        rng, rates = self._rng, self._rates
+        if rng.random() < rates.wait * (5 if kind == "read" else not self._network.is_calm):
+            longest = 9 if self._schedule.is_brief else 10.5
+            round_ns = rng.randint(1, 8) * 50 * MILLISECOND_NS  # as time limits usually are
+            fields["wait_ns"] = rng.choice((round_ns, int(10 ** rng.uniform(7, longest))))
+        is_outage = rng.random() < rates.outage * (30 if kind == "restart" else 1)
+        if is_outage and self._outage_count < OUTAGES_MAX:
+            self._outage_count += 1
+            fields["wait_ns"] = OUTAGE_MS * MILLISECOND_NS
+        if rng.random() < rates.wall_step:
+            fields["wall_offset_ns"] = rng.choice((-1, 1)) * int(10 ** rng.uniform(7, 12))
+        if rng.random() < rates.early_input and kind not in ("timer", "restart"):
+            fields["is_early"] = True
+        if rng.random() < rates.crash and self._cluster.crash_count < CRASHES_MAX:
+            fields["crash"] = rng.randint(1, 12)
+        return Action(action_id or next(self._ids), kind, node, **fields)

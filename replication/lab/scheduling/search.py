@@ -1,0 +1,112 @@
+"""Chooses the next schedule to run: a new one, or a branch of one that reached a rare state.
+
+As in the fuzzer, a state is rare if few schedules have reached it. A branch repeats a schedule up
+to such a state, and continues with other random choices. States are summaries of single steps that
+need no knowledge of the protocol, so they work for any lab.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from random import Random
+
+import msgspec
+
+from replication.lab.catalogue import Lab, Schedules
+from replication.lab.events import Run
+from replication.lab.scheduling.scheduler import ScheduleOutput
+from replication.lab.scheduling.stepped_cluster import Schedule
+from replication.lab.system_model import DEFAULT_SIZE
+
+State = tuple[object, ...]
+BRANCH_FRACTION = 0.4
+FIRST_BRANCH = 8  # so many new schedules come first, to learn which states are rare
+
+
+class Search:
+    """The schedules of one seed. Call ``record`` with the outcome of each before the next."""
+
+    def __init__(self, lab: Lab, options: Schedules, seed: int) -> None:
+        self._lab, self._options, self._rng = lab, options, Random(seed)
+        self._counts: Counter[State] = Counter()  # of the schedules that reached each state
+        # The shortest way to each state: a schedule, and a number of its actions.
+        self._prefixes: dict[State, tuple[Schedule, int]] = {}
+
+    def schedules(self) -> Iterator[Schedule]:
+        """Yield the schedules. The sandbox draws their actions as they run."""
+        for number in range(self._options.count):
+            may_branch = number >= FIRST_BRANCH and self._prefixes
+            yield (
+                self._branch()
+                if may_branch and self._rng.random() < BRANCH_FRACTION
+                else self._new()
+            )
+
+    def record(self, schedule: Schedule, output: ScheduleOutput, run: Run) -> None:
+        """Note the states that ``schedule`` has reached after its last branch."""
+        positions = {action.id: number for number, action in enumerate(output.actions, 1)}
+        branched_at = schedule.branches[-1][0] if schedule.branches else 0
+        reached: dict[State, int] = {}
+        for index, state in enumerate(_states(run)):
+            position = positions.get(output.events[index].action, 0)
+            if position > branched_at:
+                reached.setdefault(state, position)
+        self._counts.update(reached.keys())
+        for state, position in reached.items():
+            shortest = self._prefixes.get(state, (None, self._options.actions))[1]
+            if position < shortest:
+                self._prefixes[state] = schedule, position
+
+    def _new(self) -> Schedule:
+        rng, model, has_leader = self._rng, self._lab.model, self._lab.side == "leader"
+        freedoms = model.draw_freedoms(has_leader, rng)
+        key_count = rng.choice(model.keys) if "many-keys" in freedoms else min(1, len(model.keys))
+        return Schedule(
+            seed=rng.getrandbits(32),
+            size=rng.choice(model.nodes) if "cluster-sizes" in freedoms else DEFAULT_SIZE,
+            freedoms=freedoms,
+            length=self._options.actions,
+            key_count=key_count,
+            has_contexts=model.contexts,
+            has_leader=has_leader,
+            is_brief="long-outages" in model.assumes,
+            heal_ms=self._options.heal_ms,
+        )
+
+    def _branch(self) -> Schedule:
+        states = [*self._prefixes]
+        [state] = self._rng.choices(states, [self._counts[each] ** -2 for each in states])
+        self._counts[state] += 1  # so that the next branch starts elsewhere
+        schedule, position = self._prefixes[state]
+        return msgspec.structs.replace(
+            schedule,
+            branches=(*schedule.branches, (position, self._rng.getrandbits(32))),
+            length=position + self._options.actions // 2,
+        )
+
+
+def _states(run: Run) -> Iterator[State]:
+    """Yield a summary of each step before healing: what happened, and to what kind of replica."""
+    roles: dict[str, str] = {}
+    changed_at: dict[str, int] = {}  # the index of each replica's last restart or change of role
+    leaderships: Counter[str] = Counter()  # since its last restart
+    pending: dict[str, int] = defaultdict(int)  # its unanswered requests
+    for event in run.events[: len(run.events) - len(run.healed)]:
+        node, before = event.node, roles.get(event.node)
+        if event.kind == "start":
+            leaderships[node] = pending[node] = 0
+        is_stale = event.cause is not None and event.cause.index < changed_at.get(node, 0)
+        if event.kind == "start" or event.role != before:
+            roles[node], changed_at[node] = event.role, event.index
+            leaderships[node] += event.role == "leader"
+        pending[node] += (event.request is not None) - len(event.answered) - len(event.refused)
+        yield (
+            event.kind,
+            type(event.message),
+            type(event.sent[0][1]) if event.sent else None,
+            before,
+            event.role,
+            min(leaderships[node], 2),
+            pending[node] > 1,
+            bool(event.answered),
+            is_stale and event.role != "follower",
+        )

@@ -1,0 +1,77 @@
+"""Renders a lab's sheet for its twist, and for the medium in which it is read.
+
+A sheet is Markdown with Jinja expressions. It may place each of ``SECTIONS`` by its name, as in
+``{{ checks }}``; the others are appended. ``{seed}`` stays in the text until a student is known.
+"""
+
+import re
+from pathlib import Path
+from typing import Any
+
+from jinja2 import Environment, StrictUndefined, TemplateError, TemplateSyntaxError
+
+from replication.errors import ConfigError
+from replication.lab.catalogue import SHEET, Lab
+from replication.lab.courses import all_labs
+from replication.lab.system_model import REACTION_MS, RULES
+from replication.plan.files import read_text
+
+SECTIONS = ("task", "system_model", "checks", "api")
+SEED = "{seed}"
+_SECTION_FOLDER = Path(__file__).with_name("sheet_sections")
+_INTEGER_CONSTANT = re.compile(r"^([A-Z]\w*) *= *(\d[\d_]*) *(?:#.*)?$", re.MULTILINE)
+_JINJA = Environment(undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
+
+
+def render_sheet(lab: Lab, *, browser: bool = False) -> str:
+    """Return the sheet of a lab with its twist applied; raise ConfigError if it is invalid."""
+    constants = _INTEGER_CONSTANT.findall(lab.starter_text())
+    names: dict[str, Any] = {
+        "browser": browser,
+        "twist": lab.applied_twist.name if lab.applied_twist else "",
+        "starter": {name: int(value) for name, value in constants},
+    }
+    path = lab.path(SHEET)
+    details = {
+        "lab": lab,
+        "module": Path(lab.file).stem,
+        "model": lab.model.sentences(lab.side == "leader"),
+        "reaction_ms": REACTION_MS,
+        "render": lambda text: _render(text, lab.folder / "lab.toml", names),
+    }
+    sections = {
+        name: _render_own(_SECTION_FOLDER / f"{name}.md", names | details).strip()
+        for name in SECTIONS
+    }
+    template = read_text(path)
+    appended = [
+        section
+        for name, section in sections.items()
+        if not re.search(rf"{{{{\s*{name}\s*}}}}", template)
+    ]
+    text = "\n\n".join([_render(template, path, names | sections), *appended])
+    return re.sub(r"\n{3,}", "\n\n", text).strip() + "\n"
+
+
+def _render(template: str, path: Path, names: dict[str, Any]) -> str:
+    """Render a lecturer's text; raise ConfigError with the place of an error."""
+    try:
+        return _JINJA.from_string(template).render(names)
+    except (TemplateError, TypeError, ArithmeticError) as error:
+        line = f", line {error.lineno}" if isinstance(error, TemplateSyntaxError) else ""
+        advice = "to show {{, {% or {# as text, put it between {% raw %} and {% endraw %}"
+        known = f"a sheet can use {', '.join(names)}"
+        raise ConfigError([f"{path}{line}: {error}; {known}; {advice}"]) from None
+
+
+def _render_own(path: Path, names: dict[str, Any]) -> str:
+    return _JINJA.from_string(path.read_text(encoding="utf-8")).render(names)
+
+
+def render_guide() -> str:
+    """Return the lecturer's guide as Markdown."""
+    labs = {lab.number: lab for lab in all_labs()}
+    api = (_SECTION_FOLDER / "api.md").read_text(encoding="utf-8")
+    table = "\n".join(line for line in api.splitlines() if line.startswith("|"))
+    names = {"labs": labs, "rules": RULES, "api": table}
+    return _render_own(Path(__file__).with_name("guide.md"), names) + "\n"

@@ -181,6 +181,10 @@ class OutputFolder:
             self._digests |= new
             self._save()
 
+    def lists(self, path: Path) -> bool:
+        """Return whether the manifest names ``path``, even if the user has edited it since."""
+        return self._name(path) in self._digests
+
     def has_adopted(self, path: Path) -> bool:
         """Return whether ``adopt`` has recorded ``path``, which need not exist any more."""
         return self._digests.get(self._name(path)) == _ANY_CONTENT

@@ -107,7 +107,8 @@ class Disk(MutableMapping[str, Any]):
         if isinstance(plain, list):
             return tuple(map(self._restore_records, plain))
         if isinstance(plain, dict):
-            kind = self._record_types.get(plain.get("type", ""))
+            tag = plain.get("type")  # in a plain dict, this may be the value of a client's key
+            kind = self._record_types.get(tag) if isinstance(tag, str) else None
             if kind is not None:
                 return msgspec.convert(plain, kind)
             return {key: self._restore_records(value) for key, value in plain.items()}

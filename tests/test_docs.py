@@ -121,6 +121,8 @@ def test_sql_examples_run(run: Path, query: str) -> None:
 @pytest.mark.parametrize("text", examples("toml"))
 def test_toml_examples_are_valid_scenarios_suites_or_clusters(text: str, tmp_path: Path) -> None:
     path, found = tmp_path / "example.toml", tomllib.loads(text)
+    if found.keys() & {"labs", "part", "twist", "model"}:
+        return  # tests/lab/test_courses.py builds a course from these
     if "engine" in found:
         path.write_text(text, encoding="utf-8")
         assert attached(str(path)).engine is not None

@@ -160,7 +160,9 @@ def test_an_ambiguous_column_is_detected(current: Items) -> None:
 
 
 def test_every_release_has_a_snapshot() -> None:
-    assert sorted(path.name for path in EARLIER.iterdir() if path.is_dir()) == RELEASES
+    assert sorted(path.name for path in EARLIER.iterdir() if path.is_dir()) == sorted(
+        [*RELEASES, "course-1"]
+    )
 
 
 @pytest.mark.parametrize(

@@ -148,7 +148,7 @@ def start_command(lab: str, folder: Path | None, student: str | None, course: st
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         write_atomically(folder / name, content)
     click.echo(f"Read {folder}/{instructions.name}, write {' and '.join(assigned.files)}, then:")
-    click.echo(f"cd {shell_quote(str(folder))}\nreplication lab check")
+    click.echo(f"cd {shell_quote(str(folder))}\nreplication lab check\nreplication lab submit")
 
 
 def _relative(path: Path, folder: Path) -> str:
@@ -266,7 +266,7 @@ def check_command(
     option = f" --course {shell_quote(course)}" if course else ""
     for result in shown:
         _print_result(result, folder, lab, node, option, graded=key is not None)
-    # Parts that cannot test an external program do not fail it, but zero points is no pass.
+    # A part that was left out is no failure, but zero points is no pass.
     if not score or any(
         result.score < result.part.points and not result.skip_reason for result in shown
     ):
@@ -323,12 +323,13 @@ def _print_result(
     for command in _simulate_commands(result, lab):
         click.echo(f"{INDENT}Run: {command}")
     if result.seed is not None and not result.part.question:
-        program = "" if node is None else f"{lab.number} --node {node} "
+        place = "" if folder == Path() or graded else f"{shell_quote(str(folder))} "
+        program = place if node is None else f"{lab.number} --node {node} "
         again = f"replication lab check {program}--part {result.number} --seed {result.seed}"
         click.echo(f"{INDENT}Reproduce: {again}{option}")
         if result.part.scenario and not (node or graded or result.failure.schedule):
             click.echo(f"{INDENT}Debug:     {_debug_command(result, lab)}")
-            watched = f"{result.number} --seed {result.seed}"
+            watched = f"{result.number} {place}--seed {result.seed}"
             click.echo(f"{INDENT}Watch:     replication lab watch {watched}{option}")
     page = None
     if not graded:

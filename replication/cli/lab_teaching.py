@@ -93,7 +93,7 @@ def _print_verification(verified: "Verification") -> None:
     twist = f', with the twist "{lab.applied_twist.name}"' if lab.applied_twist else ""
     click.secho(f"{'✘' if verified.problem else '✔'} {lab.name}{twist}", bold=True)
     if verified.solution:
-        started, _ = total_points(verified.starter)
+        started = verified.starter_score
         echo_wrapped(f"The solution gets {score} of {points} points, and the starter {started}.")
     elif not verified.problem:
         echo_wrapped("It has the built-in checks, so it needs no solution.")
@@ -107,7 +107,7 @@ def _print_verification(verified: "Verification") -> None:
             for line in filter(None, (*failure_reasons(solved), details)):
                 echo_wrapped(line, INDENT + "  ")
         elif unsolved.score:
-            echo_wrapped(f"The starter passes {part}.")
+            echo_wrapped(f"The starter meets the checks of {part}.")
     if verified.problem:
         echo_wrapped(f"Error: {verified.problem}.")
 

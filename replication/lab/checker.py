@@ -67,7 +67,7 @@ class PartResult(msgspec.Struct):
     seed: int | None = None  # the first that failed; None if no seed of the student matters
     failure: PartFailure | None = None
     ran: bool = False
-    skip_reason: str = ""  # why this check leaves the part out, which is no failure
+    skip_reason: str = ""  # why this check leaves the part out
     printed: str = ""  # the beginning of what the code printed, even if the part passed
     unfinished: bool = False  # the time limit of the whole check ended before this part did
 
@@ -164,6 +164,11 @@ def _check_parts(
             _check_part(lab, result, source, seeds, schedule_seeds)
         yield result
         if result.failure is not None and result is first:
+            for later in results[result.number :] if only is None else ():
+                later.skip_reason = (
+                    later.skip_reason or f"Not run, since part {result.number} failed."
+                )
+            yield result
             break
 
 
@@ -395,7 +400,7 @@ def run_schedules(
     """Run the random schedules of ``part``; return the first violation, or None."""
     assert part.schedules is not None, f"{part.name} has no schedules"
     with open_schedule_checker(lab, part, source, on_printed) as checker:
-        return checker.explore(Search(lab, part.schedules, seed))
+        return checker.explore(Search(lab, part.schedules, seed, source.text))
 
 
 @contextmanager
@@ -408,7 +413,7 @@ def open_schedule_checker(
     files = map(lab.path, options.invariants)
     invariants = [invariant for path in files for invariant in load_check_functions(path)]
     starter, work = import_starter(lab), (scheduler.serve_schedules, source)
-    cpu_s = submission.CPU_S + max(10, options.count * options.actions // SCHEDULE_ACTIONS_PER_S)
+    cpu_s = submission.CPU_S + max(20, options.count * options.actions // SCHEDULE_ACTIONS_PER_S)
     with sandbox(*work, cpu_s=cpu_s, course=lab.course_folder, on_printed=on_printed) as process:
         yield ScheduleChecker(process, invariants, starter)
 
@@ -431,7 +436,7 @@ def _run_script_case(
     node: ScriptedNode, case: ScriptCase, starter: ModuleType
 ) -> PartFailure | None:
     title = case.__name__.replace("_", " ")
-    missing_message = (LookupError, ValueError, AttributeError, StopIteration)
+    missing_message = (LookupError, ValueError, AttributeError, TypeError, StopIteration)
     try:
         with reporting_errors(case, (AssertionError, SubmissionError, *missing_message)):
             node.reset()
@@ -447,7 +452,7 @@ def _run_script_case(
         )
     except missing_message as error:
         # The test case depends on a message that the replica did not send.
-        message = f"{title}: n1 did not send the message that this check needs"
+        message = f"{title}: n1 did not send or store what this check needs"
         check_error = describe_check_error(case, error)
         return PartFailure(message, script_steps=node.applied_steps, check_error=check_error)
     return None

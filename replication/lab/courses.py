@@ -80,7 +80,8 @@ class Course(msgspec.Struct, frozen=True):
         """Return the lab of ``task`` as its student gets it; raise ConfigError if there is none."""
         if task.course_folder and self.is_built_in:
             origin = f'{task.lab} is from the folder of the course "{task.course}"'
-            raise ConfigError([f"{origin}; name that folder with --course"])
+            given = f'; there is no such folder "{self.code}" here' if self.code else ""
+            raise ConfigError([f"{origin}{given}; name that folder with --course"])
         return task.with_course(self.code).assigned(self.find(task.lab))
 
 

@@ -13,6 +13,7 @@ from replication.lab.sandbox import Sandbox, SubmissionError
 from replication.lab.scheduling.scheduler import ScheduleOutput
 from replication.lab.scheduling.search import Search
 from replication.lab.scheduling.stepped_cluster import Action, RawEvent, Schedule
+from replication.lab.submission import OUT_OF_TIME
 from replication.lab.system_model import OUTAGE_MS, OUTAGE_TEXT
 from replication.protocol import MILLISECOND_NS
 
@@ -41,8 +42,12 @@ class ScheduleChecker:
 
     def explore(self, search: Search) -> PartFailure | None:
         """Return the first violation in the schedules of ``search``, or None."""
-        failures = (self.check(schedule, search) for schedule in search.schedules())
-        return next(filter(None, failures), None)
+        for schedule in search.schedules():
+            if (failure := self.check(schedule, search)) is not None:
+                # No sheet requires a solution to handle hundreds of writes quickly.
+                is_excused = failure.message == OUT_OF_TIME and search.has_large_bursts
+                return None if is_excused else failure
+        return None
 
     def check(self, schedule: Schedule, search: Search | None = None) -> PartFailure | None:
         """Return the earliest violation in ``schedule`` with the actions up to it, or None."""
@@ -91,11 +96,11 @@ class ScheduleChecker:
 
     def _find_violation(self, invariant: Invariant, run: Run) -> Violation | None:
         try:
-            with reporting_errors(invariant, except_for=(Violation, LookupError)):
+            with reporting_errors(invariant, except_for=(Violation, LookupError, TypeError)):
                 invariant(run, self._starter)
         except Violation as violation:
             return violation
-        except LookupError as error:
+        except (LookupError, TypeError) as error:
             self._check_error = describe_check_error(invariant, error)
             message = "a message refers to a term, an entry or a write that does not exist"
             return Violation(run.events[-1], message, FIELDS_HINT)

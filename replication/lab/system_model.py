@@ -35,6 +35,7 @@ Freedom = Literal[
     "repeated-leadership",
     "concurrent-requests",
     "many-keys",
+    "bursts",
     "repeated-values",
     "repeated-writers",
     "retries",
@@ -104,7 +105,6 @@ RULES = (
         "Crashes and disks",
         "Any number of replicas may crash and restart, and only `self.disk` survives.",
         "No replica crashes.",
-        probability=0.6,
     ),
     Rule(
         "crash-in-step",
@@ -141,13 +141,13 @@ RULES = (
         "Clocks",
         "Writes of different clients may have the same `time_ns`.",
         "No two writes have the same `time_ns`.",
-        probability=0.3,
+        probability=0.4,
         applies_to="clients",
     ),
     Rule(
         "cluster-sizes",
         "Cluster",
-        "The cluster may have any number of replicas from {smallest} up, odd or even.",
+        "The cluster may have from {smallest} to {largest} replicas.",
         f"The cluster has {DEFAULT_SIZE} replicas.",
         probability=0.6,
     ),
@@ -176,11 +176,20 @@ RULES = (
         applies_to="clients",
     ),
     Rule(
+        "bursts",
+        "Clients",
+        "Hundreds of writes may arrive at once.",
+        "Only a few requests arrive at once.",
+        probability=0.5,  # the search allows only some of them, since they are expensive
+        requires="concurrent-requests",
+        applies_to="clients",
+    ),
+    Rule(
         "repeated-values",
         "Clients",
         'Different writes may have the same data, and data may be empty (`b""`).',
         "Every write has different data.",
-        probability=0.4,
+        probability=0.5,
         applies_to="clients",
     ),
     Rule(
@@ -205,6 +214,7 @@ RULES = (
         "Clients",
         "A write may be a delete, whose `data` is None.",
         "The random schedules contain no deletes.",
+        probability=0.85,
         applies_to="clients",
     ),
     Rule(
@@ -221,12 +231,13 @@ RULES = (
 ASSUMPTIONS = {
     "Messages": "No message is corrupted or forged.",
     "Processes and timers": "A timer never fires early, and due timers fire in order of expiry.",
-    "Crashes and disks": "A disk starts empty and loses nothing. Writes to it with no `send`, "
-    "`answer` or `refuse` between them are atomic.",
+    "Crashes and disks": "A disk starts empty and loses nothing. Consecutive assignments to "
+    "`self.disk` survive together or not at all, unless a `send`, an `answer` or a `refuse` lies "
+    "between them.",
     "Clocks": "`self.now_ns` never goes back, not even in a restart.",
-    "Cluster": "The members never change. Progress is required only once a majority is connected, "
-    "or as this sheet says.",
-    "Clients": "Keys consist of letters and digits.",
+    "Cluster": "`self.members` never changes, and has the same order on all replicas.",
+    "Clients": "A key consists of letters and digits, and differs from the names that your code "
+    "chooses.",
 }
 
 
@@ -236,10 +247,11 @@ class Model(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
     assumes: tuple[Freedom, ...] = ()  # the freedoms that the environment does not have
     # A schedule with the freedom "cluster-sizes" draws one of these.
     nodes: Annotated[
-        tuple[Annotated[int, msgspec.Meta(ge=2, le=9)], ...], msgspec.Meta(min_length=1)
+        tuple[Annotated[int, msgspec.Meta(ge=2, le=20)], ...], msgspec.Meta(min_length=1)
     ] = (3, 4, 5, 6, 7)
     # Likewise for "many-keys". If this is empty, the schedules have no clients.
     keys: tuple[Annotated[int, msgspec.Meta(ge=1, le=100)], ...] = (2, 2, 3, 40)
+    burst_max: Annotated[int, msgspec.Meta(ge=1, le=2_000)] = 1_100  # writes
     contexts: bool = False  # a read returns a causal context, which a later write may carry
 
     def rules(self, has_leader: bool) -> Iterator[tuple[Rule, bool]]:
@@ -271,7 +283,8 @@ class Model(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
         for rule, is_allowed in self.rules(has_leader):
             allowed, assumed = topics.setdefault(rule.topic, ([], [ASSUMPTIONS[rule.topic]]))
             if is_allowed:
-                allowed.append(rule.allowed.format(smallest=min(*self.nodes, DEFAULT_SIZE)))
+                sizes = (*self.nodes, DEFAULT_SIZE)
+                allowed.append(rule.allowed.format(smallest=min(sizes), largest=max(sizes)))
             else:
                 assumed.insert(-1, rule.assumed)
         return topics

@@ -27,6 +27,13 @@ class Verification(msgspec.Struct, frozen=True):
     starter: list[PartResult] = []
     problem: str = ""  # "" if the lab is as it should be
 
+    @property
+    def starter_score(self) -> int:
+        """The starter's points in a normal check, which ends if the first part on code fails."""
+        first = next((result for result in self.starter if result.part.checks_code), None)
+        end = None if first is None or first.score else first.number
+        return sum(result.score for result in self.starter[:end])
+
 
 def verify_lab(course: Course, lab: Lab) -> Iterator[Verification]:
     """Verify ``lab`` with the course's twist, or an experiment with each of its twists.

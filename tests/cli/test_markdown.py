@@ -14,7 +14,9 @@ from replication.lab.sheets import render_guide
 def test_guide_fits_the_terminal_and_keeps_its_commands_whole(columns: int) -> None:
     output = CliRunner().invoke(main, ["lab", "guide"], env={"COLUMNS": str(columns)}).output
     lines = output.splitlines()
-    commands = re.findall(r"^    \S.*", render_guide(), re.MULTILINE)
+    prose, *fenced = re.split(r"```\w*\n", render_guide())
+    commands = re.findall(r"^    \S.*", "".join([prose, *fenced[1::2]]), re.MULTILINE)
+    commands += [f"    {line}" for block in fenced[::2] for line in block.splitlines() if line]
     assert commands
     assert set(commands) <= set(lines)
     assert max(len(line) for line in lines if line not in commands) <= min(columns, 100)

@@ -1,6 +1,7 @@
 """A lecturer's course folder: what it can change, what students get of it, and its errors."""
 
 import json
+import re
 import zipfile
 from pathlib import Path
 
@@ -8,11 +9,11 @@ import pytest
 
 from replication.errors import ConfigError
 from replication.lab.catalogue import Task
-from replication.lab.check_files import starter_backend
+from replication.lab.check_files import load_check_functions, starter_backend
 from replication.lab.checker import PRIVATE_REASON, check_lab
 from replication.lab.courses import find_lab, open_course, read_course
 from replication.lab.handout import course_files, starter_warnings
-from replication.lab.sheets import render_sheet
+from replication.lab.sheets import render_guide, render_sheet
 from tests.support.harness.small_suite import invoke
 from tests.support.labs import CODING_LABS, LABS, apply_edits, read_solution
 from tests.support.paths import TESTS
@@ -267,6 +268,29 @@ def test_path_that_is_no_course_is_not_taken_for_a_code(course: Path, text: str)
 def test_any_other_text_is_a_code_for_the_built_in_labs(course: Path) -> None:
     for code in ("2026/27", "autumn 26", "x" * 5_000):
         assert (open_course(code).is_built_in, open_course(code).code) == (True, code)
+
+
+@pytest.mark.long
+def test_examples_of_the_guide_form_a_course_that_verifies(course: Path) -> None:
+    listing, changes, *tables = re.findall(r"```toml\n(.*?)```", render_guide(), re.DOTALL)
+    script, invariants = re.findall(r"```python\n(.*?)```", render_guide(), re.DOTALL)
+    schedules, model, twist, question = tables
+    solution = read_solution(find_lab("5"))
+    files = {"lab.toml": changes, "late_store.py": script, "solution.py": solution}
+    write(course / "05-quorums", files)
+    write(course, {"course.toml": listing})
+    result = invoke("lab", "verify", "mine", "--lab", "5")
+    assert "The solution gets 12 of 12 points" in result.output
+
+    part = '[[part]]\nname = "Mine"\npoints = 1\n'
+    write(
+        course / "05-quorums",
+        {"lab.toml": model + part + schedules + part.replace("Mine", "Q") + question + twist},
+    )
+    write(course / "05-quorums", {"invariants.py": invariants, "answers.toml": ""})
+    lab = read_course(course).lab_of(Task("05-quorums"))
+    assert [bool(part.schedules) for part in lab.part[3:]] == [True, False, False]
+    assert len(load_check_functions(lab.path("invariants.py"))) == 1
 
 
 def test_new_course_overwrites_nothing(course: Path) -> None:

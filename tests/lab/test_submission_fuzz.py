@@ -14,14 +14,14 @@ import shutil
 import struct
 import tarfile
 import zipfile
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 from random import Random
 
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.lab import answers, catalogue, checker, grader
+from replication.lab import answers, checker, grader
 from replication.lab.courses import all_labs
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
@@ -150,7 +150,6 @@ def test_every_mutated_submission_gets_one_row(tmp_path: Path, monkeypatch) -> N
     run = analyse(history), history
     monkeypatch.setattr(answers, "analyse_side", lambda *_: run)
     monkeypatch.setattr(checker, "_check_part", lambda *_: None)
-    monkeypatch.setattr(catalogue, "read_lab", cache(catalogue.read_lab))
     submissions, out = tmp_path / "submissions", tmp_path / "grades"
 
     def case(rng: Random) -> str:

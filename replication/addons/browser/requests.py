@@ -208,6 +208,7 @@ def _describe_result(result: "PartResult") -> Response:
         "isPrivate": part.private,
         "score": result.score,
         "ran": result.ran,
+        "skipReason": result.skip_reason,
         "reasons": [*failure_reasons(result)],
         "printed": failure.printed if failure else result.printed,
         "replaySeed": result.seed if has_run else None,

@@ -1,7 +1,6 @@
 """Copies a finished site into the user's folder, which may hold an earlier site and other files."""
 
 import re
-from collections.abc import Iterable
 from pathlib import Path
 
 from replication.ownership import OutputFolder, contains, is_real_file, walk
@@ -44,12 +43,26 @@ def read_files(built: Path) -> dict[str, bytes]:
     return {path.relative_to(built).as_posix(): path.read_bytes() for path in files}
 
 
-def install_site(built: Path, folder: Path, kept: Iterable[str] = ()) -> None:
-    """Copy the site ``built`` into ``folder``; raise ConfigError if a user's file is in the way.
+def install_site(built: Path, folder: Path) -> None:
+    """Copy the site ``built`` into ``folder``; raise ConfigError if a user's file is in the way."""
+    open_site(folder).write(read_files(built))
 
-    The files of an earlier site that this one lacks are deleted, since they may be of labs or
-    pages that are no longer public. The subfolders ``kept`` are exempt.
+
+def replace_site(built: Path, folder: Path, reports: str) -> None:
+    """Like ``install_site``, but delete the files of an earlier site that this one lacks.
+
+    They may be of labs or pages that are no longer public. A report in the subfolder ``reports``
+    took minutes to make, so it stays unless this site has a new one.
     """
-    parents = [folder / name for name in kept]
-    outdated = [path for path in walk(folder) if not any(map(path.is_relative_to, parents))]
-    open_site(folder).write(read_files(built), outdated)
+    site = open_site(folder)
+
+    def is_outdated(path: Path) -> bool:
+        top, *below = path.relative_to(folder).parts
+        if top == reports:
+            return bool(below) and (built / top / below[0]).is_dir()
+        is_manual = _MANUAL_ASSETS.fullmatch("/".join([top, *below])) or (
+            path.suffix == ".html" and _is_manual_page(path)
+        )
+        return site.lists(path) or bool(is_manual)
+
+    site.write(read_files(built), [*filter(is_outdated, walk(folder))])

@@ -95,7 +95,7 @@ def publish_command(
     from replication.addons.browser.catalogue import make_catalogue
     from replication.addons.browser.packages import fetch_packages
     from replication.addons.browser.site import write_course
-    from replication.addons.browser.site_folder import INDEX, install_site, open_site, read_files
+    from replication.addons.browser.site_folder import INDEX, open_site, read_files, replace_site
     from replication.addons.record.site import REPORTS, build_site, has_manual, require_sphinx
     from replication.addons.record.suite_reports import read_reports, simulate_suite
     from replication.cli.exit_codes import ExitCode, exit_with_error
@@ -137,10 +137,7 @@ def publish_command(
             names = [lab.name for lab in chosen.labs]
             has_pages = page is not None
             problems = build_site(Path.cwd(), built, reports, browser_pages=has_pages, labs=names)
-        # An earlier report took minutes to make, so it stays unless this site has a new one.
-        earlier = {path.name for path in (folder / REPORTS).glob("*")}
-        kept = earlier - {report.name for report in reports}
-        install_site(built, folder, [f"{REPORTS}/{name}" for name in kept])
+        replace_site(built, folder, REPORTS)
     if problems:
         exit_with_error("\n".join(problems), ExitCode.VIOLATED)
     open_if_requested(folder / "index.html")

@@ -18,6 +18,7 @@ class Clients:
     def __init__(self, schedule: Schedule, rates: Rates, rng: Random) -> None:
         self._rates, self._rng = rates, rng
         self._has_old_contexts = "old-contexts" in schedule.freedoms
+        self._has_many_keys = "many-keys" in schedule.freedoms
         names = [f"k{number}" for number in rng.sample(range(100), schedule.key_count)]
         if rng.random() < 0.4:
             names[: len(SIMILAR_KEYS)] = SIMILAR_KEYS[: len(names)]
@@ -36,7 +37,8 @@ class Clients:
         rng, rates, key = self._rng, self._rates, self._choose_key()
         fields: dict[str, Any] = {"key": key}
         if self._writes and rng.random() < rates.late_attempt:
-            return "write", fields | {"repeats": rng.choice(self._writes[-12:])}
+            earlier = rng.choice((self._writes[-12:], self._writes))
+            return "write", fields | {"repeats": rng.choice(earlier)}
         self._writes.append(action_id)
         if rng.random() < rates.repeated_data:
             fields["data"] = rng.choice(REPEATED_DATA)
@@ -45,6 +47,15 @@ class Clients:
         if rng.random() < rates.context:
             fields["after"] = self._choose_context(node, key)
         return "delete" if rng.random() < rates.delete else "write", fields
+
+    def burst(self, action_ids: list[int]) -> list[str]:
+        """Return the keys of a burst of writes by new clients: new keys, or the usual ones."""
+        rng, size = self._rng, len(action_ids)
+        self._writes += action_ids
+        if self._has_many_keys and (size > 300 or rng.random() < 0.5):
+            first = rng.randrange(1_000, 9_000)
+            return [f"k{number}" for number in range(first, first + size)]
+        return [self._choose_key() for _ in action_ids]
 
     def _choose_key(self) -> str:
         """Return a key. The first two are frequent, so that requests conflict among many keys."""

@@ -94,6 +94,10 @@ class Network:
                 return message
         return None
 
+    def keep_latest(self) -> None:
+        """Lose all messages in flight but the last one on each link."""
+        self.in_flight[:] = {message[1:3]: message for message in self.in_flight}.values()
+
     def undelivered(self) -> list[MessageId]:
         """Return all messages that have not arrived yet, but still can."""
         waiting = (*self._held.values(), *self.paused.values(), self._released, self.in_flight)

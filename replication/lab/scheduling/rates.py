@@ -31,6 +31,7 @@ class Rates:
         self.pause = draw("pauses", 0, 0.1, 0.3)
         self.restart = draw("restarts", 0.1, 0.3, 0.6)
         self.election = rng.choice((0.3, 0.6, 0.9))  # a chosen replica's timer fires first
+        self.burst = rng.choice((0.3, 0.9)) if schedule.burst else 0
         self.comeback = draw("repeated-leadership", 0, 0.2, 0.6)
         self.sudden_end = rng.choice((0.15, 0.4, 0.7))  # after an election; less after other steps
         # For each request.
@@ -38,5 +39,5 @@ class Rates:
         self.delete = draw("deletes", 0.1, 0.4)
         self.repeated_data = draw("repeated-values", 0.5, 1)
         self.known_client = draw("repeated-writers", 0.5, 1)
-        self.late_attempt = draw("retries", 0.05, 0.2)
+        self.late_attempt = draw("retries", 0.05, 0.2, 0.4)
         self.context = rng.choice((0.3, 0.6, 1)) if schedule.has_contexts else 0

@@ -9,7 +9,8 @@ after a replica has changed its role or answered a client.
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from itertools import count
+from itertools import count, islice, takewhile
+from math import log10
 from multiprocessing.connection import Connection
 from random import Random
 from typing import Any
@@ -35,6 +36,8 @@ from replication.simulation.loop import hang_watchdog
 
 TIMER_WAIT_NS = SECOND_NS  # a later timer is mostly a request's deadline, and is seldom awaited
 JUMP_MIN_NS = 600 * MILLISECOND_NS  # an election timeout, which a replica may check periodically
+NEAR_NS = MILLISECOND_NS // 2  # how close to a time limit an input is aimed
+BURSTS_MAX = 2
 CRASHES_MAX = 10  # within steps, per schedule, so that the cluster still makes progress
 OUTAGES_MAX = 5  # per schedule, so that times fit into 64 bits
 
@@ -87,6 +90,8 @@ class Scheduler:
         # Few candidates or coordinators make it likely that the same replica has a second turn.
         self._favourites = rng.sample(members, min(len(members), rng.choice((2, 2, 3, 9))))
         self._ids = count(1)
+        self._length = schedule.length  # the writes of a burst come on top
+        self._burst_end = 0  # the id of the last write of the latest burst
         self._planned_actions: deque[Action] = deque()
         self._planned_rounds: deque[Callable[[], None]] = deque()
         self._actions_left = 0  # in this round
@@ -105,7 +110,7 @@ class Scheduler:
         branches = dict(schedule.branches)
         self._roles = {event.node: event.role for event in cluster.events}
         observed = len(cluster.events)
-        for number in range(schedule.length):
+        for number in takewhile(lambda number: number < self._length, count()):
             if number in branches:
                 self._rng.seed(branches[number])
             for event in cluster.events[observed:]:
@@ -115,6 +120,8 @@ class Scheduler:
             observed = len(cluster.events)
             self._network.in_flight += cluster.outbox
             cluster.outbox.clear()
+            if cluster.events[-1].action == self._burst_end > 0 and "loss" in self._freedoms:
+                self._network.keep_latest()
             elapsed_ns = cluster.clocks.true_ns - START_NS + self._jumped_ns
             if schedule.is_brief and elapsed_ns > BRIEF_MS * MILLISECOND_NS:
                 break
@@ -144,10 +151,16 @@ class Scheduler:
         if event.request is not None and any(error for _, error, _ in event.responses):
             self._refusals.add((node, event.request.kind == "read"))
         self._network.send_old_messages(node, boost=8 if is_new_role or is_restart else 1)
-        weight = 0.1 * (is_new_role or any(not error for _, error, _ in event.responses))
+        has_answered = any(not error for _, error, _ in event.responses)
+        is_in_burst = event.action <= self._burst_end
+        # Without a leader, a restart costs no election, so it can come after many responses.
+        restart_rate = self._rates.restart / (40 if self._schedule.has_leader else 4)
+        if has_answered and not is_in_burst and self._rng.random() < restart_rate:
+            self._planned_actions.append(self._action("restart", node))
+        weight = 0.1 * (is_new_role or has_answered)
         if is_new_role and event.role == "leader":
             self._latest_leader, weight = node, 1.0
-        may_end = not (is_restart or self._planned_rounds)
+        may_end = not (is_restart or is_in_burst or self._planned_rounds)
         if may_end and self._rng.random() < self._rates.sudden_end * weight:
             self._begin_round(node, is_sudden=True)
 
@@ -170,8 +183,11 @@ class Scheduler:
     def _begin_round(self, node: str, is_sudden: bool = False) -> None:
         """Draw the faults of a round. Most affect ``node``: the leader, or one that just acted."""
         rng, rates, network, members = self._rng, self._rates, self._network, self._members
-        request_rate = rng.choice((0.01, 0.05, 0.2, 0.5))
-        self._set_pace(rng.choice((3, 6, 10, 14)), request_rate, is_calm=rng.random() < rates.calm)
+        if self._schedule.has_leader:
+            pace = rng.choice((3, 6, 10, 14)), rng.choice((0.01, 0.05, 0.2, 0.5))
+        else:  # no round needs time for an election
+            pace = rng.choice((2, 4, 8)), rng.choice((0.03, 0.15, 0.3, 0.5))
+        self._set_pace(*pace, is_calm=rng.random() < rates.calm)
         self._timers_left = rng.choice((1, 2, 4, 20))
         for resumed in network.resume() if rng.random() < 0.7 else ():
             if rng.random() < 0.5 and (request := self._draw_request(resumed)):
@@ -185,6 +201,8 @@ class Scheduler:
             network.heal()
         elif draw < 0.85 and can_partition:
             network.isolate(node if rng.random() < 0.8 else other)
+        if not self._schedule.has_leader or network.connected([self._latest_leader]) == [node]:
+            self._plan_burst(rates.burst)
         if rng.random() < rates.restart:
             victims = rng.choice(([node], [node], [other], [other], members))
             self._planned_actions += [self._action("restart", each) for each in victims]
@@ -211,12 +229,25 @@ class Scheduler:
 
         network.isolate(leader, is_clean=True)
         load(rng.choice((2, 5, 8)))
+        self._plan_burst(self._rates.burst, leader)
         self._planned_rounds += [
             partial(begin, partial(self._fire_first, [])),
             *([partial(begin, network.heal)] if rng.random() < 0.85 else []),
             partial(begin, network.heal, partial(self._fire_first, [leader])),
             partial(load, 6),
         ]
+
+    def _plan_burst(self, probability: float, node: str = "") -> None:
+        size, extra = self._schedule.burst, self._length - self._schedule.length
+        if self._rng.random() >= probability or extra >= BURSTS_MAX * size:
+            return
+        if node := node or self._choose_server(is_read=False):
+            ids = [*islice(self._ids, size)]
+            for action_id, key in zip(ids, self._clients.burst(ids), strict=True):
+                self._planned_actions.append(Action(action_id, "write", node, key=key))
+            self._burst_end = ids[-1]
+            self._length += size
+            self._actions_left += size
 
     def _fire_first(self, preferred: list[str]) -> None:
         """Let one replica's timer fire first: its clock jumps, or all other replicas pause."""
@@ -240,7 +271,8 @@ class Scheduler:
     def _draw_action(self) -> Action:
         rng, network = self._rng, self._network
         while True:
-            is_congested = len(network.in_flight) > 2 * len(self._members)
+            backlog_max = (2 if self._schedule.has_leader else 6) * len(self._members)
+            is_congested = len(network.in_flight) > backlog_max
             request_rate = self._request_rate * (0.1 if is_congested else 1)
             if rng.random() < request_rate and (request := self._draw_request()):
                 return request
@@ -261,15 +293,14 @@ class Scheduler:
     def _deliver(self, message: MessageId) -> Action:
         """Return the delivery of a message, or a restart of its receiver that precedes it.
 
-        A restart most often breaks a promise to one replica when another one is heard next.
+        A promise to one replica is tested when another one is heard next, so that is the time for a
+        restart or a pause.
         """
         _, sender, node, _ = message
-        delivery = self._action("deliver", node, message=message)
-        is_other_sender = (
-            self._senders.get(node, sender) != sender and self._roles[node] != "leader"
-        )
+        is_probe = self._senders.get(node, sender) != sender and self._roles[node] == "follower"
         self._senders[node] = sender
-        if is_other_sender and self._rng.random() < self._rates.restart / 10:
+        delivery = self._action("deliver", node, is_probe=is_probe, message=message)
+        if is_probe and self._rng.random() < self._rates.restart / 10:
             self._planned_actions.append(delivery)
             return self._action("restart", node)
         return delivery
@@ -298,13 +329,27 @@ class Scheduler:
             servers = running
         return rng.choice(servers) if servers else ""
 
-    def _action(self, kind: Any, node: str, action_id: int = 0, **fields: Any) -> Action:
+    def _draw_wait_ns(self, node: str) -> int:
+        """Return the length of a pause. Most end next to a time limit after a step of ``node``."""
+        rng, schedule, now_ns = self._rng, self._schedule, self._cluster.clocks.true_ns
+        longest_ns = (1 if schedule.is_brief else 60) * SECOND_NS
+        steps = [event.at_ns for event in self._cluster.events[-60:] if event.node == node]
+        ends = [
+            at_ns + limit_ms * MILLISECOND_NS + rng.randint(-NEAR_NS, NEAR_NS) - now_ns
+            for at_ns in steps[-rng.choice((1, 1, 4)) :]
+            for limit_ms in schedule.limits_ms
+        ]
+        if (ends := [ns for ns in ends if 0 < ns <= longest_ns]) and rng.random() < 0.7:
+            return rng.choice(ends)
+        return int(10 ** rng.uniform(7, log10(longest_ns)))
+
+    def _action(
+        self, kind: Any, node: str, action_id: int = 0, *, is_probe: bool = False, **fields: Any
+    ) -> Action:
         """Return an action on ``node``, perhaps with a pause, a clock step or a crash."""
-        rng, rates = self._rng, self._rates
-        if rng.random() < rates.wait * (5 if kind == "read" else not self._network.is_calm):
-            longest = 9 if self._schedule.is_brief else 10.5
-            round_ns = rng.randint(1, 8) * 50 * MILLISECOND_NS  # as time limits usually are
-            fields["wait_ns"] = rng.choice((round_ns, int(10 ** rng.uniform(7, longest))))
+        rng, rates, is_calm = self._rng, self._rates, self._network.is_calm
+        if rng.random() < rates.wait * (5 if is_probe or kind == "read" else not is_calm):
+            fields["wait_ns"] = self._draw_wait_ns(node)
         is_outage = rng.random() < rates.outage * (30 if kind == "restart" else 1)
         if is_outage and self._outage_count < OUTAGES_MAX:
             self._outage_count += 1

@@ -13,28 +13,37 @@ import msgspec
 
 from replication.lab.catalogue import Lab, Schedules
 from replication.lab.events import Run
+from replication.lab.scheduling.constants import find_constants
 from replication.lab.scheduling.scheduler import ScheduleOutput
 from replication.lab.scheduling.stepped_cluster import Schedule
 from replication.lab.system_model import DEFAULT_SIZE
 
 State = tuple[object, ...]
-BRANCH_FRACTION = 0.4
-FIRST_BRANCH = 8  # so many new schedules come first, to learn which states are rare
+BRANCH_FRACTION = 0.5  # of the schedules after the first third, which shows what is rare
+DEFAULT_BURST = 40
+BURST_BUDGET = 2_500  # the sizes of the bursts of one seed together, if a solution has size limits
 
 
 class Search:
     """The schedules of one seed. Call ``record`` with the outcome of each before the next."""
 
-    def __init__(self, lab: Lab, options: Schedules, seed: int) -> None:
+    def __init__(self, lab: Lab, options: Schedules, seed: int, solution: str = "") -> None:
         self._lab, self._options, self._rng = lab, options, Random(seed)
+        self._constants = find_constants(solution, lab.starter_text())
+        self._burst_budget = BURST_BUDGET if self._constants.sizes else 2 * DEFAULT_BURST
         self._counts: Counter[State] = Counter()  # of the schedules that reached each state
         # The shortest way to each state: a schedule, and a number of its actions.
         self._prefixes: dict[State, tuple[Schedule, int]] = {}
 
+    @property
+    def has_large_bursts(self) -> bool:
+        """Whether the schedules so far had bursts of more than the default size."""
+        return bool(self._constants.sizes) and self._burst_budget < BURST_BUDGET
+
     def schedules(self) -> Iterator[Schedule]:
         """Yield the schedules. The sandbox draws their actions as they run."""
         for number in range(self._options.count):
-            may_branch = number >= FIRST_BRANCH and self._prefixes
+            may_branch = number >= self._options.count / 3 and self._prefixes
             yield (
                 self._branch()
                 if may_branch and self._rng.random() < BRANCH_FRACTION
@@ -43,6 +52,8 @@ class Search:
 
     def record(self, schedule: Schedule, output: ScheduleOutput, run: Run) -> None:
         """Note the states that ``schedule`` has reached after its last branch."""
+        if schedule.burst > 4 * DEFAULT_BURST:
+            return  # too expensive to repeat
         positions = {action.id: number for number, action in enumerate(output.actions, 1)}
         branched_at = schedule.branches[-1][0] if schedule.branches else 0
         reached: dict[State, int] = {}
@@ -60,17 +71,34 @@ class Search:
         rng, model, has_leader = self._rng, self._lab.model, self._lab.side == "leader"
         freedoms = model.draw_freedoms(has_leader, rng)
         key_count = rng.choice(model.keys) if "many-keys" in freedoms else min(1, len(model.keys))
+        burst = self._draw_burst() if "bursts" in freedoms else 0
         return Schedule(
             seed=rng.getrandbits(32),
             size=rng.choice(model.nodes) if "cluster-sizes" in freedoms else DEFAULT_SIZE,
             freedoms=freedoms,
             length=self._options.actions,
             key_count=key_count,
+            burst=burst,
+            limits_ms=self._constants.limits_ms,
             has_contexts=model.contexts,
             has_leader=has_leader,
             is_brief="long-outages" in model.assumes,
             heal_ms=self._options.heal_ms,
         )
+
+    def _draw_burst(self) -> int:
+        """Return a size just above a limit of the solution or a multiple of it, or 0 for none."""
+        rng = self._rng
+        size = rng.choice(self._constants.sizes or (DEFAULT_BURST,))
+        if self._constants.sizes:
+            # Without a leader, a limit may be for each node of a ring or each leaf of a tree.
+            factors = (1, 1, 2) if self._lab.side == "leader" else (1, 1, 2, 24)
+            size = size * rng.choice(factors) + rng.randint(1, 5)
+        size = min(size, self._lab.model.burst_max)
+        if size > self._burst_budget:
+            return 0
+        self._burst_budget -= size
+        return size
 
     def _branch(self) -> Schedule:
         states = [*self._prefixes]

@@ -30,6 +30,7 @@ WALL_ORIGIN_NS = 1_700_000_000 * SECOND_NS
 STEP_NS = 10_000  # each step takes this long, so a precise clock never repeats a timestamp
 DEADLINE_NS = 10 * SECOND_NS
 HEAL_STEPS_MAX = 5_000
+HEAL_MS_PER_BURST_WRITE = 120  # a replica may catch up by one write for each heartbeat
 FINAL_KEY = "final"
 FINAL_RETRY_NS = 500 * MILLISECOND_NS
 
@@ -68,6 +69,8 @@ class Schedule(msgspec.Struct, frozen=True):
     freedoms: tuple[Freedom, ...]
     length: int
     key_count: int = 1  # 0: there are no clients
+    burst: int = 0  # how many writes may arrive at once
+    limits_ms: tuple[int, ...] = ()  # time limits, at whose ends inputs should arrive
     has_contexts: bool = False
     has_leader: bool = False
     is_brief: bool = False  # the faults must end within ``BRIEF_MS``
@@ -127,7 +130,7 @@ class Clocks:
             self.ahead_ns = {node: rng.randrange(1_000 * SECOND_NS) for node in members}
             self._wall_origin_ns = WALL_ORIGIN_NS
         if "equal-timestamps" in schedule.freedoms:
-            self._wall_tick_ns = rng.choice((MILLISECOND_NS, SECOND_NS))
+            self._wall_tick_ns = rng.choice((10 * MILLISECOND_NS, SECOND_NS, 5 * SECOND_NS))
 
     def now_ns(self, node: str) -> int:
         return self.true_ns + self.ahead_ns[node]
@@ -288,12 +291,16 @@ class SteppedCluster:
         self.healed_from = len(self.events)
         clocks = self.clocks
         write_at_ns, quiet_at_ns = clocks.true_ns, clocks.true_ns + REACTION_MS * MILLISECOND_NS
-        until_ns = clocks.true_ns + self._schedule.heal_ms * MILLISECOND_NS
+        heal_ms = self._schedule.heal_ms + HEAL_MS_PER_BURST_WRITE * self._schedule.burst
+        until_ns = clocks.true_ns + heal_ms * MILLISECOND_NS
         in_flight = deque(message for message in action.in_flight if message in self._messages)
+        # A follower may get a burst one entry at a time.
+        steps_per_write = 40 if self._schedule.has_leader else 6
+        steps_max = HEAL_STEPS_MAX + 4 * len(in_flight) + steps_per_write * self._schedule.burst
         needs_write = self._schedule.has_leader and self._schedule.key_count > 0
         final_writers: list[str] = []
         self.outbox.clear()
-        for request_id in range(action.id, action.id + HEAL_STEPS_MAX):
+        for request_id in range(action.id, action.id + steps_max):
             self._action_id = request_id
             in_flight += self.outbox
             self.outbox.clear()

@@ -16,11 +16,11 @@ import pytest
 from replication.addons.browser.catalogue import make_catalogue
 from replication.addons.live.engine import Engine
 from replication.addons.live.library import InstalledScenarios
+from replication.lab.answers import correct_answer
 from replication.lab.catalogue import Lab, Task
 from replication.lab.courses import built_in_course, find_lab
 from replication.plan.load import find_scenario
 from replication.plan.units import toml_value
-from tests.lab.test_course import measured_answer
 from tests.support.harness.lab_site import LabSite, open_site
 from tests.support.labs import LABS, read_solution
 
@@ -143,7 +143,7 @@ def test_reference_solution_gets_full_points(site: LabSite, lab: Lab) -> None:
     files = {name: read_solution(lab, name) for name in lab.files}
     for question in (question for part in task.parts(lab) for question in part.question):
         if (blank := f'{question.name} = "measured"') in files["answers.toml"]:
-            answer = toml_value(measured_answer(question, lab, task.experiment_seed))
+            answer = toml_value(correct_answer(question, lab, task.experiment_seed))
             filled = f"{question.name} = {answer}"
             files["answers.toml"] = files["answers.toml"].replace(blank, filled)
     site.start_lab(lab.number, task.student, files)

@@ -21,7 +21,8 @@ from tests.support.labs import read_solution
 
 pytestmark = pytest.mark.needs("chromium", "npm")
 QUORUMS = find_lab("5")
-STARTER = QUORUMS.starter.read_text(encoding="utf-8")
+STARTER = QUORUMS.starter_text()
+TWISTED_STARTER = Task(QUORUMS.name, course="autumn26").assigned(QUORUMS).starter_text()
 EARLIER = Path(__file__).parents[2] / "earlier/d679dd64/browser.json"
 MARKUP = "<img src=x id=injected>"
 COUNT_WRITES = """
@@ -182,7 +183,7 @@ def test_work_of_another_course_is_separate_and_can_be_restored(site: LabSite) -
     site.start_lab(5, "ada", {QUORUMS.file: "# last year"})
     site.change_course("autumn26")
     site.page.reload()
-    assert site.text() == STARTER
+    assert site.text() == TWISTED_STARTER
     assert site.page.is_visible("#message")
     restore(site, "# last year")
     site.paste("# this year")
@@ -213,9 +214,9 @@ def test_work_and_points_of_d679dd64_are_carried_over(site: LabSite, tmp_path: P
     assert downloaded_task(site, tmp_path) == Task(QUORUMS.name, "ada", "autumn26", format=4)
     site.page.click(".reset")
     site.page.reload()
-    assert site.text() == STARTER
+    assert site.text() == TWISTED_STARTER
     site.enter_id("bob")
-    assert (site.text(), copies(site)) == (STARTER, [solution])
+    assert (site.text(), copies(site)) == (TWISTED_STARTER, [solution])
     assert stored(site).items() >= entries.items()
 
 

@@ -123,7 +123,7 @@ def test_a_rebuilt_site_has_only_the_public_part_of_the_chosen_labs(
     assert in_browser == {f"replication/lab/{name}" for name in zipped}
     catalogue = gzip.decompress(Path("site/browser/catalogue.json.bin").read_bytes())
     published = b"".join([catalogue, *files.values(), *zipped.values()])
-    for secret in (b"acknowledged_value_is_on_disk", b"self.acknowledged.add", b"class Quorum("):
+    for secret in (b"acknowledged_value_is_on_disk", b"self.acknowledged.add", b"def ring_order("):
         assert secret not in published
 
 

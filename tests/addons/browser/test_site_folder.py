@@ -2,7 +2,7 @@
 
 import pytest
 
-from replication.addons.browser.site_folder import install_site, read_files
+from replication.addons.browser.site_folder import install_site, read_files, replace_site
 from replication.errors import ConfigError
 from replication.ownership import MANIFEST
 from replication.report.documents.html import to_html
@@ -59,11 +59,13 @@ def test_nothing_is_written_if_a_file_of_the_user_is_in_the_way(name, tmp_path):
     assert read_files(site) == {name: b"mine"}
 
 
-def test_outdated_files_are_deleted_except_in_the_folders_that_are_kept(tmp_path):
+def test_outdated_files_are_deleted_except_for_other_reports_and_the_users_files(tmp_path):
     page, site = to_html(Document("Run", [])), tmp_path / "site"
     kept = {"reports/a/runs/old/mine.html": "mine", "reports/b/runs/old/report.html": page}
-    write(site, kept | {"reports/a/runs/old/report.html": page, "docs/teaching.html": MANUAL_PAGE})
+    kept |= {"mine/report.html": page, "CNAME": "mine"}
+    earlier = {"reports/a/runs/old/report.html": page, "docs/teaching.html": MANUAL_PAGE}
+    write(site, kept | earlier | {"index.html": EARLIER_SITES["lesson"]["index.html"]})
     for run in ("new", "newer"):
-        files = {f"reports/a/runs/{run}/report.html": run}
-        install_site(write(tmp_path / run, files), site, ["reports/b"])
+        files = {f"reports/a/runs/{run}/report.html": run, f"{run}.zip": run, "index.html": run}
+        replace_site(write(tmp_path / run, files), site, "reports")
         assert texts(site).keys() == {*kept, *files}

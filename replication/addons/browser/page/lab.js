@@ -231,7 +231,8 @@ export class LabView {
       const [className, mark] = part.score ? ["passed", "✔"] : part.ran ? ["failed", "✘"] : ["", "○"];
       const item = element("li", {className}, element("h3", {}, element("b", {}, mark), element("span", {}, `${index + 1}. ${part.name}`),
         element("small", {}, part.ran ? `${part.score} of ${part.points}` : `${part.points}`)));
-      if (part.isPrivate) item.append(element("p", {}, "This part is private: it runs only in grading."));
+      const skipReason = part.isPrivate ? "This part is private: it runs only in grading." : part.skipReason;
+      if (skipReason) item.append(element("p", {}, skipReason));
       if (part.ran) item.append(...part.reasons.map(reason => element("p", {className: reason.startsWith("Hint: ") ? "hint" : ""}, reason)));
       if (checked && (part.report || part.replaySeed !== null)) item.append(element("div", {className: "actions"},
         part.report && button(part.hasTrace ? "Show the trace" : "Show the report", () => openReport(`Part ${index + 1}: ${part.name}`, checked.pages, part.report)),

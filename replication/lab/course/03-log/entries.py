@@ -218,10 +218,17 @@ def late_retry_is_applied_once(node, lab):
     """
     a = _make_entry(lab, 1, b"a")
     others = [_make_entry(lab, 1, b"b", writer=f"w{number}") for number in range(WRITERS)]
-    node.deliver("n2", lab.Append(1, 0, 0, [a, *others, a], WRITERS + 2))
-    assert _applies(node, b"b"), (
-        f"c1 wrote a, {WRITERS:,} other clients wrote b, and c1 retried. n1 applied a twice"
-    )
+    for restarted in ("", ", n1 restarted"):
+        node.reset()
+        node.deliver("n2", lab.Append(1, 0, 0, [a, *others], WRITERS + 1))
+        node.advance_time(REACTION_MS)
+        if restarted:
+            node.restart()
+        node.deliver("n2", lab.Append(1, WRITERS + 1, 1, [a], WRITERS + 2))
+        assert _applies(node, b"b"), (
+            f"c1 wrote a, {WRITERS:,} other clients wrote b{restarted}, and c1 retried. n1 applied "
+            "a twice"
+        )
     node.reset()
     node.deliver("n2", lab.Append(1, 0, 0, [a, others[0]], 2))
     retry = lab.Entry(LATE_TERM, "k", Value(b"a", "c1", 1, OUTAGE_MS * MS))

@@ -14,8 +14,8 @@ PERSIST_HINT = (
 )
 COMMIT_HINT = (
     "An entry is committed once a majority has confirmed it, or a later entry, to the leader of "
-    "that entry's own term. Which confirmations does the leader count, and are they from this term? "
-    "Does a replica that becomes leader again still have the match indexes of its earlier term?"
+    "that entry's own term. Which confirmations does the leader count, and are they from this "
+    "term? Does a replica that becomes leader again still have its earlier match indexes?"
 )
 RETRY_HINT = (
     "Apply each committed entry once and in order. A write may be in the log twice, even after its "
@@ -43,6 +43,7 @@ class _Model:
         self.repeated = set()  # ids of the writes that were committed more than once
         self.lowest = dict.fromkeys(run.members, 0)  # bound on the index that a node has applied
         self.checked = {}  # node -> its values when they were last checked
+        self.last_append = None  # the same message to several peers is checked once
         self.exposed = 0  # the highest index whose effect a client has seen
         self.exposed_before = {}  # by read
         self.logged = set()  # ids of the writes that a leader has sent
@@ -59,7 +60,7 @@ class _Model:
             match sent:
                 case lab.Ask():
                     self.check_candidate(event, sent)
-                case lab.Append():
+                case lab.Append() if sent is not self.last_append:
                     self.check_append(event, sent)
                 case lab.Appended():
                     self.check_confirmation(event, sent)
@@ -101,7 +102,7 @@ class _Model:
             )
 
     def check_append(self, event, append):
-        node, term = event.node, append.term
+        node, term, self.last_append = event.node, append.term, append
         if term not in self.logs:
             self.logs[term] = [*self.candidate_logs[node, term]]
         log = self.logs[term]

@@ -189,8 +189,9 @@ def duplicate_acknowledgement_counts_once(node, lab):
 
 def new_primary_adopts_newest_state(node, lab):
     """Majorities overlap: if a majority stores a write, one of the new primary's voters has it."""
-    newest = lab.State(1, 5, {"k": Value(b"v", "c1", 1, 1)})
-    for states in ([newest, lab.State(1, 2, {})], [lab.State(1, 2, {}), newest]):
+    newest = lab.State(2, 5, {"k": Value(b"v", "c1", 1, 1)})
+    older = lab.State(2, 2, {}), lab.State(1, 10**12, {})
+    for states in (order for old in older for order in ([newest, old], [old, newest])):
         node.reset()
         epoch = _start_takeover(node, lab)
         sent = []

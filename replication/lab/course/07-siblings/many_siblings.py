@@ -16,7 +16,7 @@ def all_concurrent_writes_stay(node, lab):
         ]
         node.deliver(peer, lab.Share("k", versions))
     node.put("k", b"milk")
-    count, stored = WRITES_PER_REPLICA * len(MEMBERS[1:]) + 1, len(node.values.get("k", []))
+    count, stored = WRITES_PER_REPLICA * len(MEMBERS[1:]) + 1, len(_stored_data(node))
     assert stored == count, (
         f"{count} clients wrote to one cart without reading it, so all writes are concurrent, but "
         f"n1 stores {stored} siblings"
@@ -39,7 +39,8 @@ def _dots(sent, data):
 
 
 def _stored_data(node):
-    return sorted(value.data for value in node.values.get("k", []))
+    stored = node.values.get("k", [])
+    return sorted(value.data for value in (stored if isinstance(stored, list) else [stored]))
 
 
 def write_is_on_disk_before_it_leaves(node, lab):

@@ -1,12 +1,13 @@
 """Invariants of sloppy quorums, hinted handoff and read repair."""
 
-from collections import defaultdict
 from functools import partial
 
 from replication.lab.events import Violation, describe, is_older, join_names
 from replication.lab.quorums import complete_requests, track_replies
+from replication.lab.system_model import REACTION_MS
 from replication.replica import MS
 
+BATCH = 10  # a node with more hints may hand them off in several rounds
 HANDOFF_NS = 1_000 * MS  # after healing, all hints are handed off within this time
 
 
@@ -122,38 +123,66 @@ def _require_repair(run, lab, since, read, home, had):
         )
 
 
+def _confirmation(lab, event):
+    """Return the key and the value that the sender of a message has shown to have, or None."""
+    message, cause = event.message, event.cause and event.cause.message
+    if isinstance(message, lab.Brought):
+        return message.key, message.value
+    if isinstance(message, lab.Have) and isinstance(cause, lab.Ask):
+        return cause.key, message.value
+    if isinstance(message, lab.Stored) and isinstance(cause, lab.Store):
+        return cause.key, cause.value
+    return None
+
+
 def every_hint_is_handed_off(run, lab):
     """A hint stays on disk until its own home node confirms that value or a newer one. Can a
-    restart, another hint or another node's reply remove it?
+    restart, another hint or the reply for another write remove it?
     """
-    hints, confirmed = [], defaultdict(list)  # the values, by fallback node, home node and key
-    for event in run.events if run.has_healed else ():
-        message, cause = event.message, event.cause and event.cause.message
-        if isinstance(message, lab.Store) and message.home != event.node:
-            is_early = event.index < len(run.events) - len(run.healed)
-            hints += [(event.node, message)] if is_early and event.sent_of(lab.Stored) else []
-        elif isinstance(message, lab.Brought):
-            confirmed[event.node, event.sender, message.key].append(message.value)
-        elif isinstance(message, lab.Have) and isinstance(cause, lab.Ask):
-            confirmed[event.node, event.sender, cause.key].append(message.value)
-        elif isinstance(message, lab.Stored) and isinstance(cause, lab.Store):
-            confirmed[event.node, event.sender, cause.key].append(cause.value)
-    last = run.last
-    for node, hint in hints:
-        stored = last[hint.home].stored(hint.key)
-        promise = f"{node} acknowledged {describe(hint.value)} as a hint for {hint.home}"
-        if is_older(stored, hint.value):
-            outcome = f"All faults ended, but {hint.home} stores {describe(stored)}"
-            raise Violation(run.events[-1], f"{promise}. {outcome}")
-        if all(is_older(value, hint.value) for value in confirmed[node, hint.home, hint.key]):
-            outcome = f"It has given up on the hint, although {hint.home} never confirmed it"
-            raise Violation(run.events[-1], f"{promise}. {outcome}")
+    # By fallback node, home node and key: the newest hint, and since when it is due to be sent.
+    hints = {node: {} for node in run.members}
+    confirmed = {}  # by the same three: the newest value that the home node has confirmed
+    for event in run.events:
+        node, store, due = event.node, event.message, hints[event.node]
+        if (shown := _confirmation(lab, event)) is not None:
+            slot = event.sender, shown[0]
+            if is_older(confirmed.get((node, *slot)), shown[1]):
+                confirmed[node, *slot] = shown[1]
+            if slot in due and not is_older(shown[1], due[slot][0]):
+                del due[slot]
+        elif isinstance(store, lab.Store) and store.home != node and event.sent_of(lab.Stored):
+            slot = store.home, store.key
+            known = due[slot][0] if slot in due else confirmed.get((node, *slot))
+            if is_older(known, store.value):
+                due[slot] = store.value, event.now_ns
+        for to, bring in event.sent_of(lab.Bring):
+            if (to, bring.key) in due and not is_older(bring.value, due[to, bring.key][0]):
+                due[to, bring.key] = due[to, bring.key][0], event.now_ns
+        is_excused = event.kind == "start" or event.is_late or event.crash or len(due) > BATCH
+        for (home, key), (value, since_ns) in [*due.items()]:
+            if is_excused:
+                due[home, key] = value, event.now_ns
+            elif event.now_ns > since_ns + lab.HANDOFF_INTERVAL + REACTION_MS * MS:
+                raise _abandoned(event, node, home, value)
+    for node, due in hints.items() if run.has_healed else ():
+        for (home, _), (value, _) in due.items():
+            raise _abandoned(run.events[-1], node, home, value)
+
+
+def _abandoned(event, node, home, value):
+    return Violation(
+        event,
+        f"{node} acknowledged {describe(value)} as a hint for {home}. It no longer sends that "
+        f"hint, although {home} has never confirmed it",
+    )
 
 
 def handoff_ends(run, lab):
     """A home node replies Brought to every Bring, and that reply deletes the hint."""
+    writes = sum(event.kind == "request" for event in run.events)
+    allowed_ns = HANDOFF_NS + lab.HANDOFF_INTERVAL * (writes // 100) ** 2
     for event in run.healed:
-        if event.at_ns > run.healed[0].at_ns + HANDOFF_NS:
+        if event.at_ns > run.healed[0].at_ns + allowed_ns:
             for to, bring in event.sent_of(lab.Bring):
                 raise Violation(
                     event,

@@ -15,19 +15,22 @@ def _live(value):
     return None if _data(value) is None else value
 
 
+def _received(lab, event):
+    """Return by key the values that a step has received."""
+    if event.request is not None and event.request.value is not None:
+        return {event.request.key: event.request.value}
+    if isinstance(event.message, lab.Rumour):
+        return {event.message.key: event.message.value}
+    return event.message.values if isinstance(event.message, lab.Values) else {}
+
+
 def replica_stores_newest_write_received(run, lab):
     # By node and key: the newest writes or deletes that it has received. Several have a tie.
     newest = defaultdict(lambda: defaultdict(list))
     unsure = defaultdict(list)  # (node, key) -> unacknowledged writes of a step that crashed
     before = {}
     for event in run.events:
-        received, known = {}, newest[event.node]
-        if event.request is not None and event.request.value is not None:
-            received = {event.request.key: event.request.value}
-        elif isinstance(event.message, lab.Rumour):
-            received = {event.message.key: event.message.value}
-        elif isinstance(event.message, lab.Values):
-            received = event.message.values
+        received, known = _received(lab, event), newest[event.node]
         if event.crash and event.request not in event.answered:
             for key, value in received.items():
                 unsure[event.node, key].append(value)
@@ -62,6 +65,26 @@ def _hint(event, newest, stored):
     return "The newer value must win, whether it comes from a client, a rumour or anti-entropy."
 
 
+def ties_are_broken_alike(run, lab):
+    """Of two writes with the same timestamp, every replica must choose the same one, in either
+    order of arrival. Does your comparison tell any two writes apart?
+    """
+    winners, before = {}, defaultdict(dict)
+    for event in run.events:
+        for key, value in _received(lab, event).items() if not event.crash else ():
+            [held] = before[event.node].get(key, [None])
+            if held is None or held.time_ns != value.time_ns or held.data == value.data:
+                continue
+            winner = _data(event.stored(key))
+            if winners.setdefault(frozenset((held, value)), winner) != winner:
+                raise Violation(
+                    event,
+                    f"{describe([held, value])} have the same timestamp. {event.node} chose "
+                    f"{describe(event.stored(key))}, but another replica chose the other one",
+                )
+        before[event.node] = event.values
+
+
 def different_data_has_different_digests(run, lab):
     """A digest must depend on all keys and values below its tree node."""
     states = {}  # root digest -> the first event that sent it
@@ -70,7 +93,9 @@ def different_data_has_different_digests(run, lab):
             if digest.node != 1:
                 continue
             first = states.setdefault(digest.digest, event)
-            for key in sorted({*first.values, *event.values}):
+            for key in (
+                sorted({*first.values, *event.values}) if first.values != event.values else ()
+            ):
                 if _data(first.stored(key)) != _data(event.stored(key)):
                     raise Violation(
                         event,

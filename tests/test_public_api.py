@@ -160,9 +160,7 @@ def test_an_ambiguous_column_is_detected(current: Items) -> None:
 
 
 def test_every_release_has_a_snapshot() -> None:
-    assert sorted(path.name for path in EARLIER.iterdir() if path.is_dir()) == sorted(
-        [*RELEASES, "course-1"]
-    )
+    assert sorted(path.name for path in EARLIER.iterdir() if path.is_dir()) == RELEASES
 
 
 @pytest.mark.parametrize(

@@ -61,6 +61,14 @@ def test_a_write_that_waited_for_the_healing_was_not_acknowledged_during_the_par
     assert metric_value(side, "windows.during_majority_side.writes.ok_share") == 1
 
 
+def test_writes_that_waited_do_not_set_the_normal_latency_after_a_short_healthy_start():
+    script = Script(load_ms=1_000)
+    script.fault("partition", ["n1", "n2"], 100, 600, sides=SIDES)
+    for number, due in enumerate(range(0, 1_000, 20)):
+        script.write(f"c{number}", "k", due, 610 if 100 <= due < 600 else due + 1)
+    assert metric_value(analyse(script.history), "fault-late-writes") == 25
+
+
 def test_before_and_after_contain_no_other_fault():
     script = Script(load_ms=1_000)
     for start, end in ((100, 200), (400, 600), (500, 700)):

@@ -125,6 +125,12 @@ def test_disk_restores_records_after_a_restart() -> None:
     assert again.log == [Entry(1, Value(b"v", "c1", 1, 2 * MS))]
 
 
+def test_disk_restores_a_dict_that_has_the_key_type() -> None:
+    _, replica = start_core(FakeDisk())
+    replica.disk["values"] = values = {"type": Value(b"v", "c1", 1)}
+    assert replica.disk["values"] == values
+
+
 def test_values_read_from_disk_are_immutable() -> None:
     core, replica = start_core(FakeDisk())
     core.submit(at(2), 1, put(1))

@@ -175,8 +175,10 @@ def test_autograder_has_the_private_checks_of_one_lab_and_no_solution(course: Pa
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("folder", ["mine", TESTS / "earlier/course-1"], ids=["new", "format-1"])
-def test_course_verifies(course: Path, folder: Path) -> None:
+@pytest.mark.parametrize("folder", ["mine", "format-1"])
+def test_course_verifies(course: Path, folder: str) -> None:
+    sample = json.loads((TESTS / "earlier/course-1.json").read_text())
+    write(Path("format-1"), {name: "\n".join(lines) for name, lines in sample.items()})
     result = invoke("lab", "verify", folder)
     assert result.exit_code == 0, result.output
     assert "The solution gets 10 of 10 points, and the starter 0." in result.output

@@ -32,6 +32,7 @@ IDLE_S = 20.0  # this long without a response and without CPU use counts as a ha
 POLL_STEPS = 20
 ANSWER_BYTES_MAX = 64 << 20  # a history is under 1 MiB
 BACKENDS = ("leader.raft", "leaderless.dynamo")  # every scenario loads its other side too
+TERMINATED = "your code terminated its own process"
 HAS_SUBPROCESSES = sys.platform != "emscripten"
 T = TypeVar("T")
 PrintedCallback = Callable[[str], object]
@@ -78,7 +79,7 @@ class Sandbox:
             packed = self._connection.recv_bytes(ANSWER_BYTES_MAX)
             response = msgspec.msgpack.decode(packed, type=kind)
         except (EOFError, OSError):
-            raise SubmissionError("your code terminated its own process") from None
+            raise SubmissionError(TERMINATED) from None
         except (msgspec.MsgspecError, ValueError):
             raise SubmissionError("your code sent the grader an invalid result") from None
         if self._on_printed is not None and (printed := getattr(response, "printed", "")):

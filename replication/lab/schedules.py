@@ -9,7 +9,7 @@ from replication.lab.check_files import describe_check_error, reporting_errors
 from replication.lab.crash_points import CRASH_HINT
 from replication.lab.diagnosis import PartFailure
 from replication.lab.events import Run, Violation, join_names, read_run
-from replication.lab.sandbox import Sandbox, SubmissionError
+from replication.lab.sandbox import TERMINATED, Sandbox, SubmissionError
 from replication.lab.scheduling.scheduler import ScheduleOutput
 from replication.lab.scheduling.search import Search
 from replication.lab.scheduling.stepped_cluster import Action, RawEvent, Schedule
@@ -20,6 +20,7 @@ from replication.protocol import MILLISECOND_NS
 Invariant = Callable[[Run, ModuleType], None]
 FIELDS_HINT = "Does each field of your messages mean what the starter says? Are they in order?"
 SHRINK_EVENTS_MAX = 30_000  # in all attempts together: about a second
+_EXHAUSTED = (OUT_OF_TIME, TERMINATED, "MemoryError")
 SHORTER_ATTEMPTS = 80
 SHORT_ACTIONS = 12
 _CLOCK_FREEDOMS = {
@@ -44,8 +45,8 @@ class ScheduleChecker:
         """Return the first violation in the schedules of ``search``, or None."""
         for schedule in search.schedules():
             if (failure := self.check(schedule, search)) is not None:
-                # No sheet requires a solution to handle hundreds of writes quickly.
-                is_excused = failure.message == OUT_OF_TIME and search.has_large_bursts
+                # No sheet requires a solution to handle hundreds of writes with few resources.
+                is_excused = search.has_large_bursts and failure.message.startswith(_EXHAUSTED)
                 return None if is_excused else failure
         return None
 

@@ -178,7 +178,7 @@ RULES = (
     Rule(
         "bursts",
         "Clients",
-        "Hundreds of writes may arrive at once.",
+        "Up to {burst} writes may arrive at once.",
         "Only a few requests arrive at once.",
         probability=0.5,  # the search allows only some of them, since they are expensive
         requires="concurrent-requests",
@@ -251,7 +251,7 @@ class Model(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
     ] = (3, 4, 5, 6, 7)
     # Likewise for "many-keys". If this is empty, the schedules have no clients.
     keys: tuple[Annotated[int, msgspec.Meta(ge=1, le=100)], ...] = (2, 2, 3, 40)
-    burst_max: Annotated[int, msgspec.Meta(ge=1, le=2_000)] = 1_100  # writes
+    burst_max: Annotated[int, msgspec.Meta(ge=1, le=1_000)] = 400  # writes
     contexts: bool = False  # a read returns a causal context, which a later write may carry
 
     def rules(self, has_leader: bool) -> Iterator[tuple[Rule, bool]]:
@@ -279,12 +279,13 @@ class Model(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
 
     def sentences(self, has_leader: bool) -> dict[str, tuple[list[str], list[str]]]:
         """Return by topic what the environment may do, and what a solution may assume."""
+        sizes = (*self.nodes, DEFAULT_SIZE)
+        limits = {"smallest": min(sizes), "largest": max(sizes), "burst": self.burst_max}
         topics: dict[str, tuple[list[str], list[str]]] = {}
         for rule, is_allowed in self.rules(has_leader):
             allowed, assumed = topics.setdefault(rule.topic, ([], [ASSUMPTIONS[rule.topic]]))
             if is_allowed:
-                sizes = (*self.nodes, DEFAULT_SIZE)
-                allowed.append(rule.allowed.format(smallest=min(sizes), largest=max(sizes)))
+                allowed.append(rule.allowed.format(**limits))
             else:
                 assumed.insert(-1, rule.assumed)
         return topics

@@ -1,6 +1,7 @@
 """The clients of a schedule: which request comes next."""
 
 from random import Random
+from string import ascii_letters
 from typing import Any
 
 from replication.lab.scheduling.rates import Rates
@@ -19,7 +20,10 @@ class Clients:
         self._rates, self._rng = rates, rng
         self._has_old_contexts = "old-contexts" in schedule.freedoms
         self._has_many_keys = "many-keys" in schedule.freedoms
-        names = [f"k{number}" for number in rng.sample(range(100), schedule.key_count)]
+        # Each has a digit, unlike the names that a solution is likely to use on its disk.
+        prefixes = ["k"] if rng.random() < 0.5 else [*ascii_letters, "", "user"]
+        numbers = rng.sample(range(100), schedule.key_count)
+        names = [f"{rng.choice(prefixes)}{number}" for number in numbers]
         if rng.random() < 0.4:
             names[: len(SIMILAR_KEYS)] = SIMILAR_KEYS[: len(names)]
         self._keys = names
@@ -52,7 +56,7 @@ class Clients:
         """Return the keys of a burst of writes by new clients: new keys, or the usual ones."""
         rng, size = self._rng, len(action_ids)
         self._writes += action_ids
-        if self._has_many_keys and (size > 300 or rng.random() < 0.5):
+        if self._has_many_keys and (size > 250 or rng.random() < 0.5):
             first = rng.randrange(1_000, 9_000)
             return [f"k{number}" for number in range(first, first + size)]
         return [self._choose_key() for _ in action_ids]

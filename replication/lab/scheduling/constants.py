@@ -5,9 +5,10 @@ So the search takes its numbers from the code, as fuzzers fill their dictionarie
 """
 
 import ast
+from collections import Counter
 from dataclasses import dataclass
 
-SIZE_MIN, SIZE_MAX = 8, 1_024
+SIZE_MIN, SIZE_MAX = 8, 1_000
 LIMIT_MIN_MS, LIMIT_MAX_MS = 5, 60_000
 
 
@@ -15,7 +16,7 @@ LIMIT_MIN_MS, LIMIT_MAX_MS = 5, 60_000
 class Constants:
     """The numbers that a solution may compare with."""
 
-    sizes: tuple[int, ...] = ()  # that its starter does not have
+    sizes: tuple[int, ...] = ()  # that it has more often than its starter
     limits_ms: tuple[int, ...] = ()
 
 
@@ -29,8 +30,8 @@ def find_constants(solution: str, starter: str) -> Constants:
     )
 
 
-def _integers(source: str) -> tuple[set[int], set[int]]:
-    """Return the integer literals that are not multiplied by ``MS``, and those that are."""
+def _integers(source: str) -> tuple[Counter[int], Counter[int]]:
+    """Count the integer literals that are not multiplied by ``MS``, and those that are."""
     nodes = [*ast.walk(ast.parse(source))]
     in_durations = {
         inner
@@ -39,9 +40,9 @@ def _integers(source: str) -> tuple[set[int], set[int]]:
         if "MS" in (getattr(node.left, "id", ""), getattr(node.right, "id", ""))
         for inner in ast.walk(node)
     }
-    sizes: set[int] = set()
-    limits_ms: set[int] = set()
+    sizes: Counter[int] = Counter()
+    limits_ms: Counter[int] = Counter()
     for node in nodes:
         if isinstance(node, ast.Constant) and type(node.value) is int:
-            (limits_ms if node in in_durations else sizes).add(node.value)
+            (limits_ms if node in in_durations else sizes)[node.value] += 1
     return sizes, limits_ms

@@ -300,7 +300,9 @@ class Scheduler:
         is_probe = self._senders.get(node, sender) != sender and self._roles[node] == "follower"
         self._senders[node] = sender
         delivery = self._action("deliver", node, is_probe=is_probe, message=message)
-        if is_probe and self._rng.random() < self._rates.restart / 10:
+        if is_probe and self._rng.random() < self._rates.restart / 6:
+            if self._rates.wait and self._rng.random() < 0.5:
+                delivery = msgspec.structs.replace(delivery, wait_ns=self._draw_wait_ns(node))
             self._planned_actions.append(delivery)
             return self._action("restart", node)
         return delivery
@@ -355,7 +357,8 @@ class Scheduler:
             self._outage_count += 1
             fields["wait_ns"] = OUTAGE_MS * MILLISECOND_NS
         if rng.random() < rates.wall_step:
-            fields["wall_offset_ns"] = rng.choice((-1, 1)) * int(10 ** rng.uniform(7, 12))
+            sign, exponent = rng.choice(((-1, 12), (-1, 12), (1, 12), (1, 17)))  # 17: years
+            fields["wall_offset_ns"] = sign * int(10 ** rng.uniform(7, exponent))
         if rng.random() < rates.early_input and kind not in ("timer", "restart"):
             fields["is_early"] = True
         if rng.random() < rates.crash and self._cluster.crash_count < CRASHES_MAX:

@@ -21,6 +21,7 @@ from replication.lab.system_model import DEFAULT_SIZE
 State = tuple[object, ...]
 BRANCH_FRACTION = 0.5  # of the schedules after the first third, which shows what is rare
 DEFAULT_BURST = 40
+BURST_NODES_MAX = 7  # in a larger cluster, the record of a burst needs too much memory
 BURST_BUDGET = 2_500  # the sizes of the bursts of one seed together, if a solution has size limits
 
 
@@ -71,10 +72,11 @@ class Search:
         rng, model, has_leader = self._rng, self._lab.model, self._lab.side == "leader"
         freedoms = model.draw_freedoms(has_leader, rng)
         key_count = rng.choice(model.keys) if "many-keys" in freedoms else min(1, len(model.keys))
-        burst = self._draw_burst() if "bursts" in freedoms else 0
+        size = rng.choice(model.nodes) if "cluster-sizes" in freedoms else DEFAULT_SIZE
+        burst = self._draw_burst() if "bursts" in freedoms and size <= BURST_NODES_MAX else 0
         return Schedule(
             seed=rng.getrandbits(32),
-            size=rng.choice(model.nodes) if "cluster-sizes" in freedoms else DEFAULT_SIZE,
+            size=size,
             freedoms=freedoms,
             length=self._options.actions,
             key_count=key_count,

@@ -27,7 +27,7 @@ from replication.wording.error_location import format_error_location
 
 START_NS = 10_000 * SECOND_NS  # far above 0, so that no clock is negative after a step back
 WALL_ORIGIN_NS = 1_700_000_000 * SECOND_NS
-STEP_NS = 10_000  # each step takes this long, so a precise clock never repeats a timestamp
+STEPS_NS = (10_000, 10_000, 10)  # how long a step takes, so that a precise clock never stands still
 DEADLINE_NS = 10 * SECOND_NS
 HEAL_STEPS_MAX = 5_000
 HEAL_MS_PER_BURST_WRITE = 120  # a replica may catch up by one write for each heartbeat
@@ -122,7 +122,7 @@ class Clocks:
 
     def __init__(self, members: tuple[str, ...], schedule: Schedule) -> None:
         rng = Random(f"{schedule.seed} clocks")
-        self.true_ns = START_NS
+        self.true_ns, self.step_ns = START_NS, rng.choice(STEPS_NS)
         self.ahead_ns = dict.fromkeys(members, 0)
         self.wall_offset_ns = dict.fromkeys(members, 0)
         self._wall_origin_ns, self._wall_tick_ns = 0, 1
@@ -224,7 +224,7 @@ class SteppedCluster:
 
     def _fire_due_timers(self, node: str) -> None:
         at_ns = self._wake_at_ns[node]
-        if at_ns is not None and at_ns <= self.clocks.now_ns(node) + STEP_NS:
+        if at_ns is not None and at_ns <= self.clocks.now_ns(node) + self.clocks.step_ns:
             self.step(RawEvent(self._action_id, node, "timer"), self.cores[node].wake)
 
     def _deliver(self, message: MessageId, is_early: bool = False) -> None:
@@ -265,7 +265,7 @@ class SteppedCluster:
             return SubmittedRequest(action.id, kind, action.key)
         if action.repeats in self._requests:
             return msgspec.structs.replace(self._requests[action.repeats], id=action.id)
-        writer, wall_ns = f"c{action.client}", self.clocks.wall_ns(action.node, STEP_NS)
+        writer, wall_ns = f"c{action.client}", self.clocks.wall_ns(action.node, self.clocks.step_ns)
         is_waiting = writer in self._unacknowledged
         if is_waiting and "retries" in self._schedule.freedoms:
             return msgspec.structs.replace(self._unacknowledged[writer], id=action.id)
@@ -336,7 +336,7 @@ class SteppedCluster:
     def step(self, event: RawEvent, call: Callable[[seam.Instant], list[seam.Effect]]) -> None:
         """Call into a replica, carry out its effects, and record both in ``event``."""
         node, core, clocks = event.node, self.cores[event.node], self.clocks
-        event.at_ns = clocks.true_ns = clocks.true_ns + STEP_NS
+        event.at_ns = clocks.true_ns = clocks.true_ns + clocks.step_ns
         event.now_ns, event.wall_ns = clocks.now_ns(node), clocks.wall_ns(node)
         due_ns = self._wake_at_ns[node]
         event.is_late = due_ns is not None and due_ns + MILLISECOND_NS < event.now_ns

@@ -44,9 +44,11 @@ class _Model:
         self.lowest = dict.fromkeys(run.members, 0)  # bound on the index that a node has applied
         self.checked = {}  # node -> its values when they were last checked
         self.last_append = None  # the same message to several peers is checked once
+        self.refused = set()  # ids of the writes of which an attempt was refused
         self.exposed = 0  # the highest index whose effect a client has seen
         self.exposed_before = {}  # by read
-        self.logged = set()  # ids of the writes that a leader has sent
+        self.logged = defaultdict(set)  # id of a write -> (index, term) of each entry sent for it
+        self.committed_terms = [0]  # by index
         self.accepted = defaultdict(set)  # id of a write -> the attempts that were not refused
         self.abandoned = set()  # terms whose leader crashed, perhaps before it stored what it sent
 
@@ -127,7 +129,7 @@ class _Model:
                 )
             self.received[node].add((index, entry.term))
             if entry.value is not None:
-                self.logged.add(write_id(entry.value))
+                self.logged[write_id(entry.value)].add((index, entry.term))
         if append.commit_index >= len(self.states):
             raise Violation(
                 event,
@@ -195,6 +197,7 @@ class _Model:
                 self.applied_at[write] = index
                 state = {**state, entry.key: write}
             self.states.append(state)
+            self.committed_terms.append(log[index])
 
     def promise_if_current(self, leader, log):
         """A leader counts itself toward the majority. A delayed reply may be for an older log."""
@@ -238,11 +241,17 @@ class _Model:
                 self.writes[write_id(request.value)] = request.value
                 self.accepted[write_id(request.value)].add(request)
 
+    def may_commit(self, position):
+        """Return whether an entry is committed, or is compatible with the committed ones."""
+        (index, term), terms = position, self.committed_terms
+        return terms[index] == term if index < len(terms) else term >= terms[-1]
+
     def check_responses(self, event):
         for write in (operation for operation in event.refused if operation.value is not None):
             self.accepted[write_id(write.value)].discard(write)
-        for write in self.logged if event.refused or event.request else ():
-            if not self.accepted[write]:
+        self.refused |= {write_id(operation.value) for operation in event.refused}
+        for write in self.refused if event.refused or event.request else ():
+            if not self.accepted[write] and any(map(self.may_commit, self.logged.get(write, ()))):
                 raise Violation(
                     event,
                     f"The write {describe(self.writes[write])} was refused, but is in a leader's "

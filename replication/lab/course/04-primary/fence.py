@@ -134,6 +134,8 @@ def backup_honours_lease(node, lab):
 def lease_survives_restart(node, lab):
     """What does a backup know about the current lease after a restart?"""
     node.deliver("n2", _make_copy(lab, 1, 1, b"a"))
+    node.advance_time(20)
+    node.deliver("n2", _make_copy(lab, 1, 1, b"a"))  # a heartbeat renews the lease too
     node.restart()
     node.advance_time(LEASE_MS - 5)
     assert not _has_follow(node.deliver("n3", lab.TakeOver(2))), (

@@ -8,7 +8,7 @@ from replication.lab.system_model import REACTION_MS
 from replication.replica import MS
 
 BATCH = 10  # a node with more hints may hand them off in several rounds
-HANDOFF_NS = 1_000 * MS  # after healing, all hints are handed off within this time
+HANDOFF_NS = 700 * MS  # after healing, all hints are handed off within this time
 
 
 def _homes(run, lab, key):
@@ -28,41 +28,60 @@ def handoff_acknowledgement_means_stored(run, lab):
 
 
 def acknowledged_write_is_on_two_nodes(run, lab):
-    """Count distinct nodes that have the value or a hint on disk. If the coordinator is a fallback
-    node itself, does it keep that hint until it is handed off?
-    """
+    """Count distinct nodes that have the value or a hint on disk."""
+    for event, write, holders in _acknowledgements(run, lab):
+        is_home = event.node in _homes(run, lab, write.key)
+        # No message shows a coordinator's own hint. `every_hint_is_handed_off` checks it.
+        is_counted = not is_home or not is_older(event.kept(write.key), write.value)
+        if len(holders) + is_counted < lab.W:
+            holders |= {event.node} if is_counted else set()
+            raise Violation(
+                event,
+                f"{event.node} acknowledged {describe(write.value)} when only "
+                f"{join_names(holders)} had confirmed it",
+            )
+
+
+def _acknowledgements(run, lab):
+    """Yield each acknowledged write with its event, and the peers that had confirmed it."""
     for event, replies in track_replies(run, lab):
         for write in (operation for operation in event.answered if operation.value is not None):
-            holders = set(replies[write])
-            if event.node in _homes(run, lab, write.key):
-                is_counted = not is_older(event.kept(write.key), write.value)
-            else:
-                is_counted = _may_hold_hint(run, lab, event, write, holders)
-            holders |= {event.node} if is_counted else set()
-            if len(holders) < lab.W:
-                raise Violation(
-                    event,
-                    f"{event.node} acknowledged {describe(write.value)} when only "
-                    f"{join_names(holders)} had confirmed it",
-                )
+            yield event, write, set(replies[write])
 
 
-def _may_hold_hint(run, lab, acknowledgement, write, holders):
-    """Return whether the coordinator may have stored a hint itself, which no message shows.
-
-    It has if it hands the write off at some time. It need not if another node confirms the write.
+def coordinator_keeps_its_own_hint(run, lab):
+    """Count distinct nodes that have the value or a hint on disk. If the coordinator is a fallback
+    node itself, is its hint on disk, and does it keep the hint until it is handed off?
     """
-    for event in run.events[write.index :]:
-        if event.node != write.node:
+    gap_ns = _allowed_gap_ns(run, lab)
+    for event, write, holders in _acknowledgements(run, lab):
+        if len(holders) >= lab.W or event.node in _homes(run, lab, write.key):
             continue
-        for message in [event.message, *(message for _, message in event.sent)]:
-            is_handoff = isinstance(message, lab.Bring | lab.Brought) and message.key == write.key
-            if is_handoff and not is_older(message.value, write.value):
-                return True
-        store = event.cause.message if isinstance(event.message, lab.Stored) else None
-        if getattr(store, "value", None) == write.value and event.sender not in holders:
-            return True
-    return not run.has_healed
+        since_ns, late = event.now_ns, run.events[-1] if run.has_healed else None
+        for later in (each for each in run.events[write.index :] if each.node == event.node):
+            key, shown = _confirmation(lab, later) or ("", None)
+            is_other = later.sender not in holders or isinstance(later.message, lab.Brought)
+            if key == write.key and is_other and not is_older(shown, write.value):
+                late = None
+                break
+            sent = [bring.value for _, bring in later.sent_of(lab.Bring) if bring.key == write.key]
+            if sent or later.kind == "start" or later.is_late or later.crash:
+                since_ns = max(since_ns, later.now_ns)
+            elif later.now_ns > since_ns + gap_ns:
+                late = later
+                break
+        if late is not None:
+            raise Violation(
+                late,
+                f"{event.node} acknowledged {describe(write.value)} when only "
+                f"{join_names(holders)} had confirmed it, and has no hint of its own to hand off",
+            )
+
+
+def _allowed_gap_ns(run, lab):
+    """Return how long a hint may wait. With many writes, a node may hand hints off in batches."""
+    writes = sum(event.kind == "request" for event in run.events)
+    return lab.HANDOFF_INTERVAL * (1 + (writes // 100) ** 2) + REACTION_MS * MS
 
 
 def read_returns_newest_of_two_home_nodes(run, lab):
@@ -110,6 +129,8 @@ def _require_repair(run, lab, since, read, home, had):
             m for to, m in event.sent_of(lab.Bring | lab.Store) if (to, m.key) == (home, read.key)
         ]
         values = [event.stored(read.key)] if home == event.node else [each.value for each in sent]
+        key, shown = _confirmation(lab, event) or ("", None)
+        values += [shown] if (event.sender, key) == (home, read.key) else []
         return any(not is_older(value, returned) for value in values)
 
     earlier = (event for event in run.events[: since.index] if event.node == read.node)
@@ -179,13 +200,12 @@ def _abandoned(event, node, home, value):
 
 def handoff_ends(run, lab):
     """A home node replies Brought to every Bring, and that reply deletes the hint."""
-    writes = sum(event.kind == "request" for event in run.events)
-    allowed_ns = HANDOFF_NS + lab.HANDOFF_INTERVAL * (writes // 100) ** 2
+    allowed_ns = HANDOFF_NS + _allowed_gap_ns(run, lab)
     for event in run.healed:
         if event.at_ns > run.healed[0].at_ns + allowed_ns:
             for to, bring in event.sent_of(lab.Bring):
                 raise Violation(
                     event,
-                    f"A second after all faults ended, {event.node} still sends {to} its hint "
+                    f"Long after all faults ended, {event.node} still sends {to} its hint "
                     f"{describe(bring.value)}",
                 )

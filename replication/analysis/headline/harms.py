@@ -29,7 +29,7 @@ UNAVAILABLE = "was unavailable "
 _CHECKS_NAMED_MAX = 3
 _KINDS = "write", "read"
 _CONFLICTS = {
-    "sibling-sets": ("left {} for clients to merge (siblings)", "conflict"),
+    "sibling-sets": ("kept {} as siblings for clients to merge", "conflict"),
     "refused-conflicts": ("refused {}", "conflicting write"),
 }
 
@@ -103,16 +103,20 @@ def harms_hidden_by_medians(side: SideFindings) -> Iterator[Harm]:
 
 
 def describe_failures(side: SideFindings, kinds: list[str]) -> str:
-    """Return "5 of 568 writes (timed out)" for the ``kinds`` that had failures, or ""."""
+    """Return "5 of 568 writes (timed out)" for the ``kinds`` that had failures, or "".
+
+    If the run had a fault, the phrase says that the counts are not only those during the fault.
+    """
     by_cause: dict[str, list[str]] = {}
     for kind in kinds:
         if count := _count(side, f"unserved-{kind}s"):
             total = pluralize(_count(side, f"requested-{kind}s"), kind)
             by_cause.setdefault(_failure_cause(side, kind), []).append(f"{count:,} of {total}")
-    return " and ".join(
+    failures = " and ".join(
         " and ".join(amounts) + (f" ({cause})" if cause else "")
         for cause, amounts in by_cause.items()
     )
+    return f"{failures} over the whole run" if failures and side.faults else failures
 
 
 def has_many_failures(side: SideFindings) -> bool:

@@ -4,6 +4,7 @@ A clause in square brackets is repeated for each compared system, except for sys
 metric used in that clause.
 """
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from itertools import pairwise
 
@@ -47,6 +48,8 @@ from replication.wording.phrases import join_names, plural, pluralize, upper_fir
 BUSY_MACHINE_WARNING = "This machine was too busy: latencies and success rates are unreliable."
 CONTROL_RUN_PREFIX = "Control run, without faults:"
 _CONJUNCTIONS = (", ", " and ", " or ")
+# A verb that also fits a plural subject: "returned", but not "was" or "has".
+_PLURAL_VERB = re.compile(r" \w*[^s\W]\b")
 _TIMES = {1: "once", 2: "twice"}
 
 
@@ -199,6 +202,8 @@ def _fill_for_each(clause: Clause, sides: Sequence[SideFindings]) -> str | None:
     Clauses after the first are shortened if that is unambiguous: "Raft lost 0 of 505 acknowledged
     writes, Dynamo 16 of 498".
     """
+    if shared := _fill_once_if_all_zero(clause, sides):
+        return shared
     words = [token for token in clause if isinstance(token, str)]
     is_compound = any(conjunction in text for text in words for conjunction in _CONJUNCTIONS)
     texts: list[str] = []
@@ -207,6 +212,24 @@ def _fill_for_each(clause: Clause, sides: Sequence[SideFindings]) -> str | None:
         if text := _fill_clause(_shorten(clause) if short else clause, side, short=short):
             texts.append(text)
     return ("; " if is_compound else ", ").join(texts) or None
+
+
+def _fill_once_if_all_zero(clause: Clause, sides: Sequence[SideFindings]) -> str | None:
+    """Return one clause for all systems if its counts are 0 for all of them, or else None.
+
+    "Raft and Dynamo returned no stale reads" replaces "Raft returned no stale reads, Dynamo none",
+    which sounds like a contrast.
+    """
+    predicate = clause[1:]
+    counts = [token for token in predicate if isinstance(token, Placeholder)]
+    if clause[:1] != (Placeholder(SYSTEM),) or len(sides) < 2 or not counts:
+        return None
+    if not all(c.noun and metric_value(side, c.name) == 0 for c in counts for side in sides):
+        return None
+    text = _fill_clause(predicate, sides[0], short=False) or ""
+    if _PLURAL_VERB.match(text):
+        return join_names([side.title for side in sides], None) + text
+    return "; ".join(side.title + text for side in sides)
 
 
 def _shorten(clause: Clause) -> Clause:

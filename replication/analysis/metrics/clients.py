@@ -74,11 +74,14 @@ def _strict_quorum_cause(view: View) -> str | None:
     failed = sum(operation.error in _QUORUM_ERRORS for operation in during)
     if failed <= QUORUM_FAILURES_MIN * len(during):
         return None
-    return (
+    finding = (
         f"{failed:,} of {pluralize(len(during), 'request')} during the fault found no quorum "
-        f"among their key's {pluralize(promises.n, 'replica')}: a strict quorum, unlike a sloppy "
-        "one, uses no fallback nodes."
+        f"among their key's {pluralize(promises.n, 'replica')}"
     )
+    if len(view.history.nodes) <= promises.n:
+        # Every node is a replica of every key, so a sloppy quorum would have no fallback either.
+        return f"{finding}."
+    return f"{finding}: a strict quorum, unlike a sloppy one, uses no fallback nodes."
 
 
 def _forwarding_cause(view: View, fault: FaultRecord) -> str | None:

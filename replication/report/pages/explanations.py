@@ -19,7 +19,13 @@ _LOSSES_ARE_LOWER_BOUNDS = (
     "Lost writes are lower bounds, and don't rank the systems: an overwritten write can be proved "
     "lost only from a leader's log order."
 )
-_DISCARDED = "A write counts as discarded only if a single node would not have overwritten it too."
+_DISCARDED_UPDATES = (
+    "A write counts as discarded only if a single node would not have overwritten it too."
+)
+_DISCARDED_PUTS = (
+    "A write that a later put overwrote does not count as discarded, unless a partition "
+    "separated the two."
+)
 
 
 def explain_figures(runs: Sequence[RunFindings]) -> list[str]:
@@ -54,7 +60,9 @@ def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
         and conflicts.dropped_by_timestamp > len(side.nodes) * counted
     ):
         dropped = pluralize(conflicts.dropped_by_timestamp, "conflicting version")
-        yield "lww", f"The nodes of {side.title} dropped {dropped} by last-write-wins. {_DISCARDED}"
+        # Only read-modify-write workloads have a count of lost updates.
+        rule = _DISCARDED_PUTS if conflicts.lost_update_count is None else _DISCARDED_UPDATES
+        yield "lww", f"The nodes of {side.title} dropped {dropped} by last-write-wins. {rule}"
 
 
 def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:

@@ -174,7 +174,8 @@ def tables_by_subject(columns: Columns, requested: Sequence[str]) -> Iterator[Ta
             ]
             for row in rows
         ]
-        yield Table(heads, lines, subject.value, _GROUP_NOTES.get(subject, ""), "numbers")
+        if lines:
+            yield Table(heads, lines, subject.value, _GROUP_NOTES.get(subject, ""), "numbers")
 
 
 def _expand_metrics(columns: Columns, requested: Sequence[str]) -> Iterator[Metric]:

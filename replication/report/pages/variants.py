@@ -137,37 +137,40 @@ def _headlines(run: RunFindings, columns: Sequence[Column]) -> list[str]:
 
 def _describe_together(run: RunFindings, columns: Sequence[Column]) -> str:
     """Return one headline for all variants: the ranges of its metrics, and the worst harms."""
-    names = [column.series.label or column.series.system for column in columns]
-    if len({*names}) < len(names):
-        names = [column.series.name for column in columns]
+    names = [_full_name(column.series) for column in columns]
     metrics = headline_metrics(run.answer_form, run.measures[:1])
     ranges = _describe_ranges(metrics, columns, names)
     harms = _describe_worst_harms(run, columns, names, {metric.name for metric in metrics})
     return _sanitize_headline(" ".join([*ranges, *harms] if run.answer_form else [*harms, *ranges]))
 
 
+def _full_name(series: Series) -> str:
+    """Return a name such as "Dynamo (one)". In a sentence, a label alone reads as a plain word."""
+    return f"{series.system} ({series.label})" if series.label else series.system
+
+
 def _describe_worst_harms(
     run: RunFindings, columns: Sequence[Column], names: Sequence[str], named: Set[str]
 ) -> Iterator[str]:
-    """Yield a sentence for each kind of harm: its worst case, and who else had it."""
-    by_kind: dict[str, list[tuple[Harm, Column, str]]] = {}
+    """Yield the worst case of each kind of harm, and a sentence on who else had that harm."""
+    by_kind: dict[str, list[tuple[Harm, str]]] = {}
     for column, name in zip(columns, names, strict=True):
         side = combine_seeds(column.sides)
         for harm in (*find_harms(side, named), *harms_hidden_by_medians(side)):
             if not harm.is_minor and not (harm.is_routine and run.answer_form):
-                by_kind.setdefault(harm.kind, []).append((harm, column, name))
+                by_kind.setdefault(harm.kind, []).append((harm, name))
     for cases in sorted(by_kind.values(), key=lambda cases: cases[0][0].severity):
-        harm, column, name = max(cases, key=lambda case: case[0].size)
-        system, label = column.series.system, column.series.label
-        others = [other for _, _, other in cases if other != name]
-        who = join_names(others, _NAMES_MAX)
-        if len(others) > 1 and len(cases) == len(columns):
-            who = "all others"
-        also = f"; also affected: {who}" if others else ""
-        yield f"{system}{f' ({label})' if label else ''} {harm.phrase}{also}."
-    harmed = {name for cases in by_kind.values() for _, _, name in cases}
+        harm, name = max(cases, key=lambda case: case[0].size)
+        yield f"{name} {harm.phrase}."
+        others = [other for _, other in cases if other != name]
+        if len(others) == 1:
+            yield f"{others[0]} was also affected."
+        elif others:
+            who = "All others" if len(cases) == len(columns) else join_names(others, _NAMES_MAX)
+            yield f"{who} were also affected."
+    harmed = {name for cases in by_kind.values() for _, name in cases}
     if harmed and not run.answer_form and (spared := [n for n in names if n not in harmed]):
-        yield f"Without these harms: {join_names(spared, _NAMES_MAX)}."
+        yield f"{join_names(spared, _NAMES_MAX)} had none of these harms."
 
 
 def _describe_ranges(
@@ -179,7 +182,11 @@ def _describe_ranges(
         figures = zip((column.series.figure(metric.path) for column in columns), names, strict=True)
         if ranked := sorted((f.median.value, name, f.text) for f, name in figures if f):
             (low, low_name, low_text), (high, high_name, high_text) = ranked[0], ranked[-1]
-            spread = f"{low_text} ({low_name}) to {high_text} ({high_name})"
-            spread = f"{low_text} in all variants" if low == high else spread
-            sentences.append(f"{upper_first(metric.label)}: {spread}.")
+            noun, _, qualifiers = upper_first(metric.label).partition(", ")
+            subject = f"{noun} ({qualifiers})" if qualifiers else noun
+            if low == high:
+                sentences.append(f"{subject} did not differ between the variants: {low_text}.")
+            else:
+                lowest, highest = f"{low_text} with {low_name}", f"{high_text} with {high_name}"
+                sentences.append(f"{subject} ranged from {lowest} to {highest}.")
     return sentences

@@ -104,6 +104,21 @@ def test_stale_reads_are_reported_whatever_the_template_asks() -> None:
     assert headline.count("stale") == 1
 
 
+@pytest.mark.parametrize(
+    ("verb", "expected"),
+    [
+        ("returned", "Raft and Dynamo-style returned no stale reads."),
+        ("has", "Raft has no stale reads; Dynamo-style has no stale reads."),
+    ],
+)
+def test_counts_that_are_all_zero_are_not_contrasted(verb: str, expected: str) -> None:
+    result = sides()
+    for side in result.values():
+        side.staleness.stale = 0
+    template = f"[{{system}} {verb} {{stale-reads:stale read}}]."
+    assert build_headline(template, result).startswith(expected)
+
+
 def test_requests_refused_without_an_outage_are_reported() -> None:
     def refuse(side: SideFindings) -> None:
         writes = RequestMetrics(due=100, ok=72, fail=28, ok_share=0.72)

@@ -63,10 +63,13 @@ def test_difference_is_named(tmp_path: Path, override: str, expected: str) -> No
     assert len(causes) == (override == NO_QUORUM)
 
 
-def test_a_strict_quorum_is_named_as_the_cause_of_failed_requests(tmp_path: Path) -> None:
-    (remark,) = client_remarks([run(tmp_path, NO_QUORUM, "workload.route=pinned")])
+@pytest.mark.parametrize("nodes", [3, 4])
+def test_a_strict_quorum_is_blamed_only_if_a_fallback_exists(tmp_path: Path, nodes: int) -> None:
+    findings = run(tmp_path, NO_QUORUM, "workload.route=pinned", f"cluster.nodes={nodes}")
+    (remark,) = client_remarks([findings])
     assert remark.startswith("Dynamo: ")
-    assert "a strict quorum" in remark
+    assert "found no quorum" in remark
+    assert ("a strict quorum" in remark) == (nodes > 3)
 
 
 def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> None:

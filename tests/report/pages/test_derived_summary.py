@@ -222,7 +222,7 @@ def test_the_variants_without_harm_are_named(tmp_path):
     harmed = [f'"r=2", "rate={rate}/s"' for rate in range(50, 57)]
     text = ONE_OF_TWO_CRASHES.replace("workload = {", "workload = { mix = { get = 1 },")
     runs = simulate_text(tmp_path, text + variants(*harmed, '"r=1"'))
-    assert "Without these harms: v7." in summary_text(*runs)
+    assert "Dynamo (v7) had none of these harms." in summary_text(*runs)
 
 
 @pytest.mark.parametrize(("hint_window", "is_repaired_by_us"), [("1s", True), ("1h", False)])

@@ -111,8 +111,8 @@ def test_variants_that_do_not_fit_side_by_side_are_rows_under_their_answers() ->
 
 def test_too_many_variants_have_one_answer() -> None:
     text = " ".join(" ".join(printed_lines(60, 6)).split())
-    assert text.startswith("Raft (v0) was unavailable for reads for 347 ms; also affected: all")
-    assert text.count("Longest write outage: 9.00 ms (Dynamo") == 1
+    assert text.startswith("Raft (v0) was unavailable for reads for 347 ms. All others were also")
+    assert text.count("Longest write outage ranged from 9.00 ms with Dynamo-style (v") == 1
 
 
 def test_the_metrics_of_the_scenario_come_first_or_follow_the_largest_harms() -> None:

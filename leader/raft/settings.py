@@ -65,7 +65,11 @@ class RaftSettings:
         0.1, "clock drift between nodes that leases tolerate", unit="fraction"
     )
     follower_reads: bool = setting(False, "followers also serve linearizable reads")
-    priority: str = setting("", 'preferred leaders, best first: "n1, n2"')
+    priority: str = setting(
+        "",
+        'preferred leaders, best first: "n1, n2"; a node\'s election timeout grows by max - min '
+        "for each node listed before it",
+    )
     append_entries_max: int = setting(1024, "maximum log entries per message to a follower")
     append_bytes_max: int = setting(
         1024 * 1024, "maximum bytes of entries per message to a follower"

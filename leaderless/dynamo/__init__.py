@@ -13,9 +13,9 @@ Guarantees, provided that disks do not lose synced data:
   nodes on the ring. With ``quorum = "sloppy"``, or at level ANY, they may also be fallback nodes
   for dead primaries. The response names them all and marks the fallbacks; PR and PW count only
   primaries.
-- ``versions = "dvv"``: an acknowledged write stays among the versions of its key, or a write that
-  has read it does, while fewer than W disks are lost. A write replaces exactly what its context
-  covers; other versions stay as its siblings.
+- ``versions = "dvv"``: an acknowledged write remains a version of its key until a write that has
+  seen it replaces it. This holds as long as fewer than W disks are lost. A write replaces exactly
+  what its context covers; other versions stay as its siblings.
 - ``versions = "version_vector"``: the same, but many replaced versions stay as siblings, since one
   vector per key cannot tell which of them a writer had read.
 - ``versions = "lww"``: all replicas keep the version with the latest timestamp, taken from a

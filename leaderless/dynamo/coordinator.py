@@ -2,8 +2,9 @@
 
 A primary of the key coordinates while one is alive. It stores its own copy first and assigns the
 write its dot, so vectors have N entries in a cluster of any size. The paper lets any node
-coordinate a read. Here that would save a hop for one read in five, but a primary has a local copy.
-If fallbacks may count and no primary is alive, a fallback coordinates.
+coordinate a read, which saves the hop to a primary. Here a primary coordinates reads too, because
+it can read one of the R copies locally. If fallbacks may count and no primary is alive, a fallback
+coordinates.
 """
 
 from dataclasses import replace

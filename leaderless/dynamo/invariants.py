@@ -213,7 +213,7 @@ class DynamoInvariants(Invariants[DynamoCore]):
         has_quorum = len(served.replicas) >= self._w and primaries >= self._pw
         assert has_quorum, (
             f"A write has its quorum: {node} acknowledged write {_format_write_id(body.write_id)} "
-            f"after {len(served.replicas)} replicas and {primaries} primaries, "
+            f"with a replica count of {len(served.replicas)} and a primary count of {primaries}, "
             f"but W is {self._w} and PW is {self._pw}"
         )
 

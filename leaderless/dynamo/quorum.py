@@ -236,7 +236,7 @@ class PendingWrite:
 
     def record_ack(self, replica: NodeId) -> bool:
         """Record an acknowledgement; return True only for the one that completes the quorum."""
-        # Replicas are counted and not acknowledgements, since messages may be repeated.
+        # An acknowledgement may arrive twice, so each replica counts only once.
         if replica in self.acknowledged or replica not in self.targets.recipients:
             return False
         self.acknowledged.append(replica)

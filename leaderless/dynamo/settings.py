@@ -468,10 +468,11 @@ def _describe_conflict_handling(settings: DynamoSettings) -> str:
             "lost, even if acknowledged; a write overrides all versions that its client or "
             "coordinator had read"
         )
-    description = (
-        "concurrent writes are kept as siblings, so no acknowledged write is lost as long as "
-        f"fewer than W={settings.w} disks are lost"
-    )
+    description = "concurrent writes are kept as siblings, so no acknowledged write is lost "
+    if settings.w == 1:
+        description += "in a conflict (with W=1, losing one disk can lose acknowledged writes)"
+    else:
+        description += f"as long as fewer than W={settings.w} disks are lost"
     if settings.versions == Versions.VERSION_VECTOR:
         description += ", but superseded versions are kept as siblings too"
     if settings.purge == Purge.TIME:

@@ -113,9 +113,10 @@ class WriteCoordinator:
                 if replica in targets.primary_by_fallback:
                     stores[-1].hint_for = targets.primary_by_fallback[replica]
         for replica in pending.hinted:
-            # It is sent the write anyway, since it may be alive.
+            # A suspected replica may be alive, so the loop above sends it the write as well.
             self._handoff.store_hint(now, replica, pending.write.key)
-        # Counted at once: no answer overtakes this node's own write (see ``Outbox``).
+        # This node's copy counts towards the quorum before it is on disk. That is safe, because
+        # ``Outbox`` sends a reply only after the disk writes of the same round.
         self.on_store_ack(node.name, number, pending)
 
     def on_store_ack(self, replica: NodeId, number: int, pending: PendingWrite) -> None:

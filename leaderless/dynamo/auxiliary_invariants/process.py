@@ -193,7 +193,7 @@ class ProcessInvariants:
         is_quorum = len(counted) >= quorum and len(primaries) >= primaries_min
         assert is_quorum, (
             f"A response has its quorum: {self._name} counted {sorted(counted)} for {body.key}, "
-            f"and needs {quorum} replicas with {primaries_min} primaries"
+            f"but needs a replica count of {quorum} and a primary count of {primaries_min}"
         )
         if is_regional(body, self._settings):
             self._check_regional_quorums(body, counted, quorum)

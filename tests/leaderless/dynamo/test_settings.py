@@ -96,6 +96,7 @@ def test_guarantee_sentence_reflects_the_settings() -> None:
     assert "siblings" in strict
     weak = backend.promises(replace(DEFAULT, r=1, w=1), 3).sentence
     assert "may return stale values (R=1 + W=1 <= N=3)" in weak
+    assert "losing one disk can lose acknowledged writes" in weak
     blocking = backend.promises(replace(DEFAULT, read_repair=ReadRepair.BLOCKING), 3).sentence
     assert "reads at the default level are monotonic" in blocking
     sloppy = backend.promises(replace(DEFAULT, quorum=Quorum.SLOPPY), 3).sentence

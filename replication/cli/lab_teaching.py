@@ -139,6 +139,7 @@ def grade_command(submissions: Path, out: Path, course: str | None, workers: int
 
     \b
     $ replication lab grade submissions
+    $ replication lab grade submissions --course autumn26
     """
     from replication.lab.courses import open_course
     from replication.lab.grader import grade, write_grades

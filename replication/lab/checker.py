@@ -48,7 +48,7 @@ from replication.protocol import Backend
 
 RESULTS = "results.json"
 PRIVATE_REASON = "This part is private: it runs only in grading."
-SCHEDULE_ACTIONS_PER_S = 1_000  # sets the CPU limit; a typical solution is twenty times as fast
+SCHEDULE_ACTIONS_PER_S = 1_000  # sets the CPU limit; a typical solution is ten times as fast
 is_results_file = contains('"stdout_visibility": "hidden"', '"tests": []')
 _LINE_OF_CODE = re.compile(r"\.py, line \d+")  # hints are about protocols, and not about Python
 ALLOWED_IMPORTS = {

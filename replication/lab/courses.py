@@ -79,9 +79,9 @@ class Course(msgspec.Struct, frozen=True):
     def lab_of(self, task: Task) -> Lab:
         """Return the lab of ``task`` as its student gets it; raise ConfigError if there is none."""
         if task.course_folder and self.is_built_in:
-            origin = f'{task.lab} is from the folder of the course "{task.course}"'
+            origin = f'this lab belongs to the course "{task.course}", which has its own folder'
             given = f'; there is no such folder "{self.code}" here' if self.code else ""
-            raise ConfigError([f"{origin}{given}; name that folder with --course"])
+            raise ConfigError([f"{origin}{given}; pass it as --course FOLDER"])
         return task.with_course(self.code).assigned(self.find(task.lab))
 
 

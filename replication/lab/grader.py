@@ -8,6 +8,7 @@ import secrets
 import shlex
 import zipfile
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from importlib.metadata import distribution
 from pathlib import Path
@@ -18,7 +19,7 @@ from replication.batch.digests import code_digests
 from replication.batch.workers import open_workers, submit_in_order
 from replication.errors import ConfigError
 from replication.history.files import write_history
-from replication.lab.catalogue import LOCK, Lab, Task, read_task
+from replication.lab.catalogue import LOCK, Lab, Task, find_task, read_task
 from replication.lab.checker import (
     RESULTS,
     check_lab,
@@ -119,6 +120,7 @@ def grade(
         name: unpack(path, out / name, course, is_unlisted_own) for path, name in entries.items()
     }
     folders = [out / name for name, message in errors.items() if not message]
+    _require_their_course(folders, course)
     key = _load_or_create_key(out / KEY)
     borrowed, duplicates = find_shared_locks(folders, course)
     waiting, notes = [], {}
@@ -152,6 +154,21 @@ def grade(
                 message = _one_line(f"not graded, internal error in the grader: {error!r}")
                 student = _one_line(task.student)
                 yield Grade(folder.name, student, task.lab, words=message, broke=True)
+
+
+def _require_their_course(folders: Sequence[Path], course: Course) -> None:
+    """Raise ConfigError if most submissions are of a course folder, and none was given.
+
+    That is the lecturer's slip, and must not end up in the table as 0 points for the students.
+    """
+    tasks = []
+    for folder in folders if course.is_built_in else ():
+        with suppress(ConfigError):
+            tasks.append(find_task(folder))
+    codes = [task.course for task in tasks if task is not None and task.course_folder]
+    if 2 * len(codes) > len(folders):
+        origin = f'these submissions belong to the course "{_one_line(codes[0])}"'
+        raise ConfigError([f"{origin}, which has its own folder; grade with --course FOLDER"])
 
 
 def require_private_checks(lab: Lab) -> None:

@@ -236,8 +236,8 @@ ASSUMPTIONS = {
     "between them.",
     "Clocks": "`self.now_ns` never goes back, not even in a restart.",
     "Cluster": "`self.members` never changes, and has the same order on all replicas.",
-    "Clients": "A key consists of letters and digits, and differs from the names that your code "
-    "chooses.",
+    "Clients": "A key consists of letters and digits, and never collides with a name that you "
+    "choose for `self.disk` or for a timer.",
 }
 
 

@@ -150,7 +150,8 @@ def test_private_part_runs_only_with_the_lecturers_folder(course: Path) -> None:
     assert "7  ada: n" in graded.output
     *_, private = json.loads(Path("grades/ada/results.json").read_text())["tests"]
     assert (private["score"], private["visibility"]) == (0, "after_published")
-    assert "name that folder with --course" in invoke("lab", "grade", "class").output
+    forgotten = invoke("lab", "grade", "class")
+    assert (forgotten.exit_code, "--course FOLDER" in flat(forgotten.output)) == (2, True)
     refused = invoke("lab", "grade", "class", "--course", "class/ada/checks")
     assert (refused.exit_code, "use your own folder" in flat(refused.output)) == (2, True)
 

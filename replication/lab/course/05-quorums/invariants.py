@@ -9,7 +9,7 @@ from replication.lab.quorums import complete_requests, track_replies
 def quorums_overlap(run, lab):
     """Count distinct replicas. The coordinator counts only if its own disk has the write, or its
     own value is among those that the read compares. Does a read return the newest of them? Does
-    every request get its own quorum, even a write whose data looks unchanged?
+    every request get its own quorum, even a write of the data that is already stored?
     """
     smallest = {}  # "write" or "read" -> the smallest quorum so far
     for event, replies in track_replies(run, lab):

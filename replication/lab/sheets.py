@@ -19,7 +19,7 @@ from replication.plan.files import read_text
 SECTIONS = ("task", "system_model", "checks", "api")
 SEED = "{seed}"
 _SECTION_FOLDER = Path(__file__).with_name("sheet_sections")
-_INTEGER_CONSTANT = re.compile(r"^([A-Z]\w*) *= *(\d[\d_]*) *(?:#.*)?$", re.MULTILINE)
+_INTEGER_CONSTANT = re.compile(r"^([A-Z]\w*) *= *(\d[\d_]*) *(?:#.*)?\r?$", re.MULTILINE)
 _JINJA = Environment(undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
 
 

@@ -256,6 +256,15 @@ def test_invalid_course_is_refused_with_the_cause(course: Path, name, old, new, 
     assert not Path("ada").exists()
 
 
+def test_course_that_was_saved_on_windows_gives_the_same_sheet(course: Path) -> None:
+    expected = render_sheet(read_course(course).find("11"))
+    for path in course.rglob("*.*"):
+        path.write_bytes(b"\xef\xbb\xbf" + path.read_bytes().replace(b"\n", b"\r\n"))
+    lab = read_course(course).find("11")
+    assert render_sheet(lab) == expected
+    assert starter_backend(lab).family == "leaderless"
+
+
 def test_misspelled_part_of_a_built_in_lab_is_not_taken_for_a_new_one(course: Path) -> None:
     write(course / "05-quorums", {"lab.toml": '[[part]]\nname = "No fault"\npoints = 1'})
     with pytest.raises(ConfigError, match='did you mean "No faults"'):

@@ -222,7 +222,7 @@ def answer_problems(folder: Path, task: Task | None = None) -> list[str]:
 )
 @pytest.mark.parametrize(
     "folder",
-    sorted(EARLIER.glob("*/labs/*")),
+    sorted(path.parent for path in EARLIER.glob("*/labs/*/answers.toml")),
     ids=lambda folder: f"{folder.name}-{folder.parts[-3]}",
 )
 def test_numbers_copied_from_an_earlier_run_keep_their_points(folder: Path) -> None:

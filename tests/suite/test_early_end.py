@@ -131,4 +131,5 @@ def test_the_finished_runs_survive_a_signal(suite_file, how, code):
     assert 0 < results.missing < 37
     if how == "worker":
         assert results.missing == 1
-        assert invoke("simulate", "--resume", "--out", runs).exit_code == 0
+        # In a new process, since the command sets a hash seed that this one lacks.
+        subprocess.run([*command[:4], "--resume", "--out", runs], check=True)

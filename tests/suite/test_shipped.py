@@ -22,7 +22,7 @@ COSTLY_REQUESTS = ["simulation.processor.request=100us"]
 # For the beginning of each claim, settings under which its verdict is another one.
 OTHER_VERDICT = {
     "A leader is a write": [*COSTLY_REQUESTS, "cluster.leader=sharded"],
-    "Leaderless writes scale": ["workload.keys.count=1", "workload.clients=84"],
+    "Leaderless writes scale": ["workload.keys.count=1", "workload.clients=84", *COSTLY_REQUESTS],
     "Reads from followers": DISTANT_CLIENTS,
     "A smaller read quorum": DISTANT_CLIENTS,
     "A leader gives": ["leader.raft.default_read=local", "workload.route=reads-at-home"],
@@ -35,7 +35,7 @@ OTHER_VERDICT = {
     "A leader needs clearly fewer bytes": ["workload.value_bytes=10000"],
     "Leaderless replicas": ["hints=off", "read_repair=off", "anti_entropy=0s"],
     "In a partition, a leader": ASYNCHRONOUS,
-    "In a partition, leaderless": ["cluster.nodes=7"],
+    "In a partition, leaderless": ["workload.consistency.leaderless.put=quorum"],
     "Across regions": ['workload.placement=["n1"]'],
 }
 

@@ -18,7 +18,7 @@ def track_replies(
 ) -> Iterator[tuple[Event, Replies]]:
     """Yield each event with the replies on which each request may rely so far, by replica.
 
-    A write may rely on the acknowledgement of its value or a newer one. A read may rely on the
+    A write may rely on any reply that shows its value or a newer one. A read may rely on the
     reply to any Ask for its key that was sent after the read arrived. With ``own_only``, only the
     replies to the request's own messages count.
 
@@ -42,11 +42,16 @@ def track_replies(
                 if write.value is not None and is_covered:
                     replies[write][event.sender] = [stored]
         elif isinstance(event.message, lab.Have) and isinstance(asked.message, lab.Ask):
-            for read in requests[event.node, asked.message.key]:
+            for request in requests[event.node, asked.message.key]:
                 sent_at = asked.cause.index
-                is_covered = read.index == sent_at or (not own_only and read.index < sent_at)
-                if read.value is None and is_covered:
-                    values = replies[read].setdefault(event.sender, [])
+                has_write = request.value is not None and not is_older(
+                    event.message.value, request.value
+                )
+                if has_write and not own_only:
+                    replies[request][event.sender] = [event.message.value]
+                is_covered = request.index == sent_at or (not own_only and request.index < sent_at)
+                if request.value is None and is_covered:
+                    values = replies[request].setdefault(event.sender, [])
                     values.append(event.message.value)
                     values.sort(key=lambda value: 0 if value is None else value.time_ns)
         yield event, replies

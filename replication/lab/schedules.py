@@ -46,7 +46,7 @@ class ScheduleChecker:
         for schedule in search.schedules():
             if (failure := self.check(schedule, search)) is not None:
                 # No sheet requires a solution to handle hundreds of writes with few resources.
-                is_excused = search.has_large_bursts and failure.message.startswith(_EXHAUSTED)
+                is_excused = search.has_scaled_up and failure.message.startswith(_EXHAUSTED)
                 return None if is_excused else failure
         return None
 

@@ -178,7 +178,7 @@ RULES = (
     Rule(
         "bursts",
         "Clients",
-        "Up to {burst} writes may arrive at once.",
+        "Up to {burst} requests may arrive at once.",
         "Only a few requests arrive at once.",
         probability=0.5,  # the search allows only some of them, since they are expensive
         requires="concurrent-requests",
@@ -251,7 +251,7 @@ class Model(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
     ] = (3, 4, 5, 6, 7)
     # Likewise for "many-keys". If this is empty, the schedules have no clients.
     keys: tuple[Annotated[int, msgspec.Meta(ge=1, le=100)], ...] = (2, 2, 3, 40)
-    burst_max: Annotated[int, msgspec.Meta(ge=1, le=1_000)] = 400  # writes
+    burst_max: Annotated[int, msgspec.Meta(ge=1, le=1_000)] = 400  # requests
     contexts: bool = False  # a read returns a causal context, which a later write may carry
 
     def rules(self, has_leader: bool) -> Iterator[tuple[Rule, bool]]:

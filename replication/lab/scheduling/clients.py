@@ -7,7 +7,7 @@ from typing import Any
 from replication.lab.scheduling.rates import Rates
 from replication.lab.scheduling.stepped_cluster import RequestKind, Schedule
 
-CLIENTS = 3  # that write repeatedly
+CLIENTS = (1, 11, 12)  # these write repeatedly; the first name is a prefix of the others
 REPEATED_DATA = (b"on", b"on", b"off", b"")
 # The names decide a key's place on a ring or in a tree. The first is a prefix of the next ones.
 SIMILAR_KEYS = ("k1", "k12", "k10", "k17")
@@ -47,19 +47,21 @@ class Clients:
         if rng.random() < rates.repeated_data:
             fields["data"] = rng.choice(REPEATED_DATA)
         if rng.random() < rates.known_client:
-            fields |= {"client": rng.randint(1, CLIENTS), "gap": rng.choice((0, 0, 2))}
+            fields |= {"client": rng.choice(CLIENTS), "gap": rng.choice((0, 0, 0, 2, 10))}
         if rng.random() < rates.context:
             fields["after"] = self._choose_context(node, key)
         return "delete" if rng.random() < rates.delete else "write", fields
 
-    def burst(self, action_ids: list[int]) -> list[str]:
-        """Return the keys of a burst of writes by new clients: new keys, or the usual ones."""
+    def burst(self, action_ids: list[int]) -> tuple[RequestKind, list[str]]:
+        """Return the kind of a burst's requests, and their keys: new ones, or the usual ones."""
         rng, size = self._rng, len(action_ids)
+        if rng.random() < 0.25:
+            return "read", [self._choose_key() for _ in action_ids]
         self._writes += action_ids
         if self._has_many_keys and (size > 250 or rng.random() < 0.5):
             first = rng.randrange(1_000, 9_000)
-            return [f"k{number}" for number in range(first, first + size)]
-        return [self._choose_key() for _ in action_ids]
+            return "write", [f"k{number}" for number in range(first, first + size)]
+        return "write", [self._choose_key() for _ in action_ids]
 
     def _choose_key(self) -> str:
         """Return a key. The first two are frequent, so that requests conflict among many keys."""

@@ -6,7 +6,7 @@ and perhaps a replica whose timer fires first (Bano et al. 2021, *Twins*). A rou
 after a replica has changed its role or answered a client.
 """
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import count, islice, takewhile
@@ -38,6 +38,7 @@ TIMER_WAIT_NS = SECOND_NS  # a later timer is mostly a request's deadline, and i
 JUMP_MIN_NS = 600 * MILLISECOND_NS  # an election timeout, which a replica may check periodically
 NEAR_NS = MILLISECOND_NS // 2  # how close to a time limit an input is aimed
 BURSTS_MAX = 2
+LONG_ROUND_ACTIONS_MAX = 8_000
 CRASHES_MAX = 10  # within steps, per schedule, so that the cluster still makes progress
 OUTAGES_MAX = 5  # per schedule, so that times fit into 64 bits
 
@@ -90,8 +91,8 @@ class Scheduler:
         # Few candidates or coordinators make it likely that the same replica has a second turn.
         self._favourites = rng.sample(members, min(len(members), rng.choice((2, 2, 3, 9))))
         self._ids = count(1)
-        self._length = schedule.length  # the writes of a burst come on top
-        self._burst_end = 0  # the id of the last write of the latest burst
+        self._length = schedule.length  # bursts and the long round come on top
+        self._burst_end = 0  # the id of the last request of the latest burst
         self._planned_actions: deque[Action] = deque()
         self._planned_rounds: deque[Callable[[], None]] = deque()
         self._actions_left = 0  # in this round
@@ -99,6 +100,8 @@ class Scheduler:
         self._request_rate = 0.0
         self._roles = dict.fromkeys(members, "")
         self._senders: dict[str, str] = {}  # of the last message to each replica
+        self._timer_counts: Counter[str] | None = None  # by replica, during the long round
+        self._awaits_long_round = schedule.long_round > 0
         self._latest_leader = ""
         self._former_leaders: list[str] = []  # that have not restarted since
         self._refusals: set[tuple[str, bool]] = set()  # (replica, whether it refused a read)
@@ -125,6 +128,9 @@ class Scheduler:
             elapsed_ns = cluster.clocks.true_ns - START_NS + self._jumped_ns
             if schedule.is_brief and elapsed_ns > BRIEF_MS * MILLISECOND_NS:
                 break
+            if self._timer_counts is not None:
+                yield self._continue_long_round()
+                continue
             self._actions_left -= 1
             if self._actions_left < 0:
                 self._next_round()
@@ -142,6 +148,10 @@ class Scheduler:
     def _observe(self, event: RawEvent) -> None:
         """Note a step, and perhaps begin a round or send old messages to the replica."""
         node = event.node
+        if self._timer_counts is not None:
+            self._timer_counts[node] += event.kind == "timer"
+            self._roles[node] = event.role
+            return
         before, self._roles[node] = self._roles[node], event.role
         is_new_role, is_restart = before != event.role, event.kind == "start"
         if is_restart:
@@ -171,6 +181,8 @@ class Scheduler:
         leaders = network.connected(self._cluster.nodes_in_role("leader"))
         if not leaders and self._cluster.nodes_in_role("candidate") and rng.random() < 0.7:
             self._set_pace(3, self._request_rate, is_calm=True)  # little happens without a leader
+        elif self._awaits_long_round and len(self._cluster.events) > self._schedule.length // 4:
+            self._begin_long_round()
         elif self._planned_rounds:
             self._planned_rounds.popleft()()
         else:
@@ -211,6 +223,35 @@ class Scheduler:
         if rng.random() < rates.election * (0.3 if is_sudden else 1):
             self._fire_first(self._former_leaders if rng.random() < 0.4 else [])
 
+    def _begin_long_round(self) -> None:
+        """Begin a partition in which timers keep firing, so that counters of attempts overflow."""
+        network, rng = self._network, self._rng
+        self._awaits_long_round, self._timer_counts = False, Counter()
+        self._set_pace(6, 0.3, is_calm=True)
+        network.resume()
+        others = [node for node in self._members if self._roles[node] != "leader"]
+        if self._freedoms & {"loss", "delay"}:
+            network.isolate(rng.choice(others or self._members), is_clean=rng.random() < 0.5)
+
+    def _continue_long_round(self) -> Action:
+        """Return its next action. Requests come only at its start, and it has no other faults."""
+        counts, network = self._timer_counts, self._network
+        assert counts is not None, "the long round is in progress"
+        self._length += 1
+        is_exhausted = self._length > self._schedule.length + LONG_ROUND_ACTIONS_MAX
+        if is_exhausted or max(counts.values(), default=0) > self._schedule.long_round:
+            self._timer_counts = None
+            if self._rng.random() < 0.6:  # heal soon, before a restart or a write hides the damage
+                self._length -= self._schedule.length * 2 // 3
+        if self._actions_left > 0:
+            self._actions_left -= 1
+            return self._draw_action()
+        if message := network.next_message():
+            return Action(next(self._ids), "deliver", message[2], message)
+        if not (timers := self._cluster.timers()):
+            self._timer_counts = None
+        return Action(next(self._ids), "timer", min(timers, default=(0, self._members[0]))[1])
+
     def _plan_comeback(self, leader: str) -> None:
         """Plan the rounds in which ``leader`` is isolated under load, replaced, and re-elected.
 
@@ -243,8 +284,9 @@ class Scheduler:
             return
         if node := node or self._choose_server(is_read=False):
             ids = [*islice(self._ids, size)]
-            for action_id, key in zip(ids, self._clients.burst(ids), strict=True):
-                self._planned_actions.append(Action(action_id, "write", node, key=key))
+            kind, keys = self._clients.burst(ids)
+            for action_id, key in zip(ids, keys, strict=True):
+                self._planned_actions.append(Action(action_id, kind, node, key=key))
             self._burst_end = ids[-1]
             self._length += size
             self._actions_left += size

@@ -21,8 +21,9 @@ from replication.lab.system_model import DEFAULT_SIZE
 State = tuple[object, ...]
 BRANCH_FRACTION = 0.5  # of the schedules after the first third, which shows what is rare
 DEFAULT_BURST = 40
+LONG_ROUNDS = 2  # for each seed, if a solution has size limits
 BURST_NODES_MAX = 7  # in a larger cluster, the record of a burst needs too much memory
-BURST_BUDGET = 2_500  # the sizes of the bursts of one seed together, if a solution has size limits
+BURST_BUDGET = 1_200  # the sizes of the bursts of one seed together, if a solution has size limits
 
 
 class Search:
@@ -31,15 +32,17 @@ class Search:
     def __init__(self, lab: Lab, options: Schedules, seed: int, solution: str = "") -> None:
         self._lab, self._options, self._rng = lab, options, Random(seed)
         self._constants = find_constants(solution, lab.starter_text())
+        self._long_rounds_left = LONG_ROUNDS
         self._burst_budget = BURST_BUDGET if self._constants.sizes else 2 * DEFAULT_BURST
         self._counts: Counter[State] = Counter()  # of the schedules that reached each state
         # The shortest way to each state: a schedule, and a number of its actions.
         self._prefixes: dict[State, tuple[Schedule, int]] = {}
 
     @property
-    def has_large_bursts(self) -> bool:
-        """Whether the schedules so far had bursts of more than the default size."""
-        return bool(self._constants.sizes) and self._burst_budget < BURST_BUDGET
+    def has_scaled_up(self) -> bool:
+        """Whether a schedule so far had a large burst or a long round, which are expensive."""
+        has_burst = bool(self._constants.sizes) and self._burst_budget < BURST_BUDGET
+        return has_burst or self._long_rounds_left < LONG_ROUNDS
 
     def schedules(self) -> Iterator[Schedule]:
         """Yield the schedules. The sandbox draws their actions as they run."""
@@ -53,7 +56,7 @@ class Search:
 
     def record(self, schedule: Schedule, output: ScheduleOutput, run: Run) -> None:
         """Note the states that ``schedule`` has reached after its last branch."""
-        if schedule.burst > 4 * DEFAULT_BURST:
+        if schedule.burst > 4 * DEFAULT_BURST or schedule.long_round:
             return  # too expensive to repeat
         positions = {action.id: number for number, action in enumerate(output.actions, 1)}
         branched_at = schedule.branches[-1][0] if schedule.branches else 0
@@ -73,7 +76,11 @@ class Search:
         freedoms = model.draw_freedoms(has_leader, rng)
         key_count = rng.choice(model.keys) if "many-keys" in freedoms else min(1, len(model.keys))
         size = rng.choice(model.nodes) if "cluster-sizes" in freedoms else DEFAULT_SIZE
-        burst = self._draw_burst() if "bursts" in freedoms and size <= BURST_NODES_MAX else 0
+        burst = long_round = 0
+        if size <= BURST_NODES_MAX and "long-outages" in freedoms:
+            long_round = self._draw_long_round()
+        if size <= BURST_NODES_MAX and "bursts" in freedoms and not long_round:
+            burst = self._draw_burst()
         return Schedule(
             seed=rng.getrandbits(32),
             size=size,
@@ -81,12 +88,20 @@ class Search:
             length=self._options.actions,
             key_count=key_count,
             burst=burst,
+            long_round=long_round,
             limits_ms=self._constants.limits_ms,
             has_contexts=model.contexts,
             has_leader=has_leader,
             is_brief="long-outages" in model.assumes,
             heal_ms=self._options.heal_ms,
         )
+
+    def _draw_long_round(self) -> int:
+        """Return a number of timers just above a limit of the solution, or 0 for no long round."""
+        if not self._constants.sizes or not self._long_rounds_left:
+            return 0
+        self._long_rounds_left -= 1
+        return self._rng.choice(self._constants.sizes) + self._rng.randint(2, 10)
 
     def _draw_burst(self) -> int:
         """Return a size just above a limit of the solution or a multiple of it, or 0 for none."""

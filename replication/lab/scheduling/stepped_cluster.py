@@ -69,7 +69,8 @@ class Schedule(msgspec.Struct, frozen=True):
     freedoms: tuple[Freedom, ...]
     length: int
     key_count: int = 1  # 0: there are no clients
-    burst: int = 0  # how many writes may arrive at once
+    burst: int = 0  # how many requests may arrive at once
+    long_round: int = 0  # one partition lasts until the timers of a replica have fired this often
     limits_ms: tuple[int, ...] = ()  # time limits, at whose ends inputs should arrive
     has_contexts: bool = False
     has_leader: bool = False

@@ -89,6 +89,20 @@ def exchange_updates_both_replicas(node, lab):
     )
 
 
+def digest_depends_on_the_keys(node, lab):
+    """A digest must cover each key, and not only its value."""
+    keys = [key for key in map(str, range(999)) if lab.leaf_of(key) == lab.leaf_of("k")][:2]
+    digests = set()
+    for key in keys:
+        node.reset()
+        node.deliver("n2", lab.Rumour(key, Value(b"v", f"c{key}", 1, 1)))
+        digests.add(_root_digest(node, lab))
+    assert len(digests) == 2, (
+        "Two clients wrote the same data at the same time, to different keys of one leaf. A "
+        "replica has the same root digest with either write, so the two are never exchanged"
+    )
+
+
 def tombstone_changes_digest(node, lab):
     """What must a replica store for a deleted key?"""
     nothing = _root_digest(node, lab)

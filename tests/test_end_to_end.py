@@ -202,7 +202,7 @@ def test_a_broken_core_is_caught_by_the_normal_command(
         *("--seed", "3", *BUSY, *options),
     )
     assert done.returncode == ExitCode.VIOLATED, done.stdout + done.stderr
-    assert "violated a guarantee" in done.stdout or " lost " in done.stdout
+    assert " violated " in done.stdout or " lost " in done.stdout
     assert phrase in witness_text(findings(tmp_path)["sides"][side], check)
 
 

@@ -199,6 +199,10 @@ def check_command(
     $ replication lab check quorums --part 2 --seed 7
     $ replication lab check 5 --node ./my-node
     """
+    from replication.lab.fork_server import start_fork_server
+
+    if node is None and any(folder.glob("*.py")):
+        start_fork_server()
     from replication.lab.catalogue import LOCK, Task, find_task, read_task
     from replication.lab.checker import (
         RESULTS,

@@ -16,6 +16,7 @@ from typing import Any, TypeVar, cast
 import msgspec
 
 from replication.errors import ReplicationError
+from replication.lab.fork_server import fork_server_context
 from replication.lab.submission import (
     CPU_S,
     OUTPUT_BUFFER,
@@ -31,7 +32,6 @@ from replication.portability import cpu_ticks, is_linux, system_name
 IDLE_S = 20.0  # this long without a response and without CPU use counts as a hang
 POLL_STEPS = 20
 ANSWER_BYTES_MAX = 64 << 20  # a history is under 1 MiB
-BACKENDS = ("leader.raft", "leaderless.dynamo")  # every scenario loads its other side too
 TERMINATED = "your code terminated its own process"
 HAS_SUBPROCESSES = sys.platform != "emscripten"
 T = TypeVar("T")
@@ -160,8 +160,8 @@ def sandbox(
     It may use ``cpu_s`` of CPU time, within the other limits of ``run_with_limits``, and cannot
     read the folder ``course``. ``on_printed`` gets what the student's code prints.
 
-    The subprocess is forked from a fork server that has imported ``work`` and holds no grading
-    state. A fork of the grader itself would have the hidden seeds in its memory. On macOS and
+    The subprocess is forked from a fork server, which holds no grading state.
+    A fork of the grader itself would have the hidden seeds in its memory. On macOS and
     Windows it is a new interpreter.
     """
     if not HAS_SUBPROCESSES:
@@ -169,8 +169,7 @@ def sandbox(
             yield Sandbox(cast(Connection, connection), os.getpid(), on_printed)
         return
     if sys.platform == "linux":
-        context = get_context("forkserver")
-        context.set_forkserver_preload(["__main__", work.__module__, *BACKENDS])
+        context = fork_server_context()
     else:
         context = get_context("spawn")  # a second slower
     ours, theirs = context.Pipe()

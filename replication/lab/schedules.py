@@ -42,19 +42,38 @@ class ScheduleChecker:
         self._is_shrunk = False
 
     def explore(self, search: Search) -> PartFailure | None:
-        """Return the first violation in the schedules of ``search``, or None."""
-        for schedule in search.schedules():
-            if (failure := self.check(schedule, search)) is not None:
+        """Return the first violation in the schedules of ``search``, or None.
+
+        The sandbox runs the next schedule while this process checks the previous one.
+        """
+        schedules = search.schedules()
+        upcoming = next(schedules, None)
+        self._process.send(upcoming)
+        while (schedule := upcoming) is not None:
+            output = self._receive()
+            if (upcoming := None if output.error else next(schedules, None)) is not None:
+                self._process.send(upcoming)
+            if (failure := self._check_output(schedule, output, search)) is not None:
                 # No sheet requires a solution to handle hundreds of writes with few resources.
                 is_excused = search.has_scaled_up and failure.message.startswith(_EXHAUSTED)
                 return None if is_excused else failure
         return None
 
-    def check(self, schedule: Schedule, search: Search | None = None) -> PartFailure | None:
+    def check(self, schedule: Schedule) -> PartFailure | None:
         """Return the earliest violation in ``schedule`` with the actions up to it, or None."""
         self._process.send(schedule)
+        return self._check_output(schedule, self._receive())
+
+    def _receive(self) -> ScheduleOutput:
         try:
-            output = self._process.receive(ScheduleOutput)
+            return self._process.receive(ScheduleOutput)
+        except SubmissionError as error:
+            return ScheduleOutput(error=str(error))
+
+    def _check_output(
+        self, schedule: Schedule, output: ScheduleOutput, search: Search | None = None
+    ) -> PartFailure | None:
+        try:
             run = read_run(output, schedule.size, self._starter)
         except SubmissionError as error:
             return PartFailure(str(error))

@@ -13,6 +13,7 @@ from replication.lab import checker, sandbox
 from replication.lab.catalogue import COMMON_SEED, Lab, Task
 from replication.lab.courses import all_labs
 from replication.lab.diagnosis import PartFailure
+from replication.lab.fork_server import PRELOADED
 from replication.lab.submission import Source
 from tests.support.mutation import Mutant, make_mutants
 from tests.support.paths import TESTS
@@ -106,8 +107,8 @@ def failures(
 
 def fork_sandboxes_directly() -> None:
     """Fork sandboxes from this process. That is faster, and there are no seeds to hide here."""
-    sandbox.get_context = lambda method: multiprocessing.get_context("fork")
-    for name in sandbox.BACKENDS:
+    sandbox.fork_server_context = lambda: multiprocessing.get_context("fork")
+    for name in PRELOADED:
         import_module(name)
 
 

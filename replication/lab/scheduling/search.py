@@ -27,7 +27,7 @@ BURST_BUDGET = 1_200  # the sizes of the bursts of one seed together, if a solut
 
 
 class Search:
-    """The schedules of one seed. Call ``record`` with the outcome of each before the next."""
+    """The schedules of one seed. Call ``record`` with the outcome of each."""
 
     def __init__(self, lab: Lab, options: Schedules, seed: int, solution: str = "") -> None:
         self._lab, self._options, self._rng = lab, options, Random(seed)

@@ -324,15 +324,20 @@ class SteppedCluster:
             self._advance_to_timer(timer[1])
 
     def _has_converged(self) -> bool:
-        """Return whether all replicas store the same values. Siblings may be in any order."""
+        """Return whether all replicas store the same data. Siblings may be in any order.
+
+        Replicas without any data have not converged, since hints may still be on their way.
+        """
         first, *others = (
             {
-                key: set(stored) if isinstance(stored, list) else {stored}
+                (key, getattr(value, "data", None))
                 for key, stored in core.replica.values.items()
+                for value in (stored if isinstance(stored, list) else [stored])
             }
             for core in self.cores.values()
         )
-        return all(values == first for values in others)
+        has_no_clients = self._schedule.key_count == 0
+        return (bool(first) or has_no_clients) and all(data == first for data in others)
 
     def step(self, event: RawEvent, call: Callable[[seam.Instant], list[seam.Effect]]) -> None:
         """Call into a replica, carry out its effects, and record both in ``event``."""

@@ -79,7 +79,7 @@ def test_lab_5_from_the_starter_to_full_points(site: LabSite) -> None:
     page = site.page
     site.start_lab(5, "ada", {})
     assert site.check() == "0 of 10 points"
-    site.press("text=Show the trace")
+    site.press("button:text-is('Show the trace')")
     trace = page.frame_locator("#viewer iframe")
     step = trace.locator(".trace details[open] summary")
     first = step.inner_text()

@@ -271,6 +271,28 @@ def sigterm_interrupts() -> Iterator[None]:
         signal.signal(signal.SIGTERM, previous)
 
 
+@contextmanager
+def interrupts_postponed() -> Iterator[None]:
+    """Raise the KeyboardInterrupt of a signal after the ``with`` block instead of inside it.
+
+    Python discards an exception that is raised in a finalizer, such as that of a gzip file. A
+    signal mask would not help, because any other thread can receive the signal.
+    """
+    is_main = threading.current_thread() is threading.main_thread()
+    candidates = (signal.SIGINT, signal.SIGTERM) if is_main else ()
+    numbers = [n for n in candidates if signal.getsignal(n) is signal.default_int_handler]
+    received: list[int] = []
+    try:
+        for number in numbers:
+            signal.signal(number, lambda number, _: received.append(number))
+        yield
+    finally:
+        for number in numbers:
+            signal.signal(number, signal.default_int_handler)
+    if received:
+        raise KeyboardInterrupt
+
+
 def defer_interrupts(deferred: bool) -> None:
     """Make SIGINT and SIGTERM wait, also in a forked child, or deliver them. Not on Windows."""
     if sys.platform != "win32":

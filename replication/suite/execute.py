@@ -29,6 +29,7 @@ from replication.batch.runs import (
 from replication.batch.saving import Outcome, is_evidence
 from replication.batch.workers import WorkerSpec
 from replication.checker.findings import Verdict
+from replication.portability import interrupts_postponed
 from replication.protocol import Family
 from replication.report.storage import run_directory
 from replication.runner.execute import Progress, Stage
@@ -147,7 +148,8 @@ class Execution:
                     if not run.real and count > _SIMULATIONS_FOR_ESTIMATE:
                         self._simulation_s = (time.monotonic() - began_s) / count
                     self._running.pop(run, None)
-                    self._record(run, outcome)
+                    with interrupts_postponed():
+                        self._record(run, outcome)
                     on_progress(latest := self._progress())
 
         batch.on_run_progress = on_run_progress

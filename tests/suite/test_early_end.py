@@ -1,6 +1,7 @@
 """A suite that ends early has a report of its finished runs, and can be resumed."""
 
 import errno
+import io
 import json
 import os
 import signal
@@ -96,6 +97,20 @@ def workers_of(pid):
     lists = Path(f"/proc/{pid}/task").glob("*/children")
     children = [int(child) for path in lists for child in path.read_text().split()]
     return [c for c in children if b"spawn_main" in Path(f"/proc/{c}/cmdline").read_bytes()]
+
+
+def test_ctrl_c_in_a_finalizer_ends_the_suite(suite_file, monkeypatch):
+    class InterruptedFile(io.IOBase):
+        def close(self):
+            signal.raise_signal(signal.SIGINT)
+
+    def compress_run(folder):
+        InterruptedFile()
+
+    monkeypatch.setattr("replication.suite.execute.compress_run", compress_run)
+    runs = suite_file.parent / "runs"
+    assert invoke("simulate", suite_file, "--out", runs, "--workers", 1).exit_code == 130
+    assert len(read_results(runs / "latest").runs()) == 1
 
 
 @pytest.mark.processes

@@ -56,12 +56,19 @@ class PlantedBug:
 SMALL = {"nodes": [3], "clients": [2, 3], "keys": [1, 1], "duration": ["400ms", "1s"]}
 
 
-def transfers(name: str, first_seed: int, fault: str, *checks: str) -> PlantedBug:
+def transfers(
+    name: str,
+    first_seed: int,
+    fault: str,
+    check: str,
+    settings: dict[str, Any] | None = None,
+    **limits: Any,
+) -> PlantedBug:
     """Return a bug in transactions over two ranges whose leaders change constantly."""
-    settings = {"split_at": "k0002", "balance": "100ms", "snapshot_entries": 5}
+    settings = {"split_at": "k0002", "balance": "100ms", "snapshot_entries": 5, **(settings or {})}
     return PlantedBug(
         f"tests.support.faulty.planted_sharded:{name}",
-        checks,
+        (check,),
         first_seed,
         tables={
             "workload": {"kind": "transfers", "mix": {"get": 0.3, "add": 0.7}},
@@ -76,6 +83,7 @@ def transfers(name: str, first_seed: int, fault: str, *checks: str) -> PlantedBu
             "rate": ["50/s", "150/s"],
             "faults": [8, 12],
             "fault_kinds": [fault],
+            **limits,
         },
         operations_max=250,  # four for a transfer
     )
@@ -150,7 +158,18 @@ PLANTED = [
     ),
     transfers("forgets_locks", 1, "restart", "A snapshot equals the log that it stands for"),
     transfers("reads_past_locks", 11, "transfer", "money"),
-    transfers("loses_decisions", 8, "transfer", "Atomic commit"),
+    # A request must time out while its decision is being replicated. The coordinator gives up one
+    # heartbeat before the deadline, so that needs a heartbeat shorter than a round trip.
+    transfers(
+        "loses_decisions",
+        1,
+        "transfer",
+        "Atomic commit",
+        settings={"heartbeat": "10ms"},
+        operation_timeout=["100ms", "160ms"],
+        clients=[2, 2],
+        rate=["10/s", "30/s"],
+    ),
     PlantedBug(
         "tests.support.faulty.planted_dynamo:repair_overwrites",
         ("Version vectors only grow",),

@@ -177,7 +177,7 @@ class _EarlyAbortCoordinator(Coordinator):
 
 
 class LosesDecisions(ShardedCore):
-    """A deposed coordinator aborts, although the next leader may commit the decision."""
+    """A coordinator aborts when its request times out, although the decision may still commit."""
 
     coordinator_type = _EarlyAbortCoordinator
 

@@ -24,6 +24,9 @@ WRONG_MODE_ADVICE = {  # by the mode that an attached server reports
     "cluster": 'runs in cluster mode; set engine = "redis_cluster" in the site file',
     "standalone": 'does not run in cluster mode; set engine = "redis" in the site file',
 }
+# Per node: the server's default maxclients. The driver's own limit of 100 would fail requests that
+# the server accepts, such as those of all the clients that have waited for a failover.
+CONNECTIONS_MAX = 10_000
 DELETE_BATCH_SIZE = 1000  # keys per DEL command
 FLUSH_WAIT_MS = 1000  # how long to wait for replicas to apply a FLUSHALL
 # Multi-key compare-and-set. Scripts run atomically:
@@ -175,7 +178,12 @@ class RedisServer(Engine):
             login = {"password": self.site.sentinel_password}
         address = host.port_addresses.get(port, host.binds)
         client = Redis(
-            host=address, port=host.port(port), decode_responses=True, retry=no_retry, **login
+            host=address,
+            port=host.port(port),
+            decode_responses=True,
+            retry=no_retry,
+            max_connections=CONNECTIONS_MAX,
+            **login,
         )
         if (host.node, port) in self._clients:
             self._old_clients.append(self._clients[host.node, port])

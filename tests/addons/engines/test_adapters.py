@@ -60,6 +60,23 @@ def test_contents_returns_all_keys_with_a_prefix(name: str, tmp_path: Path) -> N
 
 @pytest.mark.needs(database_in="name")
 @pytest.mark.parametrize(
+    ("name", "nodes"), [("etcd", 1), ("galera", 1), ("redis", 1), ("zookeeper", 2)]
+)
+def test_the_driver_refuses_no_write_of_a_burst(name: str, nodes: int, tmp_path: Path) -> None:
+    """After a failover, all clients that have waited reach the new leader at once."""
+    keys = {f"k{number}" for number in range(300)}
+
+    async def run() -> None:
+        async with running_database(name, tmp_path, nodes) as engine:
+            host = engine.hosts["n1"]
+            await asyncio.gather(*(engine.write(host, key, "text", ANY) for key in keys))
+            assert set(await engine.contents(host, "k")) == keys
+
+    asyncio.run(run())
+
+
+@pytest.mark.needs(database_in="name")
+@pytest.mark.parametrize(
     ("name", "settings"),
     [
         ("etcd", {}),

@@ -6,7 +6,7 @@ after the majority had acknowledged a write of its key.
 """
 
 import asyncio
-import time
+import json
 from collections.abc import Iterator, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass
@@ -15,6 +15,8 @@ from typing import NamedTuple
 
 import pytest
 
+from leader.databases.patroni import API_PORT
+from leader.databases.postgresql_server import PORT as POSTGRESQL_PORT
 from replication import api
 from replication.analysis.analyse import analyse
 from replication.backends.registry import load_backend
@@ -25,6 +27,7 @@ from replication.plan.scenario import Scenario
 from replication.protocol import SECOND_NS
 from replication.simulation.execute import simulate
 from replication.testing import Cluster
+from tests.support.harness.machines import wait_until
 from tests.support.harness.model_pairs import (
     PAIRS,
     Pair,
@@ -36,6 +39,7 @@ from tests.support.harness.model_pairs import (
 )
 
 FAULT_AT_S = 1.5
+PATRONI_LAG_MAX_BYTES = 1 << 20  # the default of maximum_lag_on_failover
 
 
 class Answer(NamedTuple):
@@ -230,6 +234,24 @@ def test_patroni_promotes_no_standby_beyond_its_lag_limit(
         finally:
             await connection.close()
 
+    async def standby_lags(url: str) -> list[int]:
+        """Ask Patroni's REST API, which is reachable only from inside the cluster's network."""
+        connection = await asyncpg.connect(url)
+        try:
+            address = await connection.fetchval("SHOW listen_addresses")
+            shift = int(await connection.fetchval("SHOW port")) - POSTGRESQL_PORT
+            script = f"exec 3<>/dev/tcp/{address}/{API_PORT + shift}; "
+            script += r'printf "GET /cluster HTTP/1.0\r\n\r\n" >&3; tail -n 1 <&3'
+            await connection.execute(
+                "CREATE TEMPORARY TABLE answer (body text); "
+                f"COPY answer FROM PROGRAM $$bash -c '{script}'$$"
+            )
+            members = json.loads(await connection.fetchval("TABLE answer"))["members"]
+        finally:
+            await connection.close()
+        lags = [member["lag"] for member in members if member["role"] != "leader"]
+        return [0 if lag == "unknown" else lag for lag in lags]
+
     with Cluster("patroni", nodes=3, sync=False, ttl="20s") as cluster:
         leader = cluster.leader
         standbys = [*map(cluster.url_of, {*cluster.nodes} - {leader})]
@@ -243,8 +265,12 @@ def test_patroni_promotes_no_standby_beyond_its_lag_limit(
         signal_receivers("STOP")
         rows = f"SELECT md5(n::text) FROM generate_series(1, {megabytes * 16_000}) n"
         asyncio.run(query(cluster.url, f"CREATE TABLE t AS {rows}"))
-        # Patroni publishes the primary's position once in each loop, which takes 6 s here.
-        time.sleep(13)
+        if not is_promoted:
+            # Patroni publishes the primary's position only once in each loop.
+            wait_until(
+                lambda: min(asyncio.run(standby_lags(cluster.url))) > PATRONI_LAG_MAX_BYTES,
+                "Patroni reports the lag of both standbys",
+            )
         cluster.kill(leader, failover=False)
         signal_receivers("CONT")  # a promotion waits for the receiver to end
         with nullcontext() if is_promoted else pytest.raises(Exception, match="leader"):

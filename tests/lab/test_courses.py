@@ -96,6 +96,7 @@ def test_folder_of_a_built_in_lab_changes_its_parts_twists_and_sheet(course: Pat
     assert render_sheet(lab).startswith("# Quoren\n\nW ist 2.\n\n## Your task")
 
 
+@pytest.mark.needs("linux")  # for publish
 def test_students_get_no_solution_private_check_or_other_twist(course: Path) -> None:
     twists = "".join(
         f'[[twist]]\nname = "t{n}"\ntask = "task {n}"\n'

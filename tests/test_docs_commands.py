@@ -16,7 +16,8 @@ from replication.cli import expand_aliases, main
 from replication.cli.arguments import resolve_arguments
 from replication.errors import ConfigError
 from replication.plan.load import find_scenario, find_suite
-from tests.support.manual import DOCS, ROOT, all_pages, page_id
+from tests.support.pages import DOCS, all_pages, page_id
+from tests.support.paths import ROOT
 
 FENCED = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.DOTALL | re.MULTILINE)
 INDENTED = re.compile(r"^ {4,}(\S.*)$", re.MULTILINE)

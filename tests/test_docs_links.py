@@ -11,7 +11,8 @@ import pytest
 from replication.addons.record.site import INDEX, read_chapters
 from replication.plan.load import list_scenarios
 from replication.plan.scenario_topics import TOPICS
-from tests.support.manual import DOCS, ROOT, all_pages, page_id
+from tests.support.pages import DOCS, all_pages, page_id
+from tests.support.paths import ROOT
 
 FENCED = re.compile(r"^```.*?^```$", re.DOTALL | re.MULTILINE)
 MENTION = re.compile(r"(?<![\w/.-])(?:docs/[\w/-]+|scenarios/README|CONTRIBUTING)\.md(?:#[\w-]+)?")

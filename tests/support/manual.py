@@ -52,9 +52,9 @@ from replication.plan.metrics import METRICS, Metric, PreferredDirection, Unit, 
 from replication.protocol import Backend, Family
 from replication.report.storage import old_columns, results_db
 from tests.support.lab_pages import lab_pages, lab_rows
+from tests.support.pages import DOCS, table
+from tests.support.paths import ROOT
 
-ROOT = Path(__file__).resolve().parents[2]
-DOCS = ROOT / "docs"
 PART = re.compile(r"(<!-- (generated|measured): ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
 SHARED_BY = 3  # an option with the same text in so many commands is explained once
@@ -104,20 +104,6 @@ QUESTIONS = {
     "wan-three-regions": "write-p50",
 }
 SMALL_RUN = ("run.duration=3s", "fault[1].at=1s", "fault[1].for=1s")
-
-
-def all_pages() -> list[Path]:
-    """Return every Markdown page that users read in the repository."""
-    return [*sorted(ROOT.glob("*.md")), *sorted(DOCS.rglob("*.md")), ROOT / "scenarios/README.md"]
-
-
-def page_id(page: Path) -> str:
-    return page.relative_to(ROOT).as_posix()
-
-
-def table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> Iterator[str]:
-    for row in (heading, ["---"] * len(heading), *rows):
-        yield f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in row)} |"
 
 
 # Commands.

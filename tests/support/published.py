@@ -22,7 +22,7 @@ from replication.suite.references import Reference, parse_reference, references_
 from replication.suite.results import read_results
 from replication.suite.text import conclusion_lines
 from replication.suite.text_grid import text_grid
-from tests.support.manual import table
+from tests.support.pages import table
 from tests.support.paths import ROOT
 from tests.support.pictures import FIGURE, figure_svg
 

@@ -192,7 +192,9 @@ def _fill_sentence(
         part if isinstance(part, str) else _fill_for_each(part, subjects) for part in sentence.parts
     ]
     if None not in texts:
-        yield upper_first("".join(filter(None, texts)))
+        text = "".join(filter(None, texts))
+        # A system's name, such as "etcd", keeps its case.
+        yield text if text.startswith(tuple(side.title for side in sides)) else upper_first(text)
     yield from (describe_no_outage(side, outages, metrics_in(template)) for side in unaffected)
 
 

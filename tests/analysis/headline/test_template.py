@@ -49,6 +49,12 @@ def test_bracketed_text_is_repeated_for_each_side() -> None:
     )
 
 
+def test_a_sentence_starts_with_a_capital_unless_it_starts_with_a_name() -> None:
+    result = {"leader": replace(sides()["leader"], title="etcd")}
+    assert build_headline("[{system} stopped for {write-outage}].", result).startswith("etcd ")
+    assert build_headline("[with {system}: {write-outage}].", result).startswith("With etcd")
+
+
 def test_a_sentence_that_no_side_can_fill_is_left_out() -> None:
     template = f"{OUTAGE} [All {{gossip-nodes}} nodes knew]."
     assert build_headline(template, sides()) == build_headline(OUTAGE, sides())

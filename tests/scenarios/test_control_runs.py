@@ -11,6 +11,7 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.checker.findings import Verdict
 from replication.plan.load import load_scenario
 from replication.report.pages import variants
+from replication.report.pages.caveats import is_client_bound
 from replication.report.pages.terminal_summary import LINES_MAX
 from tests.support import reports
 from tests.support.harness.shipped_runs import WITH_FAULTS, simulate
@@ -62,6 +63,7 @@ def test_the_headline_survives_its_control_run(name):
     for family, side in run.sides.items():
         without = control.sides[family]
         assert side.faults
+        assert not is_client_bound(side), "the scenario measures its own clients"
         assert not without.faults
         assert not metric_value(without, "write-outage"), control.answer
         assert not metric_value(without, "read-outage"), control.answer

@@ -1,11 +1,12 @@
 """Compares a run with its control run: the same scenario and seed without the faults."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from math import sqrt
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import metric_value
 from replication.plan.metrics import PLACEHOLDER, Metric, Unit, find_metric
+from replication.wording.phrases import join_names
 
 # Thresholds of run-to-run noise: smaller differences are not attributed to the faults.
 RATIO_MIN = 1.25
@@ -58,16 +59,12 @@ def affected_metrics(
     ]
 
 
-def describe_unaffected_metrics(
+def _unaffected_metrics(
     metrics: Sequence[Metric], side: SideFindings, control: SideFindings
-) -> str:
-    """Return a sentence that names the metrics on which the faults had no effect.
-
-    ``control`` holds the results of the same run without faults. Return "" if every metric was
-    affected or the two runs cannot be compared.
-    """
+) -> list[Metric]:
+    """Return the metrics on which the faults had no effect, of those that can be compared."""
     if side.problems or control.problems:
-        return ""
+        return []
     busy = side.machine.too_busy or control.machine.too_busy
     comparable = [
         metric
@@ -75,8 +72,21 @@ def describe_unaffected_metrics(
         if metric_value(side, metric.path) is not None and (metric.is_data_metric or not busy)
     ]
     changed = affected_metrics(comparable, side, control)
-    unchanged = [f'metric "{metric.label}"' for metric in comparable if metric not in changed]
-    if not unchanged:
-        return ""
-    subject = f"the {' or the '.join(unchanged)} of" if changed else "this result for"
-    return f"The fault had no effect on {subject} {side.title}."
+    return [metric for metric in comparable if metric not in changed]
+
+
+def describe_unaffected_metrics(
+    metrics: Sequence[Metric], pairs: Iterable[tuple[SideFindings, SideFindings]]
+) -> Iterator[str]:
+    """Yield sentences that name the metrics on which the faults had no effect.
+
+    Each pair has a system's results with the faults and without them. Systems with the same
+    unaffected metrics share a sentence.
+    """
+    titles: dict[tuple[str, ...], list[str]] = {}
+    for side, control in pairs:
+        if unaffected := _unaffected_metrics(metrics, side, control):
+            labels = tuple(f'"{metric.label}"' for metric in unaffected)
+            titles.setdefault(labels, []).append(side.title)
+    for labels, systems in titles.items():
+        yield f"The fault had no effect on {' or '.join(labels)} with {join_names(systems, None)}."

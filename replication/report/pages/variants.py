@@ -127,7 +127,7 @@ def _headlines(run: RunFindings, columns: Sequence[Column]) -> list[str]:
 
     sides, controls = medians(False), medians(True)
     metrics = headline_metrics(run.answer_form, run.measures[:1])
-    unchanged = (describe_unaffected_metrics(metrics, sides[n], c) for n, c in controls.items())
+    unchanged = describe_unaffected_metrics(metrics, ((sides[n], c) for n, c in controls.items()))
     texts = [
         " ".join(filter(None, [build_headline(run.answer_form, sides, run.measures), *unchanged]))
     ]

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from replication.analysis.headline.template import CONTROL_RUN_PREFIX, build_headline
-from replication.analysis.metrics.control import differs_from_control
+from replication.analysis.metrics.control import describe_unaffected_metrics, differs_from_control
 from replication.analysis.metrics.lookup import combine_seeds
 from replication.cli import main
 from replication.plan.metrics import find_metric
@@ -46,11 +46,22 @@ def test_noise_is_not_an_effect(name, value, control, expected):
     assert differs_from_control(find_metric(name), value, control) is expected
 
 
+def test_only_the_unaffected_metrics_are_named_and_only_once():
+    sides = leader_crash().sides.values()
+    controls = deepcopy([*sides])
+    for control in controls:
+        control.availability["writes"].longest_outage_ns = 10**11
+    metrics = [find_metric("write-outage"), find_metric("stale-reads")]
+    [sentence] = describe_unaffected_metrics(metrics, zip(sides, controls, strict=True))
+    assert [metric.label in sentence for metric in metrics] == [False, True]
+    assert all(side.title in sentence for side in sides)
+
+
 @pytest.mark.long
 def test_the_control_run_is_shown_next_to_the_result(simulate, tmp_path):
     result = simulate("leader-crash", "--control", "--format", "md")
     assert result.exit_code == 0, result.output
-    assert "The fault had no effect on this result for Dynamo." in result.stdout
+    assert 'The fault had no effect on "longest write outage" with Dynamo.' in result.stdout
     assert f"{CONTROL_RUN_PREFIX} Raft had no outage; none of its writes failed." in result.stdout
     assert re.search(r"write outage.* \| \d+ ms( \| no outage){3} \|", result.stdout)
     stored = CliRunner().invoke(main, ["report", "--out", str(tmp_path), "--format", "md"])

@@ -397,7 +397,7 @@ class PlainVersionVectors(DottedVersionVectors):
         dot = dot_of(version)
         if dot not in stored.versions:
             vector = stored.vector.join(context)
-            siblings = {} if vector is context else dict(stored.versions)
+            siblings = {} if context.includes(stored.vector) else dict(stored.versions)
             vector = VersionVector({**vector.tops, dot[0]: dot[1]})
             stored = Siblings({**siblings, dot: version}, vector, vector)
         return stored, stored.vector if len(stored.versions) == 1 else context

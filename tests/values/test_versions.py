@@ -317,3 +317,11 @@ def test_context_of_a_client_that_never_reads_stays_small() -> None:
     assert len(context) < 2048
     assert vector.covers("p", 3999)
     assert not vector.covers("p", 3998)
+
+
+def test_a_plain_vector_replaces_what_was_read_although_the_context_is_a_copy() -> None:
+    model = KeyModel(Versions.VERSION_VECTOR)
+    model.write("a", "p")
+    model.context["a"] = decode_context("k", encode_context("k", model.context["a"]))
+    model.write("a", "p")
+    assert len(model.siblings("p")) == 1

@@ -11,6 +11,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import lru_cache
 from typing import Final, TypeAlias
 from zlib import crc32
 
@@ -18,8 +19,14 @@ from google.protobuf.message import DecodeError
 
 from replication.errors import InvalidRequest
 from replication.v1 import event_pb2, storage_pb2, versions_pb2
+from replication.values.wire import delimited, varint
 
 Bounds = tuple[int, ...]
+
+_NO_HOLES: Final[dict[str, Bounds]] = {}
+# The tags of the fields 1 to 3 in versions.proto.
+_FIELD_1, _FIELD_2, _FIELD_3 = b"\x0a", b"\x12", b"\x1a"  # length-delimited
+_VARINT_2, _VARINT_3, _FIXED32_1 = b"\x10", b"\x18", b"\x0d"
 
 
 class VersionVector:
@@ -37,11 +44,12 @@ class VersionVector:
     bounds before it: a vector without holes is a plain dictionary.
     """
 
-    __slots__ = ("holes", "tops")
+    __slots__ = ("_encoded", "holes", "tops")
 
     def __init__(self, tops: dict[str, int], holes: dict[str, Bounds] | None = None) -> None:
         self.tops = tops
-        self.holes = holes or {}
+        self.holes = holes or _NO_HOLES
+        self._encoded: bytes | None = None
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, VersionVector):
@@ -57,6 +65,18 @@ class VersionVector:
             for actor, top in sorted(self.tops.items())
         ]
         return "{" + ", ".join(parts) + "}"
+
+    def encoded(self) -> bytes:
+        """Return this vector as a serialized ``VersionVector``, with the actors in sorted order."""
+        if self._encoded is None:
+            tops, holes, encoded = self.tops, self.holes, b""
+            for actor in sorted(tops):
+                entry = _entry_prefix(actor) + varint(tops[actor])
+                if actor in holes:
+                    entry += delimited(_FIELD_3, b"".join(map(varint, holes[actor])))
+                encoded += delimited(_FIELD_1, entry)
+            self._encoded = encoded
+        return self._encoded
 
     def max_counter(self, actor: str) -> int:
         return self.tops.get(actor, 0)
@@ -74,23 +94,21 @@ class VersionVector:
         """Return the union of this vector and ``other``.
 
         If this vector includes ``other``, the result is ``self``. Otherwise, if ``other`` includes
-        this vector, the result is ``other``. Every merge of a write calls this method, so vectors
-        without holes are joined in one pass.
+        this vector, the result is ``other``.
         """
         if self.holes or other.holes:
             return self._join_with_holes(other)
         mine, theirs = self.tops, other.tops
         # Which side is returned matters to callers: the same object means that nothing is new.
-        more = less = False
         for actor, top in theirs.items():
-            my_top = mine.get(actor, 0)
-            if top > my_top:
-                more = True
-            elif top < my_top:
-                less = True
-        if not more:
+            if top > mine.get(actor, 0):
+                break
+        else:
             return self
-        if not less and mine.keys() <= theirs.keys():
+        for actor, top in mine.items():
+            if top > theirs.get(actor, 0):
+                break
+        else:
             return other
         tops = dict(mine)
         for actor, top in theirs.items():
@@ -129,33 +147,41 @@ class VersionVector:
         return (*self.holes.get(actor, ()), self.tops.get(actor, 0) + 1)
 
     def _join_with_holes(self, other: "VersionVector") -> "VersionVector":
-        tops = {}
-        holes = {}
-        # A dictionary, not a set: the order of actors must not differ from process to process.
-        for actor in self.tops | other.tops:
-            *inner, end = _intersect_missing_counter_ranges(
-                self._missing_bounds(actor), other._missing_bounds(actor)
-            )
-            tops[actor] = end - 1
-            if inner:
-                holes[actor] = tuple(inner)
-        joined = VersionVector(tops, holes)
-        if joined == self:
-            return self
-        return other if joined == other else joined
+        joined = self
+        for actor in other.tops:
+            mine = self._missing_bounds(actor)
+            missing = _intersect_missing_counter_ranges(mine, other._missing_bounds(actor))
+            if missing == mine:
+                continue
+            tops, holes = {**joined.tops, actor: missing[-1] - 1}, dict(joined.holes)
+            if len(missing) > 1:
+                holes[actor] = missing[:-1]
+            else:
+                holes.pop(actor, None)
+            joined = VersionVector(tops, holes)
+        return other if joined is not self and joined == other else joined
 
 
 EMPTY_VECTOR: Final = VersionVector({})
+
+
+@lru_cache(maxsize=1024)
+def _entry_prefix(actor: str) -> bytes:
+    """Return a serialized ``VersionVectorEntry`` up to the value of its field ``top``."""
+    return delimited(_FIELD_1, actor.encode()) + _VARINT_2
 
 
 def _single_dot_vector(actor: str, counter: int) -> VersionVector:
     return VersionVector({actor: counter}, {actor: (1, counter)} if counter > 1 else None)
 
 
-def _intersect_missing_counter_ranges(one: Bounds, other: Bounds) -> list[int]:
+def _intersect_missing_counter_ranges(one: Bounds, other: Bounds) -> Bounds:
     """Intersect two sets of missing counters, each an odd number of ascending bounds."""
-    if len(one) == len(other) == 1:
-        return [max(one[0], other[0])]
+    if len(other) == 1:
+        one, other = other, one
+    if len(one) == 1:
+        position = bisect_right(other, one[0])
+        return one + other[position:] if position % 2 else other[position:]
     bounds: list[int] = []
     missing = False
     for point in sorted({*one, *other}):
@@ -163,15 +189,13 @@ def _intersect_missing_counter_ranges(one: Bounds, other: Bounds) -> list[int]:
         if both != missing:
             bounds.append(point)
             missing = both
-    return bounds
+    return tuple(bounds)
 
 
 def copy_vector_to_message(message: versions_pb2.VersionVector, vector: VersionVector) -> None:
-    """Copy ``vector`` into the empty protobuf ``message``, with the actors in sorted order."""
-    for actor in sorted(vector.tops):
-        entry = message.entries.add(actor=actor, top=vector.tops[actor])
-        if actor in vector.holes:
-            entry.holes.extend(vector.holes[actor])
+    """Copy ``vector`` into the empty protobuf ``message``."""
+    if vector.tops:
+        message.MergeFromString(vector.encoded())
 
 
 def vector_from_message(message: versions_pb2.VersionVector) -> VersionVector:
@@ -475,6 +499,9 @@ def _lww_rank(siblings: Siblings) -> tuple[int, Dot]:
 def _reuse_input_equal_to_merged(
     stored: Siblings, incoming: Siblings, merged: Siblings
 ) -> Siblings:
+    # ``join`` returns an input if the result equals it.
+    if merged.vector is not stored.vector and merged.vector is not incoming.vector:
+        return merged
     if merged.is_equivalent(stored):
         return stored
     return incoming if merged.is_equivalent(incoming) else merged
@@ -485,15 +512,15 @@ def encode(siblings: Siblings) -> bytes:
 
     Equal states give equal bytes, and the empty state gives empty bytes.
     """
-    message = versions_pb2.Siblings()
-    for dot in sorted(siblings.versions):
-        message.versions.append(siblings.versions[dot])
-    copy_vector_to_message(message.vector, siblings.vector)
-    if siblings.seen is not siblings.vector and siblings.seen != siblings.vector:
-        # An empty submessage would look unset, so mark it as present.
-        message.seen.SetInParent()
-        copy_vector_to_message(message.seen, siblings.seen)
-    return message.SerializeToString()
+    versions, vector, seen = siblings.versions, siblings.vector, siblings.seen
+    fields = []
+    for dot in sorted(versions):
+        fields.append(delimited(_FIELD_1, versions[dot].SerializeToString()))
+    if vector.tops:
+        fields.append(delimited(_FIELD_2, vector.encoded()))
+    if seen is not vector and seen != vector:
+        fields.append(delimited(_FIELD_3, seen.encoded()))
+    return b"".join(fields)
 
 
 def decode(data: bytes) -> Siblings:
@@ -501,7 +528,10 @@ def decode(data: bytes) -> Siblings:
     if not data:
         return EMPTY_SIBLINGS
     message = versions_pb2.Siblings.FromString(data)
-    versions = {dot_of(version): version for version in message.versions[:]}
+    versions = {}
+    for version in message.versions[:]:
+        dot = version.dot
+        versions[dot.actor, dot.counter] = version
     vector = vector_from_message(message.vector)
     seen = vector_from_message(message.seen) if message.HasField("seen") else vector
     return Siblings(versions, vector, seen)
@@ -510,10 +540,14 @@ def decode(data: bytes) -> Siblings:
 def without_value(version: Version) -> Version:
     """Return a copy of ``version`` without its value, for use in events and key listings."""
     bare = Version()
-    bare.CopyFrom(version)  # three times as fast as passing messages to the constructor
-    bare.ClearField("value")
-    bare.ClearField("update")
+    _copy_without_value(bare, version)
     return bare
+
+
+def _copy_without_value(bare: Version, version: Version) -> None:
+    bare.CopyFrom(version)  # three times as fast as passing messages to the constructor
+    bare.value = b""
+    bare.update = storage_pb2.UPDATE_UNSPECIFIED
 
 
 # A client that never reads, on a key that others write too, gains a hole for each of their writes.
@@ -536,18 +570,21 @@ def encode_context(key: str, vector: VersionVector, timestamp_ns: int = 0) -> by
     """
     if not vector.tops:
         return b""
-    message = versions_pb2.Context(key_check=crc32(key.encode()), timestamp_ns=timestamp_ns)
-    copy_vector_to_message(message.vector, vector.limit_holes(CONTEXT_HOLES_MAX))
-    return message.SerializeToString()
+    key_check = _FIXED32_1 + crc32(key.encode()).to_bytes(4, "little")
+    context = key_check + delimited(_FIELD_2, vector.limit_holes(CONTEXT_HOLES_MAX).encoded())
+    return context + _VARINT_3 + varint(timestamp_ns % 2**64) if timestamp_ns else context
 
 
-def decode_context(key: str, context: bytes) -> VersionVector:
+def decode_context(key: str, context: bytes, likely: VersionVector = EMPTY_VECTOR) -> VersionVector:
     """Return the version vector in a client's causal context for ``key``.
 
-    Raises InvalidRequest for a malformed context, or the context of another key.
+    Most writers have seen the stored version. Its vector is given as ``likely``, because comparing
+    is faster than parsing. Raises InvalidRequest for a malformed context, or that of another key.
     """
     if not context:
         return EMPTY_VECTOR
+    if not likely.holes and context == encode_context(key, likely):
+        return likely
     try:
         message = versions_pb2.Context.FromString(context)
         vector = vector_from_message(message.vector)
@@ -576,7 +613,9 @@ def is_plain_overwrite(before: Siblings, after: Siblings) -> bool:
     """
     if len(after.versions) > 1 or len(before.versions) > 1:
         return False
-    return not before.versions or after.seen.covers(*next(iter(before.versions)))
+    for actor, counter in before.versions:
+        return after.seen.covers(actor, counter)
+    return True
 
 
 def sibling_change_events(key: str, before: Siblings, after: Siblings) -> Iterator[event_pb2.Event]:
@@ -604,10 +643,12 @@ def sibling_change_events(key: str, before: Siblings, after: Siblings) -> Iterat
 def version_dropped_event(key: str, dropped: Version, after: Siblings) -> event_pb2.Event:
     """Return the event for a version that last-write-wins discarded, unseen by the winner."""
     (winner,) = after.versions.values()
-    event = event_pb2.VersionDropped(
-        key=key, dropped=without_value(dropped), winner=without_value(winner)
-    )
-    return event_pb2.Event(version_dropped=event)
+    event = event_pb2.Event()
+    payload = event.version_dropped
+    payload.key = key
+    _copy_without_value(payload.dropped, dropped)
+    _copy_without_value(payload.winner, winner)
+    return event
 
 
 def _siblings_resolved_events(

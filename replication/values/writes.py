@@ -51,7 +51,7 @@ def versions_written_by(command: Command) -> Sequence[tuple[str, storage_pb2.Ver
     update, only the key and the write id are final: ``ordered_updates`` computes its version.
     """
     first = command.write_id
-    if isinstance(command, storage_pb2.TransactRequest):
+    if type(command) is storage_pb2.TransactRequest:
         return [
             (
                 write.key,
@@ -65,7 +65,7 @@ def versions_written_by(command: Command) -> Sequence[tuple[str, storage_pb2.Ver
         ]
     version = storage_pb2.Version()
     version.write_id.CopyFrom(first)
-    if isinstance(command, storage_pb2.DeleteRequest):
+    if type(command) is storage_pb2.DeleteRequest:
         version.tombstone = True
     else:
         version.value = command.value
